@@ -1,14 +1,14 @@
-"""Answers "may this object go?" for `storage purge --disposable` and for `diagnose`. Pure.
+"""Decides whether it is safe to delete an object, for `storage purge --disposable` and for `diagnose`. Pure.
 
-An object is disposable only if we know that its deletion sets nothing off:
+An object is *disposable* only if we know that its deletion sets nothing off:
 
 1. Its kind has a row in `TABLE`, and that row says that it has served its purpose.
 2. It has no finalizer, except those that its row lists.
 3. Nothing would run it again.
 4. All that it owns is disposable too, since the garbage collector deletes that.
 
-`why_it_stays` checks the first three, and `why_its_dependents_keep_it` the fourth. What is not known keeps
-an object. A backup never gets a row: it has finished, and is needed all the same.
+`why_it_stays` checks the first three, and `why_its_dependents_keep_it` the fourth. Each returns an *objection*,
+or None. What is not known keeps an object. A backup never gets a row: it has finished, and is still needed.
 """
 
 from __future__ import annotations
@@ -65,7 +65,7 @@ _WORDS: Final = {
 
 
 class Objection(NamedTuple):
-    """A reason, with the finalizer, tool, client or kind that it is about."""
+    """Why an object stays, with the finalizer, tool, client or kind that the reason is `about`."""
 
     reason: Reason
     about: str = ""
@@ -75,7 +75,7 @@ class Objection(NamedTuple):
 
 
 class Ancestor(NamedTuple):
-    """An owner that exists. `revision` is that of a Certificate, and else 0."""
+    """An owner that exists, with its own `owners`. `revision` is a Certificate's status.revision, else 0."""
 
     has_finished: bool
     owners: tuple[Owner, ...] = ()
@@ -94,12 +94,12 @@ FindOwner = Callable[[str, Owner], Ancestor | MissingOwner]
 
 
 def has_finished(outline: Outline) -> bool:
-    """Whether a run is over. Argo can set a Workflow's final phase while it still waits for its Pods."""
+    """Return whether a workflow run is over. Argo can set the final phase while it still waits for Pods."""
     is_completing = outline.labels.get("workflows.argoproj.io/completed") == "false"
     return bool(outline.ending) and not is_completing
 
 
-# When has an object served its purpose? Each row names one of these.
+# Each row's `goes` is one of these. It returns None if the object has served its purpose, else the reason.
 
 
 def _always(_at: Location, _outline: Outline, _find: FindOwner) -> Reason | None:
@@ -129,7 +129,10 @@ def _when_helm_has_superseded(at: Location, outline: Outline, _find: FindOwner) 
 
 
 def _when_renewed(at: Location, outline: Outline, find: FindOwner) -> Reason | None:
-    """Without its only owner, the garbage collector would delete it, but that stops when etcd is full."""
+    """Let a CertificateRequest go if its Certificate has a later revision, or is gone.
+
+    In the second case the garbage collector would delete it too, but that stops when etcd is full.
+    """
     owner = outline.controller
     if owner and (owner.group, owner.kind) == CERTIFICATE:
         certificate = find(at.namespace, owner)
@@ -141,14 +144,17 @@ def _when_renewed(at: Location, outline: Outline, find: FindOwner) -> Reason | N
 
 
 def _when_of_kyverno(_at: Location, outline: Outline, _find: FindOwner) -> Reason | None:
-    """Other tools write these kinds too, and some record what they cannot find again."""
+    """Let only Kyverno's reports go. Other tools write these kinds too, and some cannot write them again."""
     is_kyvernos = outline.labels.get("app.kubernetes.io/managed-by") == "kyverno"
     return None if is_kyvernos else Reason.NOT_LISTED
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class DisposableKinds:
-    """Kinds whose objects can be disposable. `why` is the reason, and `source` is where it was read."""
+    """Kinds whose objects can be disposable, separated by spaces. `goes` says when one has served its purpose.
+
+    `why` says why the deletion sets nothing off, and `source` where that was read.
+    """
 
     group: str
     kinds: str
@@ -158,10 +164,11 @@ class DisposableKinds:
     runs: bool
     """Whether creating such an object starts work. If not, the third rule is not checked."""
     is_made_anew: bool = False
+    """Whether their controller writes such objects again after a deletion."""
     finalizers: tuple[str, ...] = ()
-    """The harmless ones. They only run if the API server deletes the object."""
+    """The finalizers that are harmless. They only run if the API server deletes the object."""
     parts: tuple[Resource, ...] = ()
-    """What it may own, although that has no row."""
+    """The resources that may be deleted with it as its dependents, although they have no row."""
 
 
 _TASK_RESULTS: Final = ("argoproj.io", "workflowtaskresults")
@@ -298,14 +305,20 @@ SCHEDULES: Final = {
     ("keda.sh", "ScaledJob"): "keda 8b4f083c, pkg/scaling/executor/scale_jobs.go",
     ("kubeflow.org", "ScheduledWorkflow"): "kubeflow/pipelines 02765c11, scheduled_workflow.go",
 }
-"""Controllers that go by the clock, or count only what still runs. They never miss what has finished."""
+"""Controllers that never create a finished object again, each with the source in which that was read.
 
-# Any other kind of Kubernetes creates no work: a client has only tied its object to that owner.
+They go by the clock, or count only what still runs.
+"""
+
+# The built-in kinds that create objects. With any other built-in owner, a client has created the object itself.
 _CONTROLLERS: Final = frozenset(
     ("CronJob", "DaemonSet", "Job", "ReplicaSet", "ReplicationController", "StatefulSet")
 )
 OFTEN_ENCRYPTED: Final = frozenset({("", "secrets"), ("", "configmaps")})
-"""If these cannot be read, they keep no owner. Otherwise no cluster that encrypts them could be helped."""
+"""Unreadable objects of these resources are not taken for possible dependents.
+
+Otherwise nothing would be disposable in a cluster that encrypts them.
+"""
 
 _HELM_REVISION: Final = HELM_KEY.decode()
 _BY_KIND: Final = {(row.group, kind): row for row in TABLE for kind in row.kinds.split()}
@@ -320,9 +333,10 @@ ROWS: Final[Mapping[Resource, DisposableKinds]] = {
 def why_it_stays(
     at: Location, outline: Outline | None, find: FindOwner, *, creator: str, in_etcd: bool
 ) -> Objection | None:
-    """Return None if the object may go, unless its dependents keep it.
+    """Return the objection to deleting an object, or None. Its dependents are not checked here.
 
-    `creator` is the client whose flood is meant, or "". `in_etcd`: it would be deleted past the API server.
+    `creator` is the client that `--creator` names, or "". With `in_etcd`, the object would be deleted past the
+    API server, so that no finalizer would run.
     """
     row = ROWS.get((at.group, at.resource))
     if row is None:
@@ -342,24 +356,31 @@ def why_it_stays(
 
 
 def _by_owners(at: Location, outline: Outline, find: FindOwner) -> Objection | None:
-    """Look for a custom controller at any level. Every owner counts: k3s marks none as a controller."""
+    """Object if an owner at any level is a custom resource that may still act, or cannot be read.
+
+    Every owner counts, because k3s marks none as a controller.
+    """
     owners = list(outline.owners)
     for owner in owners:
         if (owner.group, owner.kind) in SCHEDULES:
             continue
-        found = find(at.namespace, owner)
-        if found is MissingOwner.GONE:
+        ancestor = find(at.namespace, owner)
+        if ancestor is MissingOwner.GONE:
             continue
-        if found is MissingOwner.UNKNOWN:
+        if ancestor is MissingOwner.UNKNOWN:
             return Objection(Reason.OWNER_UNREADABLE, owner.kind)
-        if owner.is_custom and not (_is_run(owner) and found.has_finished):
+        if owner.is_custom and not (_is_run(owner) and ancestor.has_finished):
             return Objection(Reason.CONTROLLED, owner.kind)
-        owners += (each for each in found.owners if each not in owners)
+        # The loop goes on through the owners' owners.
+        owners += (each for each in ancestor.owners if each not in owners)
     return None
 
 
 def _by_creator(outline: Outline, creator: str) -> Objection | None:
-    """Without a controller, only its creator knows whether it would create the object again."""
+    """Object to an object without a controller, unless its creator is the one that the person has named.
+
+    Only that client knows whether it would create the object again.
+    """
     for owner in outline.owners:
         if owner.is_controller and (owner.kind in _CONTROLLERS or owner.is_custom):
             return None
@@ -371,7 +392,10 @@ def _by_creator(outline: Outline, creator: str) -> Objection | None:
 
 
 def may_go_with_its_owner(at: Location, outline: Outline, *, creator: str) -> bool:
-    """Whether the garbage collector may take a dependent. It does so only once all its owners are gone."""
+    """Return whether it is safe that the garbage collector deletes this dependent.
+
+    It does so only once all owners are gone, so they are treated as gone here.
+    """
     rows = (_BY_KIND.get((owner.group, owner.kind)) for owner in outline.owners)
     if all(row and (at.group, at.resource) in row.parts for row in rows):
         return not outline.finalizers
@@ -383,10 +407,10 @@ def may_go_with_its_owner(at: Location, outline: Outline, *, creator: str) -> bo
 def why_its_dependents_keep_it(
     needed: Collection[Resource], unreadable: Collection[Resource]
 ) -> Objection | None:
-    """Return None if all that an object owns may go with it.
+    """Return the objection to deleting an object because of its dependents, or None.
 
-    `needed` are the resources of those dependents that may not, at any depth. `unreadable` are those of the
-    objects in its namespace whose owners are not known.
+    `needed` are the resources of its dependents, at any depth, that must stay. `unreadable` are the resources
+    of the objects in its namespace that could not be read, and so may be dependents.
     """
     if needed:
         return Objection(Reason.OWNS, named(*min(needed)))
@@ -396,7 +420,10 @@ def why_its_dependents_keep_it(
 
 
 def who_may_create_it_again(at: Location, outline: Outline) -> str:
-    """Return the tool that declares any object, or the kind of a controller that may miss it; else ""."""
+    """Return the tool or controller that may create a deleted object again, in words; else "".
+
+    It answers for objects of any kind, also those without a row.
+    """
     if is_helm_revision(at):
         return ""
     owner = outline.controller
@@ -413,5 +440,6 @@ def is_helm_revision(at: Location) -> bool:
 
 
 def _is_run(owner: Owner) -> bool:
+    """Return whether an owner is of a kind whose creation starts work, such as a Job or a Workflow."""
     row = _BY_KIND.get((owner.group, owner.kind))
     return row is not None and row.runs

@@ -1,6 +1,7 @@
-"""Estimates by a sample how much of a group is disposable.
+"""Estimates from a sample what share of a group of objects is *disposable*, that is, safe to delete.
 
-This only chooses the advice. A purge checks every object.
+`diagnose` uses it to choose its advice. A purge does not: it checks every object. `disposal_in` looks up owners
+and dependents in a member. `disposal_by_references` does without those lookups.
 """
 
 from __future__ import annotations
@@ -36,15 +37,16 @@ from etcdmaint.storage.attribution import escaped
 if TYPE_CHECKING:
     from etcdmaint.etcd.client import MemberClient
 
-_DEFINITION: Final = Location(*DEFINITIONS, "", "certificates.cert-manager.io")
-_NAMED: Final = 3
+_CERTIFICATES_DEFINITION: Final = Location(*DEFINITIONS, "", "certificates.cert-manager.io")
+_MAX_CERTIFICATES_NAMED: Final = 3
 
 
 @dataclass(frozen=True, slots=True)
 class Disposal:
     """So many `percent` of a group's bytes are disposable, for a purge that names this `creator`.
 
-    `objection` keeps most of the rest. `certificates` are the few that have most of the disposable requests.
+    `objection` is the reason for which the largest part of the rest stays. `certificates` names the few
+    Certificates of cert-manager that own nearly all disposable CertificateRequests, if there are such.
     """
 
     percent: int
@@ -56,12 +58,12 @@ class Disposal:
 def certificates_of(sample: Sequence[SampledObject]) -> set[Location]:
     """Return the Certificates that `disposal_by_references` needs for these objects, and their definition."""
     controllers = ((each.at, each.outline.controller) for each in sample if each.outline)
-    found = {
+    certificates = {
         _certificate(at.namespace, owner)
         for at, owner in controllers
         if owner and (owner.group, owner.kind) == CERTIFICATE
     }
-    return found | {_DEFINITION} if found else found
+    return certificates | {_CERTIFICATES_DEFINITION} if certificates else certificates
 
 
 def _certificate(namespace: str, owner: Owner) -> Location:
@@ -71,15 +73,16 @@ def _certificate(namespace: str, owner: Owner) -> Location:
 def disposal_by_references(
     sample: Sequence[SampledObject], certificates: Mapping[Location, Outline | None] | None = None
 ) -> Disposal:
-    """Estimate it where lookups are slow. Each owner is taken to exist, and to have finished.
+    """Estimate the disposable share without lookups. Each owner is assumed to exist, and to have finished.
 
-    `certificates` has those of `certificates_of` that may exist, with None for one that cannot be read.
+    Only Certificates can be given: `certificates` has those of `certificates_of` that may exist, with None for
+    one that cannot be read.
     """
 
     def find(namespace: str, owner: Owner) -> Ancestor | MissingOwner:
         if certificates is None or (owner.group, owner.kind) != CERTIFICATE:
             return Ancestor(has_finished=True)
-        if certificates.get(_DEFINITION) is None:
+        if certificates.get(_CERTIFICATES_DEFINITION) is None:
             return MissingOwner.UNKNOWN  # As for a purge: another etcd may have them.
         if (at := _certificate(namespace, owner)) not in certificates:
             return MissingOwner.GONE
@@ -90,7 +93,7 @@ def disposal_by_references(
     objections = [
         why_it_stays(each.at, each.outline, find, creator=creator, in_etcd=False) for each in sample
     ]
-    return _summed(sample, objections, creator)
+    return _summarize(sample, objections, creator)
 
 
 async def disposal_in(
@@ -100,11 +103,14 @@ async def disposal_in(
     sample: Sequence[SampledObject],
     seconds: float,
 ) -> Disposal:
-    """Look up the owners of a sample, and its dependents for `seconds`. Raises EtcdError and KmsUnavailable."""
+    """Estimate the disposable share by lookups in a member. Raises EtcdError and KmsUnavailable.
+
+    It reads the sample's owners, and searches for dependents for at most `seconds`.
+    """
     first = sample[0].at
     resource = (first.group, first.resource)
-    is_together = all(each.at.namespace == first.namespace for each in sample)
-    namespace = first.namespace if is_together else ""
+    has_one_namespace = all(each.at.namespace == first.namespace for each in sample)
+    namespace = first.namespace if has_one_namespace else ""
     relatives = Relatives(
         KINDS[resource],
         namespace,
@@ -116,6 +122,7 @@ async def disposal_in(
     )
     objects = [(each.at, each.outline) for each in sample]
     objections = await relatives.objections(objects, in_etcd=False)
+    # Events own nothing. If every object stays anyway, its dependents do not matter.
     if resource != EVENTS and not all(objections):
         with suppress(TimeoutError):
             async with asyncio.timeout(seconds):
@@ -125,7 +132,7 @@ async def disposal_in(
         objection or relatives.objection_of_dependents(each.at)
         for each, objection in zip(sample, objections, strict=True)
     ]
-    return _summed(sample, objections, relatives.creator)
+    return _summarize(sample, objections, relatives.creator)
 
 
 async def _read_dependents(
@@ -135,7 +142,10 @@ async def _read_dependents(
     resource: tuple[str, str],
     namespace: str,
 ) -> None:
-    """The time may not suffice for all. So volume claims come first: many runs own one."""
+    """Pass all possible dependents to `relatives`.
+
+    The caller's time may not suffice. So PersistentVolumeClaims come first, because many workflow runs own one.
+    """
     reader = RangeReader(member, low_memory=True)
 
     async def read(start: bytes, end: bytes) -> None:
@@ -143,48 +153,49 @@ async def _read_dependents(
             async for chunk in chunks:
                 relatives.take(chunk.entries)
 
-    inside = f"{namespace}/".encode("utf-8", "surrogateescape") if namespace else b""
-    claims = keyspace.prefix("", "persistentvolumeclaims") + inside
+    namespace_folder = f"{namespace}/".encode("utf-8", "surrogateescape") if namespace else b""
+    claims = keyspace.prefix("", "persistentvolumeclaims") + namespace_folder
     await read(claims, prefix_end(claims))
-    own = keyspace.prefix(*resource)
-    for span in await relatives.others((own, prefix_end(own))):
+    own_prefix = keyspace.prefix(*resource)
+    for span in await relatives.others((own_prefix, prefix_end(own_prefix))):
         await read(*span)
 
 
 def _creator_of_most(sample: Sequence[SampledObject]) -> str:
-    """The client that has created over half of the bytes, if those objects need it named; else ""."""
+    """Return the client that `--creator` would have to name to free over half of the bytes, or ""."""
     weights = Counter[str]()
     for each in sample:
-        found = why_it_stays(
+        objection = why_it_stays(
             each.at, each.outline, lambda *_: MissingOwner.GONE, creator="", in_etcd=False
         )
-        if found and found.reason is Reason.OTHER_CREATOR:
-            weights[found.about] += round(each.weight)
+        if objection and objection.reason is Reason.OTHER_CREATOR:
+            weights[objection.about] += round(each.weight)
     half = sum(each.weight for each in sample) / 2
     return next((name for name, weight in weights.items() if weight > half), "")
 
 
-def _summed(
+def _summarize(
     sample: Sequence[SampledObject], objections: Sequence[Objection | None], creator: str
 ) -> Disposal:
-    going = 0.0
+    """Add up the weights by objection. With a `creator`, only its objects count as disposable."""
+    disposable_weight = 0.0
     staying = Counter[Objection]()
     certificates = Counter[str]()
     for each, objection in zip(sample, objections, strict=True):
         if objection:
             staying[objection] += round(each.weight)
         elif each.outline and creator in ("", each.outline.creator):
-            going += each.weight
+            disposable_weight += each.weight
             if (owner := each.outline.controller) and (owner.group, owner.kind) == CERTIFICATE:
                 certificates[escaped(f"{each.at.namespace}/{owner.name}")] += round(each.weight)
-    percent = int(100 * going / sum(each.weight for each in sample))
+    percent = int(100 * disposable_weight / sum(each.weight for each in sample))
     objection = max(staying, key=staying.__getitem__, default=None)
-    return Disposal(percent, creator, objection, _few_with_most(certificates))
+    return Disposal(percent, creator, objection, _dominant_names(certificates))
 
 
-def _few_with_most(weights: Counter[str]) -> tuple[str, ...]:
-    """The fewest names that have over nine tenths of the weight; none if that takes too many."""
-    for number in range(1, _NAMED + 1):
+def _dominant_names(weights: Counter[str]) -> tuple[str, ...]:
+    """Return the fewest names that have over nine tenths of the weight, or none if that takes too many."""
+    for number in range(1, _MAX_CERTIFICATES_NAMED + 1):
         first = dict(weights.most_common(number))
         if 10 * sum(first.values()) > 9 * weights.total():
             return tuple(sorted(first))

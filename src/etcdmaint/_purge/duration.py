@@ -1,7 +1,12 @@
-"""Estimates how long a purge takes with its compactions, by the rules that choose its rounds. Pure.
+"""Estimates how much time compactions add to a purge, by simulating it with the purge's own rules. Pure.
 
-The objects count as alike. Rounds are largest if no other value lies between them. They are smallest if all
-do, and the file has no usable free page. Which it is, only the purge finds out, so the estimate is a range.
+To delete a Pod, or an object with finalizers, the API server writes it once more. If etcd has no room for all
+of that, the purge deletes in *batches*, and compacts between them. `storage purge` and `diagnose` print the
+estimate.
+
+All objects count as alike. Batches are largest if no other value lies between the objects in etcd's file. They
+are smallest if all other values do, and the file has no usable free page. Only the purge finds out which it is,
+so the estimate is a range.
 """
 
 from __future__ import annotations
@@ -29,13 +34,17 @@ from etcdmaint.health.room import (
 )
 from etcdmaint.quantities import format_duration
 
-# With little room, a compaction first reads the store for the size of its steps, at a scan's default pace.
-_READ_A_SECOND: Final = 20 << 20
+# With little room, a compaction first reads the store for the size of its steps, at a scan's default rate.
+_SCAN_BYTES_PER_SECOND: Final = 20 << 20
 
 
 @dataclass(frozen=True, slots=True)
 class DeletionsNeedingRoom:
-    """The objects whose deletion needs room, and the bytes of the file that all of them add and free."""
+    """The objects whose deletion needs room: their `number`, and the bytes of the file for all of them.
+
+    Deleting them adds the `written` bytes. A compaction then frees those, and the `freed` bytes that the
+    objects took before. With `are_owners`, what is written are their dependents.
+    """
 
     number: int
     written: int
@@ -45,69 +54,80 @@ class DeletionsNeedingRoom:
 
 @dataclass(frozen=True, slots=True)
 class CompactionTime:
-    """The seconds that compactions add to a purge. They are infinite where it runs out of room."""
+    """The `least` and `most` seconds that compactions add to a purge. Infinite if it runs out of room."""
 
     least: float = 0.0
     most: float = 0.0
 
     def in_words(self, deleting: float) -> str:
-        """Return the whole time, if the deletions alone take so many seconds."""
+        """Describe the purge's whole time, if the deletions alone take `deleting` seconds."""
         if math.isinf(self.least):
-            return f"at least {_minutes(deleting)}"
-        least = _minutes(deleting + self.least)
+            return f"at least {_rounded_duration(deleting)}"
+        least = _rounded_duration(deleting + self.least)
         if math.isinf(self.most):
             return f"at least {least}"
-        most = _minutes(deleting + self.most)
+        most = _rounded_duration(deleting + self.most)
         return f"about {least}" if least == most else f"about {least} to {most}"
 
 
-def _minutes(seconds: float) -> str:
+def _rounded_duration(seconds: float) -> str:
     return format_duration(60 * round(seconds / 60) or max(1, round(seconds)))
 
 
 @dataclass(frozen=True, slots=True)
 class _Compactions:
-    """Each waits for `history` seconds. Its steps must fit the copies of `values`; with none, one suffices."""
+    """A model of the compactions between batches. Each first waits for `history` seconds.
+
+    A compaction is divided into steps so that its copies of `values` fit. Without `values`, one step suffices.
+    """
 
     history: float
     values: ValueSizes = field(default_factory=ValueSizes)
 
     def seconds(self, usage: QuotaUsage, deleted: int) -> float:
-        """Return what one takes after so many deletions, of which each leaves two old revisions."""
-        waiting = self.history + max(usage.in_use, 1) / _READ_A_SECOND
+        """Return the seconds of one compaction after so many deletions, which leave two old revisions each."""
+        waiting = self.history + max(usage.in_use, 1) / _SCAN_BYTES_PER_SECOND
         wanted = 2 * deleted
         free = usage.spare - first_reserve(usage)
         step = deletable(self.values, STEP_SHARE * free, wanted)
         if step in (0, wanted):
             return waiting
-        left = self.values.count * usage.in_use / max(self.values.bytes, usage.in_use, 1)
-        return waiting + wanted / step * (PLANNING_SECONDS + left * IDLE_SECONDS_PER_REVISION)
+        # Each step walks all values that are still in the file.
+        remaining_values = (
+            self.values.count * usage.in_use / max(self.values.bytes, usage.in_use, 1)
+        )
+        return waiting + wanted / step * (
+            PLANNING_SECONDS + remaining_values * IDLE_SECONDS_PER_REVISION
+        )
 
 
 def compaction_time(
     usage: QuotaUsage, objects: DeletionsNeedingRoom, history: float
 ) -> CompactionTime:
-    """Estimate it, if each compaction waits for `history` seconds. `usage` needs its `values`."""
+    """Estimate the time of a purge's compactions, if each waits for `history` seconds.
+
+    `usage` must have its `values`.
+    """
     if not objects.number or has_room(usage, objects.written, objects.number):
         return CompactionTime()
     # The first compaction frees all earlier history.
     usage = replace(usage, in_use=max(min(usage.in_use, usage.values.bytes), objects.freed, 1))
     if objects.are_owners:
-        # Their dependents may lie beside any value, so a round is sized for one step.
-        seconds = _seconds(usage, objects, _Compactions(history), math.inf)
+        # Their dependents may lie beside any value, so a batch is sized for a compaction in one step.
+        seconds = _simulate(usage, objects, _Compactions(history), math.inf)
         return CompactionTime(seconds, seconds)
-    least = _seconds(usage, objects, _Compactions(history), 0.0)
+    least = _simulate(usage, objects, _Compactions(history), 0.0)
     # A few large values, which a sample can miss, make all copies count.
     usage = replace(usage, values=ValueSizes.of([(usage.in_use, 1)]))
     beside = (usage.in_use - objects.freed) / objects.number
     # A compaction reads what lies beside the deleted objects, so large values elsewhere add few steps.
-    each = max(1, objects.freed // objects.number)
-    in_steps = _Compactions(history, ValueSizes.of([(each, usage.in_use / each)]))
-    most = _seconds(usage, objects, in_steps, beside, is_scattered=True)
+    object_bytes = max(1, objects.freed // objects.number)
+    in_steps = _Compactions(history, ValueSizes.of([(object_bytes, usage.in_use / object_bytes)]))
+    most = _simulate(usage, objects, in_steps, beside, is_scattered=True)
     return CompactionTime(least, max(least, most))
 
 
-def _seconds(
+def _simulate(
     usage: QuotaUsage,
     objects: DeletionsNeedingRoom,
     compactions: _Compactions,
@@ -115,40 +135,46 @@ def _seconds(
     *,
     is_scattered: bool = False,
 ) -> float:
-    """`beside` is the bytes of other values that a compaction copies for each object.
+    """Play the purge batch by batch, and return the seconds of its compactions.
 
-    If the free space `is_scattered`, the first round and its compaction grow the file up to the reserve.
+    `beside` is the bytes of other values that a compaction copies for each object. If the free space
+    `is_scattered`, the first batch and its compaction grow the file up to the reserve for other clients.
     """
     reserve = purge_reserve(usage)
     spare = reserve if is_scattered else usage.spare
     seconds = compactions.seconds(usage, 0)
-    left = objects.number
-    before = 0
+    remaining = objects.number
+    previous_batch = 0
     while True:
         overflows = partial(_overflows, PurgeRound(usage, reserve), objects, beside)
-        deleted = bisect_left(range(1, left + 1), True, key=overflows)
-        left -= deleted
-        if not left:
+        # The largest batch that does not overflow.
+        deleted = bisect_left(range(1, remaining + 1), True, key=overflows)
+        remaining -= deleted
+        if not remaining:
             return seconds
         usage = _after_writing(usage, objects, deleted)
-        gone = (objects.written + objects.freed) * deleted // objects.number
-        usage = replace(usage, in_use=max(0, usage.in_use - gone), spare=min(usage.spare, spare))
-        if deleted <= before:
+        freed_bytes = (objects.written + objects.freed) * deleted // objects.number
+        usage = replace(
+            usage, in_use=max(0, usage.in_use - freed_bytes), spare=min(usage.spare, spare)
+        )
+        # Batches have stopped growing, so the purge takes a part of the reserve, if it still can.
+        if deleted <= previous_batch:
             smaller = smaller_purge_reserve(usage, reserve)
             if smaller == reserve:
-                # All further rounds are alike. Halfway through them, half of the rest is gone.
-                rounds = math.ceil(left / deleted) if deleted else math.inf
-                halfway = usage.in_use - objects.freed * left // objects.number // 2
-                return seconds + rounds * compactions.seconds(
+                # All further batches are alike. Halfway through them, half of the rest is gone.
+                batches = math.ceil(remaining / deleted) if deleted else math.inf
+                halfway = usage.in_use - objects.freed * remaining // objects.number // 2
+                return seconds + batches * compactions.seconds(
                     replace(usage, in_use=halfway), deleted
                 )
             reserve = smaller
         if deleted:
             seconds += compactions.seconds(usage, deleted)
-        before = deleted
+        previous_batch = deleted
 
 
 def _after_writing(usage: QuotaUsage, objects: DeletionsNeedingRoom, deleted: int) -> QuotaUsage:
+    """Return etcd's usage after so many of the objects were written once more."""
     in_use = usage.in_use + objects.written * deleted // objects.number
     return replace(usage, in_use=in_use, spare=min(usage.spare, usage.quota - in_use))
 
@@ -156,6 +182,7 @@ def _after_writing(usage: QuotaUsage, objects: DeletionsNeedingRoom, deleted: in
 def _overflows(
     purging: PurgeRound, objects: DeletionsNeedingRoom, beside: float, deleted: int
 ) -> bool:
+    """Return whether a batch of so many deletions is too large for the file."""
     usage = _after_writing(purging.start, objects, deleted)
     room = purging.room_after(usage, 0, deleted, beside * deleted)
     return room < 0 or not purging.leaves_room(usage, 0)

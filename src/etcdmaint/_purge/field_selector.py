@@ -25,12 +25,12 @@ def parse_field_selector(text: str) -> tuple[FieldCondition, ...]:
     """Return the conditions, all of which must hold. Raises InvalidInput."""
     conditions = []
     for part in text.split(","):
-        found = _CONDITION.fullmatch(part.strip())
-        if found is None:
+        match = _CONDITION.fullmatch(part.strip())
+        if match is None:
             raise InvalidInput(
                 "", f"{quoted(part)} is not status.FIELD=VALUE, such as status.phase=Processed"
             )
-        conditions.append(FieldCondition(tuple(found[1].split(".")), found[2]))
+        conditions.append(FieldCondition(tuple(match[1].split(".")), match[2]))
     return tuple(conditions)
 
 
@@ -45,6 +45,7 @@ def has_fields(plaintext: bytes, conditions: Iterable[FieldCondition]) -> bool:
 
 
 def _text_at(part: Any, path: tuple[str, ...]) -> str | None:
+    """Return the value at a path as text, or None if it is missing, a list or a mapping."""
     for name in path:
         part = part.get(name) if isinstance(part, dict) else None
     if isinstance(part, bool | int | float):

@@ -1,4 +1,4 @@
-"""Finds the few labels that divide the objects of a purge, so that a person can write a selector. Pure."""
+"""Finds the few labels that best divide a purge's objects, so that a person can write a selector. Pure."""
 
 from __future__ import annotations
 
@@ -12,8 +12,8 @@ from etcdmaint.objects._label_syntax import is_label_name, is_label_value
 Labels = tuple[tuple[str, str], ...]
 
 # Many controllers give each object a value of its own. These limits bound the memory.
-_MOST_NAMES: Final = 200
-_MOST_VALUES: Final = 1000
+_MAX_NAMES: Final = 200
+_MAX_VALUES: Final = 1000
 _SHOWN: Final = 3
 
 
@@ -37,17 +37,17 @@ class LabelCounts:
         """Count the labels of one object."""
         self._objects += 1
         for name, value in labels:
-            if name not in self._values and len(self._values) < _MOST_NAMES:
+            if name not in self._values and len(self._values) < _MAX_NAMES:
                 self._values[name] = Counter()
             if (values := self._values.get(name)) is not None:
                 values[value] += 1
-                if len(values) > _MOST_VALUES:
+                if len(values) > _MAX_VALUES:
                     self._values[name] = None
 
     def dividing(self) -> list[LabelBreakdown]:
-        """Return the labels whose values name the most objects."""
-        found = sorted(self._divisions(), key=lambda each: (each.others + each.without, each.name))
-        return found[:_SHOWN]
+        """Return the three labels whose commonest values cover the most objects."""
+        ranked = sorted(self._divisions(), key=lambda each: (each.others + each.without, each.name))
+        return ranked[:_SHOWN]
 
     def _divisions(self) -> Iterable[LabelBreakdown]:
         for name, values in self._values.items():
@@ -55,7 +55,7 @@ class LabelCounts:
                 continue
             without = self._objects - values.total()
             is_shared_by_all = len(values) == 1 and not without
-            # As with the name of a run: it would take more such values than each has objects.
+            # A label such as a run's name selects too few objects: of 10,000, no value has even 100.
             is_an_identity = len(values) > _SHOWN and max(values.values()) ** 2 < values.total()
             ranked = sorted(values.items(), key=lambda each: (-each[1], each[0]))
             shown = [each for each in ranked if is_label_value(each[0])][:_SHOWN]

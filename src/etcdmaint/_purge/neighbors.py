@@ -1,7 +1,9 @@
-"""Finds what a compaction copies after a purge or a rewrite: the values that share pages with deleted ones.
+"""Bounds what a compaction copies after a purge or a rewrite: the values that share pages with removed ones.
 
-etcd's file is sorted by revision, and both go in that order. So only values whose revisions lie
-between those of the deleted objects are copied, and a few at both ends.
+A compaction copies each page from which it removes a revision, with the *neighbors* on that page. etcd's file
+is sorted by revision, and a purge or a rewrite takes its objects in that order. So only the values in the
+*gaps* between those objects are copied, and a few at both ends. The bound says how many objects one batch may
+take.
 """
 
 from __future__ import annotations
@@ -20,14 +22,18 @@ from etcdmaint.storage.usage import size_of
 
 
 class _Gap(NamedTuple):
-    """In bytes. `object` follows the gap. `earlier` is the most of earlier gaps that can come beside it."""
+    """The values that stay between two deleted objects. All fields are in bytes."""
 
     object: int
+    """The size of the deleted object that follows the gap."""
     copied_before: int
+    """The sum of `copied` over all earlier gaps."""
     copied: int
+    """The most that is copied of this gap."""
     earlier: int
+    """The most of the earlier gaps' values that can become neighbors, once the objects between are removed."""
     last_page: int
-    """The last values that stay before the object."""
+    """The size of the last few values that stay before the object."""
 
 
 class Neighbors:
@@ -41,23 +47,24 @@ class Neighbors:
         self._slack = slack
         self._revisions = revisions
         self._values = PackedRows()
-        # The most that was written in one transaction with an object. Their order in the file is not known.
-        self._with_one = 0
+        # The most that was written in the same transaction as an object. The order within one is not known.
+        self._max_transaction_bytes = 0
 
     def take(self, entries: Iterable[KeyValue]) -> None:
-        """Note where these values lie. All of the store must be given before `copied` is called."""
+        """Record the revision and size of these values. Give it the whole store before calling `copied`."""
         self._values.extend((entry.mod_revision, size_of(entry)) for entry in entries)
 
     def copied(self, first: int, end: int) -> int:
         """Return the most bytes that are copied for the objects with the numbers `first` to `end` - 1."""
         gaps = self._gaps
         # The pages at both ends also hold objects of other portions, and the gaps between those.
-        low, high = max(0, first - NEIGHBORS), min(len(gaps) - 1, end + NEIGHBORS)
+        low = max(0, first - NEIGHBORS)
+        high = min(len(gaps) - 1, end + NEIGHBORS)
         in_gaps = gaps[high].copied_before + gaps[high].copied - gaps[low].copied_before
         # Once the earlier objects are removed, any value before them can be a neighbor.
         before = max(sum(gap.object for gap in gaps[low:first]), gaps[low].earlier)
         after = sum(gap.object for gap in gaps[end:high])
-        return in_gaps + before + after + 2 * (copied_beside(0) + self._with_one)
+        return in_gaps + before + after + 2 * (copied_beside(0) + self._max_transaction_bytes)
 
     def object_sizes(self) -> Iterator[int]:
         """Yield what each object takes in the file, and then 0."""
@@ -72,28 +79,49 @@ class Neighbors:
         return PackedList(self._measure_gaps(), _Gap._make)
 
     def _measure_gaps(self) -> Iterator[_Gap]:
+        """Walk the store's values and the objects' revisions together, and yield the gap before each object.
+
+        A last gap follows the last object.
+        """
         values = self._values.drain()
-        value, before, total, most = next(values, None), 0, 0, 0
-        last = deque[int](maxlen=NEIGHBORS)
+        value = next(values, None)
+        copied_before = 0
+        earlier_bytes = 0
+        largest_earlier = 0
+        last_staying = deque[int](maxlen=NEIGHBORS)
         for revision, objects in groupby(chain(self._revisions, [math.inf])):
-            together, size, largest = list[int](), 0, 0
+            same_revision = list[int]()
+            gap_bytes = 0
+            largest = 0
             while value and value[0] <= revision:
                 if value[0] == revision:
-                    together.append(value[1])
+                    same_revision.append(value[1])
                 else:
-                    size, largest = size + value[1], max(largest, value[1])
-                    last.append(value[1])
+                    gap_bytes = gap_bytes + value[1]
+                    largest = max(largest, value[1])
+                    last_staying.append(value[1])
                 value = next(values, None)
-            self._with_one = max(self._with_one, sum(together[1:]))
+            # Values are sorted by revision and then by size, so the smallest of a transaction come first.
+            self._max_transaction_bytes = max(self._max_transaction_bytes, sum(same_revision[1:]))
             # The largest of a transaction may be those that stay, each between deleted ones.
-            number = sum(1 for _ in objects)
-            staying = together[number:]
-            last.extend(staying)
-            # A gap is touched from both sides.
-            copied = min(size, 2 * copied_beside(largest)) + sum(staying)
-            copied += self._slack * (bool(size) + min(number, len(staying)))
-            size, largest = size + sum(staying), max([largest, *staying])
-            for own in islice(chain(together, repeat(0)), number):
-                yield _Gap(own, before, copied, min(total, NEIGHBORS * most), sum(last))
-                before, total, most = before + copied, total + size, max(most, largest)
-                copied = size = 0
+            object_count = sum(1 for _ in objects)
+            staying = same_revision[object_count:]
+            last_staying.extend(staying)
+            # Only the values at a gap's two ends share a page with a deleted object.
+            copied = min(gap_bytes, 2 * copied_beside(largest)) + sum(staying)
+            copied += self._slack * (bool(gap_bytes) + min(object_count, len(staying)))
+            gap_bytes = gap_bytes + sum(staying)
+            largest = max([largest, *staying])
+            for object_bytes in islice(chain(same_revision, repeat(0)), object_count):
+                yield _Gap(
+                    object_bytes,
+                    copied_before,
+                    copied,
+                    min(earlier_bytes, NEIGHBORS * largest_earlier),
+                    sum(last_staying),
+                )
+                copied_before = copied_before + copied
+                earlier_bytes = earlier_bytes + gap_bytes
+                largest_earlier = max(largest_earlier, largest)
+                # Further objects of the same revision have no gap before them.
+                copied = gap_bytes = 0

@@ -1,4 +1,6 @@
-"""Tells where an object comes from: the client that has created it, and the tool that declares it. Pure.
+"""Finds where an object comes from: the client that has created it, and the tool that declares it. Pure.
+
+Either might create the object again after a purge. `outline` calls this for each object that it reads.
 
 Kubernetes records neither, so both are read from metadata.managedFields. Labels prove nothing, since
 controllers pass them on. They pass on annotations too, so one counts only if it names that very object.
@@ -15,6 +17,7 @@ from typing import Final, NamedTuple
 LAST_APPLIED: Final = "kubectl.kubernetes.io/last-applied-configuration"
 TRACKING_ID: Final = "argocd.argoproj.io/tracking-id"
 
+# Each tool, with a pattern for the names of its field managers.
 _TOOLS: Final = {
     # k3s names its own helm-controller after the node.
     "Helm": r"[Hh]elm(_.*)?|helm-controller@.*|terraform-provider-helm.*|fleetagent",
@@ -38,6 +41,7 @@ class Manager(NamedTuple):
     is_first: bool
 
 
+# The strongest sign comes first. Each narrows the candidates that the earlier ones have left.
 _SIGNS_OF_THE_CREATOR: Final[tuple[Callable[[Manager], bool], ...]] = (
     lambda manager: b'"f:generateName"' in manager.fields,
     lambda manager: b'"f:spec"' in manager.fields,
@@ -48,17 +52,21 @@ _SIGNS_OF_THE_CREATOR: Final[tuple[Callable[[Manager], bool], ...]] = (
 
 def creator_among(managers: Sequence[Manager]) -> str:
     """Return the manager that has created an object; "" unless the signs single one out."""
-    left = [each for each in managers if each.name not in _NO_CREATORS]
+    candidates = [each for each in managers if each.name not in _NO_CREATORS]
     for has_sign in _SIGNS_OF_THE_CREATOR:
-        found = list(filter(has_sign, left))
-        if len(found) == 1:
-            return found[0].name
-        left = found or left
+        with_sign = list(filter(has_sign, candidates))
+        if len(with_sign) == 1:
+            return with_sign[0].name
+        candidates = with_sign or candidates
     return ""
 
 
 def is_certain(creator: str, managers: Sequence[Manager]) -> bool:
-    """Whether it cannot be a client that has only added a label at once, or has changed the spec later."""
+    """Return whether this manager surely created the object.
+
+    It did if it owns the generated name, or owns the spec and has not written since the creation. Any other may
+    be a client that has only added a label at once, or has changed the spec later.
+    """
     return any(
         b'"f:generateName"' in each.fields or (each.is_first and b'"f:spec"' in each.fields)
         for each in managers
@@ -90,6 +98,7 @@ def _tool_of(manager: str, applies: bool) -> str:
 
 
 def _may_name(manifest: str, kind: str, name: str) -> bool:
+    """Return whether a last-applied manifest is that of this object. One that cannot be parsed may be."""
     try:
         applied = json.loads(manifest)
         return (applied["kind"], applied["metadata"].get("name")) == (kind, name)

@@ -1,7 +1,9 @@
-"""Deletes objects in portions that etcd's file has room for.
+"""Deletes objects in portions that etcd's file has room for, and compacts when the room runs out.
 
-A round is the portions between two compactions. Its compaction frees both revisions of each removed object,
-so the next round can be larger.
+To delete a Pod, or an object with finalizers, the API server first writes it once more. The object is then
+*terminating* until its key is removed. A *portion* is the deletions between two measurements of etcd. A *batch*
+is the portions between two compactions. Its compaction frees both revisions of each removed object, so the next
+batch can be larger. The loop itself is in the base class `Portions`, which calls the methods here.
 """
 
 from __future__ import annotations
@@ -43,7 +45,7 @@ class PurgeEnd(Enum):
 
 
 class PortionDeleter(Protocol):
-    """What a purge in portions does to the cluster."""
+    """The requests that a purge in portions sends to the cluster. `storage purge` provides them."""
 
     async def usage(self) -> QuotaUsage:
         """Measure etcd, with all that was written."""
@@ -55,19 +57,19 @@ class PortionDeleter(Protocol):
         """Whether etcd no longer has this object."""
 
     async def read_neighbors(self, neighbors: Neighbors) -> None:
-        """Hand it every value of the store."""
+        """Scan the store, and pass every value to `neighbors`."""
 
     async def compact(self) -> None:
-        """Return when the old revisions are gone."""
+        """Compact, and return when the old revisions are gone."""
 
 
 @dataclass
 class PortionedPurge(Portions[PendingDeletion]):
     """Deletes `objects`, which are sorted by revision.
 
-    While no deleted object is removed, a round ends after `round_patience` seconds. Where etcd has no room to
-    keep such objects, the purge ends after `patience` seconds more. `history` is the number of revisions that
-    are not compacted.
+    Before it compacts, it waits up to `round_patience` seconds for a terminating object to be removed. If a
+    whole batch stays, and etcd has no room for more such objects, it waits `patience` seconds more, and then
+    gives up. `history` is the number of revisions that are not compacted.
     """
 
     objects: Sequence[PendingDeletion]
@@ -75,25 +77,27 @@ class PortionedPurge(Portions[PendingDeletion]):
     clock: Clock
     round_patience: float
     patience: float
-    _next: int = 0
+    _next_index: int = 0
     _neighbors: Neighbors | None = None
-    # Deleted in this round, and not yet seen to be removed. A compaction may copy their new revisions.
+    # Deleted in this batch, and not yet seen to be removed. A compaction may copy their new revisions.
     _terminating: deque[PendingDeletion] = field(default_factory=deque)
     history: int = 0
     most_in_portion: int = Portions.most_in_portion
 
     def __post_init__(self) -> None:
         super().__init__(self.history)
-        self._terminating_bytes = self._deleted = 0
-        self._owners = [at for at, each in enumerate(self.objects) if each.has_dependents]
+        self._terminating_bytes = self._previous_batch_size = 0
+        self._owner_indexes = [at for at, each in enumerate(self.objects) if each.has_dependents]
         self._round = PurgeRound(QuotaUsage(), 0)
-        self._is_compacted = self._is_last = self._uses_free_pages = False
+        self._has_compacted = self._rest_fits = self._uses_free_pages = False
         self._end = PurgeEnd.NO_ROOM
 
     async def run(self) -> PurgeEnd:
         """Delete as much as fits, compact, and go on. Raises what the deleter raises."""
         await self._refresh()
         reserve = purge_reserve(self._usage)
+        # Several batches are needed. Free the earlier history first, and learn what their compactions will
+        # copy.
         if not self._has_room_for(self.objects):
             await self._compact()
             self._neighbors = Neighbors(each.revision for each in self.objects)
@@ -104,22 +108,25 @@ class PortionedPurge(Portions[PendingDeletion]):
         if not await self._write_in_portions(self.objects):
             return self._end
         await self._refresh()
-        while self._is_compacted and await self._wait_for_removal(self.round_patience):
+        # Where room was short, go on waiting for as long as terminating objects are being removed.
+        while self._has_compacted and await self._wait_for_removal(self.round_patience):
             pass
         return PurgeEnd.DONE
 
     def _plan_round(self, reserve: int) -> None:
+        """Begin a batch that leaves `reserve` bytes of the quota to other clients."""
         self._terminating.clear()
         self._terminating_bytes = 0
         self._round = PurgeRound(self._usage, reserve)
-        self._is_last = self._has_room_for(self.objects[self._next :])
+        self._rest_fits = self._has_room_for(self.objects[self._next_index :])
 
     async def _compact(self) -> None:
         await self.deleter.compact()
-        self._is_compacted = True
+        self._has_compacted = True
         await self._begin_round()
 
     async def _measure(self) -> QuotaUsage:
+        """Measure etcd, and forget the oldest terminating objects that have been removed."""
         usage = await self.deleter.usage()
         while self._terminating and await self.deleter.is_removed(self._terminating[0]):
             self._terminating.popleft()
@@ -134,32 +141,46 @@ class PortionedPurge(Portions[PendingDeletion]):
 
     async def _send(self, portion: Sequence[PendingDeletion]) -> None:
         await self.deleter.write(portion)
-        self._next += len(portion)
+        self._next_index += len(portion)
         self._terminating += portion
 
     def _room(self, size: int, items: int) -> float:
-        first, end = self._next - self._written, self._next + items
-        if not (self._is_last or end == first + 1 or self._round.leaves_room(self._usage, size)):
+        """Return the bytes that can be written, if this batch grows by so many `items` of `size` bytes in all.
+
+        That leaves room for what the batch's compaction will copy.
+        """
+        first = self._next_index - self._written
+        end = self._next_index + items
+        # A batch leaves room for later ones, unless it is the last, or has only one object.
+        if not (self._rest_fits or end == first + 1 or self._round.leaves_room(self._usage, size)):
             return 0
         copied = math.inf
-        # Where the revisions of dependents lie is not known.
-        if self._neighbors and bisect_left(self._owners, end) == bisect_left(self._owners, first):
+        # The neighbors bound the copies only in a batch without owners: where dependents lie is not known.
+        if self._neighbors and bisect_left(self._owner_indexes, end) == bisect_left(
+            self._owner_indexes, first
+        ):
             copied = self._neighbors.copied(first, end) + self._terminating_bytes + size
         return self._round.room_after(self._usage, size, end - first, copied)
 
     async def _make_room(self, left: Sequence[PendingDeletion]) -> bool:
+        """End the batch: wait for removals, or compact. Return False to give up."""
         if await self._wait_for_removal(self.round_patience):
             await self._refresh()
             return True
         deleted = self._written
-        if self._is_compacted and not deleted:
+        # Not even one object fits after a compaction. Only a smaller reserve can help.
+        if self._has_compacted and not deleted:
             before = self._round.reserve
             self._plan_round(self._next_reserve(deleted))
             return self._round.reserve < before
-        size = sum(each.size for each in self.objects[self._next - deleted : self._next])
+        size = sum(
+            each.size for each in self.objects[self._next_index - deleted : self._next_index]
+        )
+        # If the file grew by less than half of what was written, etcd has reused freed pages.
         self._uses_free_pages = self._round.start.spare - self._usage.spare < size / 2
         await self._compact()
-        # Objects that stay are only written again, and that is done within the usual room.
+        # No object of this batch was removed, so it has freed nothing. Go on only if the next object fits
+        # without a smaller reserve, or once objects are removed after all.
         if 0 < deleted == len(self._terminating) and not self._has_room_for(left[:1]):
             if not await self._wait_for_removal(self.patience):
                 self._end = PurgeEnd.NOT_REMOVED
@@ -168,23 +189,24 @@ class PortionedPurge(Portions[PendingDeletion]):
                 pass
             await self._compact()
         self._plan_round(self._next_reserve(deleted))
-        self._deleted = deleted
+        self._previous_batch_size = deleted
         return True
 
     def _next_reserve(self, deleted: int) -> int:
-        """Return the reserve after a round of so many deletions: a smaller one if rounds no longer grow.
+        """Return the reserve after a batch of so many deletions: a smaller one if batches no longer grow.
 
-        The file never shrinks, and each compaction may have grown it by a page of large values. But where
-        etcd writes into the freed pages, other clients have those.
+        The file never shrinks, and each compaction may have grown it by a page of large values. The reserve
+        shrinks only while etcd writes into freed pages, because other clients can then use those too.
         """
         reserve = self._round.reserve
-        if not self._uses_free_pages or deleted > self._deleted:
+        if not self._uses_free_pages or deleted > self._previous_batch_size:
             return reserve
         return smaller_purge_reserve(self._usage, reserve)
 
     async def _wait_for_removal(self, seconds: float) -> bool:
         """Return whether any terminating object is removed within so many seconds."""
-        before, deadline = len(self._terminating), self.clock.monotonic() + seconds
+        before = len(self._terminating)
+        deadline = self.clock.monotonic() + seconds
         while self._terminating:
             self._terminating = deque(
                 [each for each in self._terminating if not await self.deleter.is_removed(each)]

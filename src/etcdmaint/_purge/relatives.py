@@ -1,4 +1,8 @@
-"""Reads what `disposable` needs to know about the owners and the dependents of a purge's objects."""
+"""Reads the owners and the dependents of a purge's objects from etcd, and applies `disposable` to them.
+
+The rules in `disposable` are pure. They need to know whether an object's owners may still act, and whether the
+garbage collector would delete anything that must stay. `storage purge --disposable` and `diagnose` ask here.
+"""
 
 from __future__ import annotations
 
@@ -20,16 +24,17 @@ from etcdmaint.objects._finished import PODS
 from etcdmaint.storage._packed_rows import PackedRows
 from etcdmaint.storage.scan import Span
 
-_AT_ONCE: Final = 16
-# The Jobs of one schedule share one.
+_READS_AT_ONCE: Final = 16
+# Saves memory: all Jobs of one schedule have an equal Ancestor, and so share one.
 _shared_ancestor = lru_cache(maxsize=1024)(Ancestor)
 
 
 class Relatives(Dependents):
     """The owners and dependents of the objects of one `kind`, in one `namespace` or in all ("").
 
-    First `take` all of `others`, then `link_others`, and then `take_own` each object of the purge's own keys.
-    `creator` is the client whose flood is meant. Its coroutines raise EtcdError and KmsUnavailable.
+    Fill it in this order: pass the values in the ranges of `others` to `take`, call `link_others`, and pass
+    each object of the purged resource to `take_own`. `creator` is the client that `--creator` names, or "". Its
+    coroutines raise EtcdError and KmsUnavailable.
     """
 
     def __init__(
@@ -46,35 +51,41 @@ class Relatives(Dependents):
         super().__init__(kind, namespace, keyspace, decrypt_for, namespaced=namespaced)
         self.creator = creator
         self._read = read
-        self._stored = CustomResources(read, keyspace, decrypt_for)
-        self._needed = set[bytes]()
+        self._custom_resources = CustomResources(read, keyspace, decrypt_for)
+        self._keys_that_must_stay = set[bytes]()
+        # By namespace: how many objects of each resource could not be read.
         self._unreadable: defaultdict[str, Counter[Resource]] = defaultdict(Counter)
         self._owners: dict[str, Ancestor | MissingOwner] = {}
         self._unread_owners = set[tuple[str, Owner]]()
+        # The UIDs of the objects that one of the purged kind owns, at any depth.
         self._uids_below = set[str]()
         # Millions of objects can have owners of other kinds, and few of those are below one of ours.
         self._unlinked = PackedRows()
 
     async def others(self, own: Span) -> tuple[Span, ...]:
-        """Return where dependents can be, beside the `own` keys. An owner has none in another namespace."""
+        """Return the ranges of keys in which dependents can be, apart from the purged resource's `own`.
+
+        An owner has no dependent in another namespace, so those keys are left out.
+        """
         if not self._namespace:
             return self.spans_beside(own)
         elsewhere: list[Span] = []
         for folder in await self._folders():
             inside = folder + f"{self._namespace}/".encode("utf-8", "surrogateescape")
             elsewhere += [(folder, inside), (prefix_end(inside), prefix_end(folder))]
-        slots = asyncio.Semaphore(_AT_ONCE)
+        slots = asyncio.Semaphore(_READS_AT_ONCE)
 
         async def has_keys(span: Span) -> bool:
             async with slots:
                 return bool((await self._read(*span, count_only=True)).count)
 
         # Most are empty, and a scan would ask for one after the other.
-        left = self.spans_beside(own, elsewhere=elsewhere)
-        used = await asyncio.gather(*map(has_keys, left))
-        return tuple(span for span, is_used in zip(left, used, strict=True) if is_used)
+        candidates = self.spans_beside(own, elsewhere=elsewhere)
+        used = await asyncio.gather(*map(has_keys, candidates))
+        return tuple(span for span, is_used in zip(candidates, used, strict=True) if is_used)
 
     async def _folders(self) -> list[bytes]:
+        """Return the key prefix of every built-in and custom resource."""
         folders = self._keyspace.built_in_prefixes()
         prefix = self._keyspace.prefix(*DEFINITIONS)
         for entry in (await self._read(prefix, prefix_end(prefix), keys_only=True)).kvs:
@@ -83,7 +94,7 @@ class Relatives(Dependents):
         return [*folders, prefix]
 
     def add(self, at: Location, entry: KeyValue, outline: Outline | None) -> None:
-        """Note an object as a dependent, and a Job or a run also as an owner."""
+        """Record an object as a dependent. A Job or a workflow run is also cached as a possible owner."""
         super().add(at, entry, outline)
         resource = (at.group, at.resource)
         if outline is None:
@@ -92,17 +103,19 @@ class Relatives(Dependents):
         if outline.owners and not disposable.may_go_with_its_owner(
             at, outline, creator=self.creator
         ):
-            self._needed.add(entry.key)
+            self._keys_that_must_stay.add(entry.key)
         # There can be one for each Pod, and each lookup would be a request of its own.
         row = disposable.ROWS.get(resource)
         if row and row.runs and resource != PODS:
-            name = _name(at.namespace, at.group, disposable.KINDS[resource], at.name)
+            name = _owner_key(at.namespace, at.group, disposable.KINDS[resource], at.name)
             self._owners[name] = _ancestor(outline)
 
     def _is_below(self, owners: tuple[Owner, ...]) -> bool:
+        """Return whether any of these owners is of the purged kind, or is known to be a dependent of one."""
         return any(each.kind in self._spellings or each.uid in self._uids_below for each in owners)
 
     def _link(self, at: Location, dependent: Dependent, owners: tuple[Owner, ...]) -> None:
+        """Index a dependent of the purged kind. Keep any other for `link_others`: its owner may come later."""
         if self._is_below(owners):
             self._uids_below.add(dependent.uid)
             super()._link(at, dependent, owners)
@@ -111,10 +124,11 @@ class Relatives(Dependents):
 
     def link_others(self) -> None:
         """Find the dependents that were taken before their owners, and forget all unrelated objects."""
-        known = 0
+        uids_before = 0
         linked = set[bytes]()
-        while known < len(self._uids_below):
-            known = len(self._uids_below)
+        # Each pass can find one more level of dependents.
+        while uids_before < len(self._uids_below):
+            uids_before = len(self._uids_below)
             for key, revision, uid, size, owners in self._unlinked:
                 if key not in linked and not self._uids_below.isdisjoint(owners):
                     linked.add(key)
@@ -124,27 +138,31 @@ class Relatives(Dependents):
         self._unlinked = PackedRows()
 
     def take_own(self, at: Location, entry: KeyValue, outline: Outline | None) -> None:
-        """Note one of the purge's own objects if another of them may own it. There can be millions."""
+        """Record an object of the purged resource only if another one may own it. There can be millions."""
         if outline is None or self._is_below(outline.owners):
             self.add(at, entry, outline)
 
     async def objections(
         self, objects: Sequence[tuple[Location, Outline | None]], *, in_etcd: bool
     ) -> list[Objection | None]:
-        """Ask `why_it_stays` for each. It is asked again until all owners that it wants have been read."""
+        """Return the result of `why_it_stays` for each object.
+
+        That function cannot read. So the owners that it has asked for are read, and it is called again, until
+        none is missing.
+        """
         while True:
-            found = [
+            results = [
                 disposable.why_it_stays(*each, self._find, creator=self.creator, in_etcd=in_etcd)
                 for each in objects
             ]
             if not self._unread_owners:
-                return found
-            await self._stored.learn_kinds(owner for _, owner in self._unread_owners)
-            await asyncio.gather(*(self._read_owners() for _ in range(_AT_ONCE)))
+                return results
+            await self._custom_resources.learn_kinds(owner for _, owner in self._unread_owners)
+            await asyncio.gather(*(self._read_owners() for _ in range(_READS_AT_ONCE)))
 
     def objection_of_dependents(self, at: Location) -> Objection | None:
-        """Ask `why_its_dependents_keep_it`, after all objects were taken."""
-        keys = (each.key for each in self.below(at) if each.key in self._needed)
+        """Return the objection to deleting an object because of its dependents. Call it after the scan."""
+        keys = (each.key for each in self.below(at) if each.key in self._keys_that_must_stay)
         needed = set(filter(None, map(self._keyspace.resource, keys)))
         return disposable.why_its_dependents_keep_it(needed, self._unreadable.get(at.namespace, ()))
 
@@ -166,7 +184,8 @@ class Relatives(Dependents):
         return Counter(filter(None, map(self._keyspace.resource, keys))), unreadable
 
     def _find(self, namespace: str, owner: Owner) -> Ancestor | MissingOwner:
-        name = _name(namespace, owner.group, owner.kind, owner.name)
+        """Return a cached owner. An unread one is queued for `_read_owners`, and counts as unknown."""
+        name = _owner_key(namespace, owner.group, owner.kind, owner.name)
         if name not in self._owners:
             self._unread_owners.add((namespace, owner))
         return self._owners.get(name, MissingOwner.UNKNOWN)
@@ -174,14 +193,14 @@ class Relatives(Dependents):
     async def _read_owners(self) -> None:
         while self._unread_owners:
             namespace, owner = self._unread_owners.pop()
-            may_exist, outline = await self._stored.owner(namespace, owner)
+            may_exist, outline = await self._custom_resources.owner(namespace, owner)
             missing = MissingOwner.UNKNOWN if may_exist else MissingOwner.GONE
-            name = _name(namespace, owner.group, owner.kind, owner.name)
+            name = _owner_key(namespace, owner.group, owner.kind, owner.name)
             self._owners[name] = _ancestor(outline) if outline else missing
 
 
-def _name(namespace: str, group: str, kind: str, name: str) -> str:
-    """One string takes less memory than its parts."""
+def _owner_key(namespace: str, group: str, kind: str, name: str) -> str:
+    """Return an owner's key in the cache. One string takes less memory than a tuple of its parts."""
     return f"{namespace}/{group}/{kind}/{name}"
 
 

@@ -1,7 +1,8 @@
-"""Tells who asks for the runs of Argo Workflows and Tekton, by a sample of runs or of what they own. Pure.
+"""Finds out who submits the workflow runs of Argo or Tekton, from a sample of runs or of what they own. Pure.
 
-Their controller writes each run last, and creates its Pods, but it only runs what others submit. This chooses
-only the advice: a label can be copied, so it never decides what a purge takes.
+Their controller writes each run last, and creates its Pods, so it looks like the writer that fills etcd. But it
+only runs what a *submitter* asks for: a schedule, a trigger or a client. `diagnose` names that one instead.
+This chooses only the advice: a label can be copied, so it never decides what a purge takes.
 
 Sources: workflow/common/convert.go, workflow/cron, workflow/creator and workflow/util in argo-workflows
 f016ad89; pkg/resources/create.go in tektoncd/triggers 08890297; the triggers of Argo Events.
@@ -28,12 +29,12 @@ from etcdmaint.storage.attribution import escaped
 
 MAX_OWNER_DEPTH: Final = 3
 """How many owners are read above an object: a TaskRun, its PipelineRun, and one that has started that."""
-# Each may cost a read of a large owner.
-_SAMPLE: Final = 31
-# A run is itself the cause with so many of the sample, which at most six can have.
-_LARGE_SHARE: Final = 5
-# A short watch sees only a few runs of any flood, but each of them only a few times.
-_OFTEN: Final = 8
+# The sample is small, because each of its objects may cost a read of a large owner.
+_SAMPLE_SIZE: Final = 31
+# A run is itself the cause if it was drawn so often. At most six runs can be, in a sample of 31.
+_MIN_RUNAWAY_DRAWS: Final = 5
+# It must also have so many objects or writes. A short watch sees few runs of any flood, but each only rarely.
+_MIN_RUNAWAY_OBJECTS: Final = 8
 
 
 class WorkflowEngine(NamedTuple):
@@ -43,7 +44,7 @@ class WorkflowEngine(NamedTuple):
     managers: tuple[str, ...]
 
     def has_part_in_runs(self, writer: str) -> bool:
-        """Whether it is one of these programs, or the agent of a node."""
+        """Return whether a writer is one of the engine's programs, or the agent of a node."""
         return writer in (*self.managers, *_NODE_AGENTS)
 
 
@@ -56,6 +57,7 @@ _RUNS: Final = {
     if row.runs and row.group in _ENGINES
 }
 _NODE_AGENTS: Final = ("kubelet", "k3s")
+# The label that each kind of trigger puts on the runs that it creates.
 _TRIGGERS: Final = {
     "events.argoproj.io/sensor": "Sensor",
     "workflows.argoproj.io/workflow-event-binding": "WorkflowEventBinding",
@@ -93,10 +95,10 @@ class Submitter(NamedTuple):
 
 @dataclass(frozen=True, slots=True)
 class WorkflowRuns:
-    """The runs behind a group of objects. Each of the `sample` stands for an equal share of its bytes.
+    """A sample of the workflow runs behind a group of objects. Each entry represents an equal share of bytes.
 
-    A Location in it is a run that has to be read first.
-    `seen` counts the objects or writes that it was drawn from.
+    An entry is the run's submitter, or the Location of a run that still has to be read. `seen` counts the
+    objects or writes from which the sample was drawn.
     """
 
     engine: WorkflowEngine
@@ -109,41 +111,46 @@ class WorkflowRuns:
         return {each for each in self.sample if isinstance(each, Location)}
 
     def with_owners(self, owners: Mapping[Location, Outline | None]) -> WorkflowRuns:
-        """Go up by one owner. Of one that is missing or cannot be read, no submitter is known."""
+        """Replace each unread run by its submitter, or by the run that owns it.
+
+        For a run that is missing from `owners`, or cannot be read, the submitter is unknown.
+        """
         sample = (
-            _behind(each, owners.get(each)) if isinstance(each, Location) else each
+            _submitter_or_owner(each, owners.get(each)) if isinstance(each, Location) else each
             for each in self.sample
         )
         return replace(self, sample=tuple(sample))
 
     @property
     def runaways(self) -> list[str]:
-        """The few unfinished runs that have over half of the sample, if there are such."""
+        """The few unfinished runs that together have over half of the sample, or an empty list."""
         counts = Counter(each.run for each in self.sample if isinstance(each, Submitter))
         large = [
             run
             for run, number in counts.items()
-            if run and number >= _LARGE_SHARE and number * self.seen >= _OFTEN * _SAMPLE
+            if run
+            and number >= _MIN_RUNAWAY_DRAWS
+            and number * self.seen >= _MIN_RUNAWAY_OBJECTS * _SAMPLE_SIZE
         ]
-        return sorted(large) if 2 * sum(counts[run] for run in large) > _SAMPLE else []
+        return sorted(large) if 2 * sum(counts[run] for run in large) > _SAMPLE_SIZE else []
 
     @property
     def submitter(self) -> Submitter:
-        """What over half of the sample have in common."""
-        known = [each for each in self.sample if isinstance(each, Submitter)]
+        """A submitter with each field on which over half of the sample agree."""
+        submitters = [each for each in self.sample if isinstance(each, Submitter)]
 
-        def most(names: Iterable[str]) -> str:
+        def majority(names: Iterable[str]) -> str:
             counts = Counter(names).items()
             return next((name for name, number in counts if 2 * number > len(self.sample)), "")
 
-        kind = most(each.kind for each in known)
-        clients = [each for each in known if each.kind == kind]
+        kind = majority(each.kind for each in submitters)
+        clients = [each for each in submitters if each.kind == kind]
         return Submitter(
-            most(each.resource for each in known),
+            majority(each.resource for each in submitters),
             kind,
-            most(each.name for each in clients),
-            most(each.user for each in clients),
-            most(each.manager for each in clients),
+            majority(each.name for each in clients),
+            majority(each.user for each in clients),
+            majority(each.manager for each in clients),
         )
 
 
@@ -153,24 +160,34 @@ def is_workflow_run(group: str, kind: str) -> bool:
 
 
 def runs_behind(objects: Sequence[SampledObject]) -> WorkflowRuns | None:
-    """Return None unless over half of the weight is in the runs of one engine, or in what those own."""
-    ends = list(accumulate(each.weight for each in objects))
-    if not ends or not ends[-1]:
+    """Sample the runs that these objects are, or belong to.
+
+    Return None unless the runs of one engine have over half of the weight.
+    """
+    running_weights = list(accumulate(each.weight for each in objects))
+    if not running_weights or not running_weights[-1]:
         return None
-    places = ((number + 0.5) * ends[-1] / _SAMPLE for number in range(_SAMPLE))
-    sample = [objects[bisect_right(ends, place)] for place in places]
+    # Draw at even steps of the weight, so that a large object is drawn more often.
+    offsets = (
+        (number + 0.5) * running_weights[-1] / _SAMPLE_SIZE for number in range(_SAMPLE_SIZE)
+    )
+    sample = [objects[bisect_right(running_weights, offset)] for offset in offsets]
     engine, number = Counter(map(_engine_of, sample)).most_common(1)[0]
-    if engine is None or 2 * number <= _SAMPLE:
+    if engine is None or 2 * number <= _SAMPLE_SIZE:
         return None
     behind = (
-        _behind(each.at, each.outline) if _engine_of(each) is engine else Submitter()
+        _submitter_or_owner(each.at, each.outline) if _engine_of(each) is engine else Submitter()
         for each in sample
     )
     return WorkflowRuns(engine, tuple(behind), len(objects))
 
 
 def runs_written_by(objects: Sequence[SampledObject], writer: str) -> WorkflowRuns | None:
-    """The same for writes. Another client that keeps changing runs is itself the cause."""
+    """Sample the runs behind these writes, as `runs_behind` does.
+
+    Return None if the `writer` is another client that keeps changing runs, since it is then the cause itself. A
+    client that creates many runs counts as their submitter.
+    """
     runs = runs_behind(objects)
     if runs is None or runs.engine.has_part_in_runs(writer):
         return runs
@@ -180,7 +197,10 @@ def runs_written_by(objects: Sequence[SampledObject], writer: str) -> WorkflowRu
 
 
 def runs_by_names(resource: Resource, writer: str) -> WorkflowRuns | None:
-    """The same without a sample. Tekton's controller has a name that many programs have."""
+    """Guess the engine from the names of a resource and its writer, where there is no sample.
+
+    Only Argo is recognized behind Pods and Events: Tekton's controller has a name that many programs have.
+    """
     if resource in (PODS, EVENTS):
         return WorkflowRuns(ARGO) if writer == ARGO.managers[0] else None
     engine = _ENGINES[resource[0]] if resource in _RUNS.values() else None
@@ -190,6 +210,7 @@ def runs_by_names(resource: Resource, writer: str) -> WorkflowRuns | None:
 
 
 def _engine_of(each: SampledObject) -> WorkflowEngine | None:
+    """Return the engine of an object that is a run, or whose controller is one."""
     if (each.at.group, each.at.resource) in _RUNS.values():
         return _ENGINES[each.at.group]
     run = _run_above(each.at, each.outline) if each.outline else None
@@ -197,40 +218,43 @@ def _engine_of(each: SampledObject) -> WorkflowEngine | None:
 
 
 def _run_above(at: Location, outline: Outline) -> Location | None:
+    """Return the run that controls an object, or None."""
     owner = outline.controller
     if owner and (resource := _RUNS.get((owner.group, owner.kind))):
         return Location(*resource, at.namespace, owner.name)
     return None
 
 
-def _behind(at: Location, outline: Outline | None) -> Submitter | Location:
+def _submitter_or_owner(at: Location, outline: Outline | None) -> Submitter | Location:
+    """Return the run that controls this object, which has to be read next, or else the object's submitter."""
     if outline is None:
         return Submitter()
     return _run_above(at, outline) or _submitter_of(at, outline)
 
 
 def _submitter_of(at: Location, run: Outline) -> Submitter:
+    """Return who has submitted a run: by its owner, by a trigger's label, or else its creator."""
     controller = _ENGINES[at.group].managers[0]
     name = "" if run.ending else f"{KINDS[at.group, at.resource]}/{escaped(at.name)}"
-    found = Submitter(named(at.group, at.resource), run=name)
-    # A run whose creator has the controller's name could not be told from the controller's own work.
+    submitter = Submitter(named(at.group, at.resource), run=name)
+    # A run whose creator has the controller's name cannot be distinguished from the controller's own work.
     if run.certain_creator != controller:
-        found = found._replace(manager=run.certain_creator)
+        submitter = submitter._replace(manager=run.certain_creator)
     labels = {name: value for name, value in run.labels.items() if is_label_value(value) and value}
     users = (f"{label}={labels[label]}" for label in _USERS if label in labels)
-    client = found._replace(user=next(users, ""))
+    client = submitter._replace(user=next(users, ""))
     # `argo resubmit` copies the owners and the labels of the first run.
     if _RESUBMITTED in labels:
         return client
     owner = run.controller
     if owner and owner.kind == "CronWorkflow":
-        if not found.manager and _is_scheduled(at.name, owner.name):
-            return found._replace(kind=owner.kind, name=owner.name, manager=controller)
+        if not submitter.manager and _is_scheduled(at.name, owner.name):
+            return submitter._replace(kind=owner.kind, name=owner.name, manager=controller)
     elif owner and owner.is_custom and (owner.is_controller or owner[:2] in SCHEDULES):
-        return found._replace(kind=owner.kind, name=owner.name)
+        return submitter._replace(kind=owner.kind, name=owner.name)
     for label, kind in _TRIGGERS.items():
         if label in labels:
-            return found._replace(kind=kind, name=labels[label])
+            return submitter._replace(kind=kind, name=labels[label])
     return client
 
 

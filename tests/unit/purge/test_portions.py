@@ -297,7 +297,7 @@ def test_the_reserve_shrinks_only_if_freed_pages_are_used_and_rounds_do_not_grow
     uses_free_pages, deleted, percent
 ):
     purge = PortionedPurge([], None, FakeClock(), 1.0, 1.0)
-    purge._usage, purge._deleted, purge._uses_free_pages = (
+    purge._usage, purge._previous_batch_size, purge._uses_free_pages = (
         QuotaUsage(80, 100, 4),
         10,
         uses_free_pages,
