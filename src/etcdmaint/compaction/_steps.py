@@ -110,8 +110,9 @@ async def read_voter_history(cluster: ClusterClient, timeout: float | None = Non
 class SteppedCompaction:
     """Compacts one cluster up to `revision`. `timeout` is the seconds for a usual request.
 
-    `run` takes all steps, and `take_all_but_last_step` all but the last. `compacted` is the revision to which any client has
-    compacted. `steps` counts this object's own steps, and `stepped_to` is the revision of its last one.
+    `run` takes all steps, and `take_all_but_last_step` all but the last. `compacted` is the revision to which
+    any client has compacted. `steps` counts this object's own steps, and `stepped_to` is the revision of its
+    last one.
     """
 
     def __init__(self, cluster: ClusterClient, revision: int, store: Store, timeout: float) -> None:
