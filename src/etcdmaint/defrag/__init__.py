@@ -1,12 +1,13 @@
-"""Defragmentation of an etcd cluster: one member at a time, never at the cost of quorum or data.
+"""Defragments an etcd cluster, one member at a time, and never at the cost of quorum or data.
 
-`Sweep` in `sweep` carries out a run that `run` describes. Where to look for what:
+A *run* is one pass over the members, and a *turn* is one member's defragmentation. Begin with `sweep.py`,
+which repeats the steps in `steps.py` until the run ends. `run.py` has the inputs that a caller provides.
 
-- Which run is first? `admission`. Who holds the cluster? `_locking`.
-- May this member begin, and what is checked again at the last moment? `_checks.checklist`.
-- Is a member worth it? `rule`. Which one comes next? `members`. How long may it take? `_duration`.
-- What happens to one member? `defragment`, and `_member.evidence` where its answer was lost.
-- When is NOSPACE disarmed? `alarms`. How does a run end? `steps`.
-- What is written and told of a run? `record`, by `record_writer`.
-- When does an EtcdDefragPolicy make a run, and what does its status say? `scheduling`.
+- Which run goes first? `admission.py`. What keeps other clients off the cluster? `_locking/`.
+- May this member begin, and what is checked again at the last moment? `_checks/checklist.py`.
+- Is a member worth it? `rule.py`. Which one comes next? `members.py`. How long may it take? `_duration/`.
+- Where is Defragment sent? `defragment.py`. What if its answer is lost? `_member/evidence.py`.
+- When is NOSPACE disarmed? `alarms.py`.
+- What is saved and reported of a run? `record.py` and `record_writer.py`.
+- When does an EtcdDefragPolicy create a run, and what does its status say? `scheduling/`.
 """

@@ -1,4 +1,9 @@
-"""Tells a wait for an absent member from one for a member at work, and what to say of the first."""
+"""Classifies the member that a run waits for: it is defragmenting, may be defragmenting, or is absent.
+
+`Admission` decides by that whether the run keeps its concurrency slot, and `Sweep` what the status says. In
+each function, `error` is what has deferred the run, and `lock` gives access to the run's record and connection.
+The member *in flight* is the one that may have been asked to defragment.
+"""
 
 from __future__ import annotations
 
@@ -23,9 +28,9 @@ _NO_ANSWER = frozenset(
 
 
 def counts_as_defragmenting(error: EtcdmaintError, lock: RunLock) -> bool:
-    """Whether the run waits for a member that it has to count as defragmenting.
+    """Return whether the run waits for a member that must be treated as defragmenting.
 
-    Without /metrics, such a member looks like one that hangs. It counts until its turn's timeout.
+    Without /metrics, such a member looks like one that hangs. It then counts until its Defragment times out.
     """
     if isinstance(error, StillAtWork):
         return True
@@ -38,7 +43,7 @@ def counts_as_defragmenting(error: EtcdmaintError, lock: RunLock) -> bool:
 
 
 def may_defragment_unseen(error: EtcdmaintError, lock: RunLock) -> bool:
-    """Whether the member in flight accepts connections, and has no /metrics that would show it at work."""
+    """Return whether the member in flight accepts connections, but has no /metrics to show what it does."""
     row = lock.record.state.in_flight
     if row is None or _had_metrics(row.member_id, lock):
         return False
@@ -55,9 +60,10 @@ def may_defragment_unseen(error: EtcdmaintError, lock: RunLock) -> bool:
 
 
 def _had_metrics(member_id: int, lock: RunLock) -> bool:
-    """Whether the member's /metrics are known to have been readable.
+    """Return whether the member's /metrics are known to have been readable.
 
-    After a restart, only the lock tells. If it does not, the answer is no: that keeps the limit.
+    After a restart of this process, only the lock's value shows that. If it does not, the answer is no, so that
+    the run keeps its slot and the limit on concurrent runs holds.
     """
     mark = lock.evidence
     is_marked = mark is not None and mark.member == member_id and mark.defrag_count is not None
@@ -75,7 +81,7 @@ def reports_absence(error: EtcdmaintError, lock: RunLock) -> bool:
 
 
 def describe_absence(error: EtcdmaintError, lock: RunLock) -> str:
-    """Say which member a run waits for, until when, and what a person can do."""
+    """Return the message that says which member the run waits for, until when, and what a person can do."""
     # To the nearest minute: a schedule's runs are created on the minute, and the text must not flap.
     deadline = lock.deps.clock.now() + timedelta(seconds=lock.view.remaining + 30)
     # Not "replace it": that loses the data of an only member, and the majority of two.

@@ -1,6 +1,6 @@
-"""What a person does next when the run of an EtcdDefrag ends, and NOSPACE stays armed. Pure.
+"""Words the warning Event of an EtcdDefrag that ends while NOSPACE stays armed: why, and what to do next.
 
-The command line and a rescue give their own advice.
+`RecordWriter` sends it. The command line and a rescue give their own advice.
 """
 
 from __future__ import annotations
@@ -44,13 +44,13 @@ class Blocker(IntEnum):
 
 @dataclass(frozen=True, slots=True)
 class AlarmLeft:
-    """The cause, and a sentence on the alarm without its full stop."""
+    """NOSPACE stays armed after a run. `text` is a sentence about that, without its full stop."""
 
     cause: Blocker
     text: str
 
     def after(self, *reasons: str) -> AlarmLeft:
-        """Return it for a run that has failed for these reasons, or that would fail for them."""
+        """Return a copy with the most urgent cause, given that the run fails, or would fail, for `reasons`."""
         causes = (_BY_REASON.get(reason, Blocker.FAILED) for reason in reasons)
         return replace(self, cause=min((self.cause, *causes)))
 
@@ -70,7 +70,7 @@ _BY_REASON: Final = {
     PermissionDenied.reason: Blocker.NO_PERMISSION,
 }
 _AGAIN: Final = "Then create a new EtcdDefrag."
-_STEPS: Final = {
+_NEXT_STEPS: Final = {
     Blocker.DAMAGED: "Do not defragment or disarm: a member's data may be damaged. Run {diagnose}.",
     Blocker.IN_FLIGHT: "A member may still be defragmenting. Start nothing until {status} shows it idle.",
     Blocker.OTHER_CLIENT: "Another client may be at work. Let it finish, and then run {diagnose}.",
@@ -94,9 +94,9 @@ _STEPS: Final = {
 }
 
 
-def alarm_warning(left: AlarmLeft, cluster_ref: str) -> str:
+def alarm_warning(alarm: AlarmLeft, cluster_ref: str) -> str:
     """Return the message of the Event. `cluster_ref` is NAMESPACE/KIND/NAME."""
-    namespace, found, name = cluster_ref.partition(f"/{ClusterKind.ETCD_CONNECTION}/")
-    flag = f" --connection={namespace}/{name}" if found else ""
+    namespace, is_connection, name = cluster_ref.partition(f"/{ClusterKind.ETCD_CONNECTION}/")
+    flag = f" --connection={namespace}/{name}" if is_connection else ""
     commands = {verb: f"`etcdmaint {verb}{flag}`" for verb in ("diagnose", "rescue", "status")}
-    return f"{left.text}. {_STEPS[left.cause].format_map(commands)}"
+    return f"{alarm.text}. {_NEXT_STEPS[alarm.cause].format_map(commands)}"

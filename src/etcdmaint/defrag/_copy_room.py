@@ -1,4 +1,8 @@
-"""Whether a member's disk has room for the copy that a defragmentation writes (D24)."""
+"""Checks that a member's disk has room for the copy of the database that a defragmentation writes (D24).
+
+The size of the disk is either *stated* by the user (`Target.volume_size`), or measured. Runs ask before each
+member, and quota protection asks ahead of time for a file that has reached its quota.
+"""
 
 from __future__ import annotations
 
@@ -22,9 +26,11 @@ def why_copy_does_not_fit(
     *,
     urgent: bool,
 ) -> str | None:
-    """Say what is lacking once the member has these `sizes`; None also if its disk is not known.
+    """Return why the copy would not fit once the member has these `sizes`. None if it fits, or is unknown.
 
-    A stated size needs a reserve, because the log is estimated. A measurement does not.
+    `sizes` may be larger than the present ones in `status`. A stated size needs a reserve, because the
+    write-ahead log (WAL) on it is only estimated. A measured disk does not. `urgent` says that etcd is full and
+    compacted.
     """
     if status is None:
         return None
@@ -32,13 +38,15 @@ def why_copy_does_not_fit(
     if target.volume_size:
         wal = wal_size(status, metrics, growth)
         if not urgent and metrics and (log := metrics.log):
-            # What can wait also leaves room for a log that was not counted, if it is as long as usual.
+            # The count may have missed the WAL since the last raft snapshot. Unless the run is urgent, assume
+            # that it is at least as long as the member's mean between two snapshots.
             usual = replace(metrics, log=replace(log, counted=log.mean))
             wal = max(wal, wal_size(status, usual))
         return lacking_room(sizes, target.volume_size, urgent=urgent, wal=wal)
     if (disk := disk_of(target, status, metrics)) is None:
         return None
-    copy, free = disk.copy_of(sizes.db_size_in_use), disk.free_after(growth, growth)
+    copy = disk.copy_of(sizes.db_size_in_use)
+    free = disk.free_after(growth, growth)
     if copy <= free:
         return None
     why = f"its copy needs {format_size(copy)}, and it has {disk}"
@@ -49,7 +57,7 @@ def why_copy_does_not_fit(
     return why
 
 
-def unknown_disks(target: Target, seen: Observation) -> list[str]:
-    """Name the voters that answer, and whose disk is neither stated nor measured."""
-    voices = () if target.volume_size else seen.voices()
-    return sorted(name for name, status in voices if disk_of(target, status) is None)
+def unknown_disks(target: Target, observation: Observation) -> list[str]:
+    """Return the names of the responding voters whose disk is neither stated nor measured."""
+    responding = () if target.volume_size else observation.voices()
+    return sorted(name for name, status in responding if disk_of(target, status) is None)

@@ -1,4 +1,7 @@
-"""Says what the real run would do, from the record of a dry run. Pure."""
+"""Describes what the real run would do, from the record of a dry run, for the status and the command line.
+
+A member is *due* if the real run would defragment it.
+"""
 
 from __future__ import annotations
 
@@ -11,7 +14,8 @@ WOULD_DEFRAGMENT = "WouldDefragment"
 
 def would_reclaim(row: MemberRow) -> int | None:
     """Return the bytes of a due member's free pages; None for another member."""
-    size, in_use = row.db_size_before, row.db_size_in_use_before
+    size = row.db_size_before
+    in_use = row.db_size_in_use_before
     if row.reason != WOULD_DEFRAGMENT or size is None or in_use is None:
         return None
     return max(0, size - in_use)

@@ -1,6 +1,9 @@
-"""Keeps runs off a full etcd that is left to a person, and ends that hold once etcd takes writes.
+"""Keeps runs off a full etcd while quota protection is on hold, and ends the hold once etcd accepts writes.
 
-A defragmented member logs even the writes that it refuses, and a disarmed alarm lets the writer go on.
+On *hold*, protection leaves etcd full until a person acts, because another fill would make a member's raft log
+too large for its disk or memory. A run would undo that: a defragmented member logs even the writes that it
+refuses, and a disarmed alarm lets the writer go on. A full etcd takes no put, so a hold is recorded by deleting
+most *tickets*, the keys that replace the lock under NOSPACE (`_locking/tickets.py`).
 """
 
 from __future__ import annotations
@@ -38,53 +41,64 @@ def count_full(sizes: Collection[MemberSizes]) -> int:
 def is_half_done(
     sizes: Collection[MemberSizes], tickets: Tickets, *, own_turns: int | None = None
 ) -> bool:
-    """Under NOSPACE: whether a rescue or run has defragmented a member, so that no hold may begin.
+    """Under NOSPACE: return whether a rescue or run has defragmented a member, so that no hold may begin.
 
-    Below its quota, a member logs the writes that it refuses. A hold would not spare it.
-    A run goes by its `own_turns` on a ticket. Protection takes spent tickets and a file with headroom for that.
+    Below its quota, that member logs the writes that it refuses, so a hold would not protect it. A run passes
+    `own_turns`, the members that it has defragmented while it holds a ticket. Protection passes none, and
+    infers it from spent tickets and a file with headroom.
     """
     if own_turns is not None:
         return own_turns > 0
     return tickets.are_spent and count_full(sizes) < len(sizes)
 
 
-async def find_hold(lock: RunLock, seen: Observation) -> ClusterNotReady | None:
-    """Return why this run may neither defragment nor disarm. Raises EtcdError.
+async def find_hold(lock: RunLock, observation: Observation) -> ClusterNotReady | None:
+    """Return the error that forbids this run to defragment or disarm a full etcd, or None. Raises EtcdError.
 
-    A policy's run also asks the rule itself: it can come before protection has decided.
+    A rescue is never stopped here. A policy's run can come before protection has decided on a hold, so it also
+    checks for itself whether the members have disk and memory for another fill.
     """
-    if lock.deps.is_rescue or not seen.is_full:
+    if lock.deps.is_rescue or not observation.is_full:
         return None
-    client, target, found = lock.client(prefer=seen.leader), lock.view.target, None
-    sizes, is_held = _sizes(lock, seen), lock.tickets.held
-    # A hold takes the ticket from its holder, who notices that without this read.
-    tickets = lock.tickets.last_read if is_held else await lock.tickets.read(client)
-    goes_on = is_half_done(sizes, tickets, own_turns=lock.record.state.defragmented * is_held)
-    if lock.deps.request.of_policy and count_full(sizes) and not goes_on:
-        timeout, quota = lock.deps.timing.rpc_timeout, smallest_quota(each.quota for each in sizes)
-        seen = await with_stored_counts(seen, client, target.access.raft_logs, timeout)
-        found = first_overload(target, seen, quota, NextFill.after_rescue(quota))
+    client = lock.client(prefer=observation.leader)
+    target = lock.view.target
+    overload = None
+    sizes = _sizes(lock, observation)
+    holds_ticket = lock.tickets.held
+    # A holder needs no new read. A hold would take its ticket, which it notices at the next renewal.
+    tickets = lock.tickets.last_read if holds_ticket else await lock.tickets.read(client)
+    half_done = is_half_done(
+        sizes, tickets, own_turns=lock.record.state.defragmented * holds_ticket
+    )
+    if lock.deps.request.of_policy and count_full(sizes) and not half_done:
+        timeout = lock.deps.timing.rpc_timeout
+        quota = smallest_quota(each.quota for each in sizes)
+        observation = await with_stored_counts(
+            observation, client, target.access.raft_logs, timeout
+        )
+        overload = first_overload(target, observation, quota, NextFill.after_rescue(quota))
     if tickets.left_to_a_person:
-        found = found or ANY_OVERLOAD
+        overload = overload or ANY_OVERLOAD
     return (
-        ClusterNotReady(HOLD_REASON, f"etcd is left full: {describe_overload(found)}")
-        if found
+        ClusterNotReady(HOLD_REASON, f"etcd is left full: {describe_overload(overload)}")
+        if overload
         else None
     )
 
 
-async def end_hold(lock: RunLock, client: MemberClient, seen: Observation) -> None:
-    """While etcd takes writes: replace the spent tickets, or they would bind runs in the next outage.
+async def end_hold(lock: RunLock, client: MemberClient, observation: Observation) -> None:
+    """Replace the spent tickets, or they would restrict runs in the next outage. etcd must accept writes.
 
     An automatic rescue leaves that to its healer.
     """
     tickets = lock.tickets
     is_due = tickets.last_read.are_spent and not tickets.automatic
-    if is_due and all(map(has_room_for_tickets, _sizes(lock, seen))):
+    if is_due and all(map(has_room_for_tickets, _sizes(lock, observation))):
         with suppress(EtcdError):
             await restock(client, timeout=lock.deps.timing.rpc_timeout)
 
 
-def _sizes(lock: RunLock, seen: Observation) -> list[MemberSizes]:
-    answering = (each.id for each in seen.members if seen.status(each.id))
-    return [member_sizes(lock.view.target, seen, each) for each in answering]
+def _sizes(lock: RunLock, observation: Observation) -> list[MemberSizes]:
+    """Return the sizes of the members that have answered."""
+    answering = (each.id for each in observation.members if observation.status(each.id))
+    return [member_sizes(lock.view.target, observation, each) for each in answering]

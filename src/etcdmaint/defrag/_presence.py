@@ -1,7 +1,8 @@
-"""Follows the members that come and go during a rescue, and says which it goes on without.
+"""Tracks the members that come and go during the rescue of a full etcd, and says which it may leave out.
 
-A probe on /health restarts the members of a full etcd in turn, so a moment at which all answer may never come.
-A member that has not answered in this rescue is never left out here: only a person can accept that (D28).
+A liveness probe on /health restarts the members of a full etcd one after another, so a moment at which all
+answer may never come. The rescue therefore goes on without a member that has answered earlier and is now down.
+One that has never answered is not left out here: only a person can accept that (D28).
 """
 
 from __future__ import annotations
@@ -20,7 +21,8 @@ from etcdmaint.health.observation import Observation
 CUT_OFF = "cannot be reached from here, but it runs, and its full file arms NOSPACE again"
 CUT_OFF_REMEDY = "Make it reachable, run `etcdctl defrag` on its host, or stop it"
 
-# A member that accepts connections may be blocked by a defragmentation, and is waited for.
+# Only these failures allow leaving a member out. One that accepts connections may be blocked by a
+# defragmentation, and is waited for.
 _NOT_RUNNING = frozenset(
     {
         Unreachable.REFUSED,
@@ -34,39 +36,43 @@ _NOT_RUNNING = frozenset(
 
 
 def is_running(seen: Observation, member_id: int) -> bool | None:
-    """Whether a voter has a connection to this member. None if no voter's metrics tell."""
-    told = (seen.metrics.get(member.id) for member in seen.voters)
-    peers = [each.peers for each in told if each and each.peers is not None]
-    return any(member_id in each for each in peers) if peers else None
+    """Return whether any voter has a peer connection to this member, or None if no metrics show that."""
+    voter_metrics = (seen.metrics.get(member.id) for member in seen.voters)
+    peer_sets = [each.peers for each in voter_metrics if each and each.peers is not None]
+    return any(member_id in each for each in peer_sets) if peer_sets else None
 
 
 class Presence:
-    """The members of one rescue. `patience` is the seconds for which it waits for one that has gone.
+    """What one rescue knows of its members. Times are monotonic seconds.
 
-    `seen` has the last status of each member that has answered. `restarts` has the last turn of each that
-    restarted in it, which a full etcd cannot store. `changed_at` is when a member last went or came back.
-    `disarmed_without` has the silent members without which NOSPACE was disarmed, and when. `cut_off` has those
-    that have armed it again: they run, and only this client does not reach them. `behind_backup` has those
-    that have never answered because a backup holds up their defragmentation, which can last for ever.
-    `grace` is the seconds for which the others' turns wait too, if that is less than `patience`.
+    `patience` is how long a member that stops answering is expected back. The others' defragmentations wait for
+    `grace`, or for `patience` if that is less, from when the first member went or came back.
     """
 
     def __init__(self, clock: Clock, patience: float, *, grace: float = math.inf) -> None:
         self.seen: dict[int, MemberStatus] = {}
+        """The last status of each member that has ever answered."""
         self.restarts: dict[int, Turn] = {}
+        """The members that restarted in their last defragmentation. A full etcd cannot store that."""
         self.disarmed_without: dict[int, float] = {}
+        """The members that did not answer when NOSPACE was disarmed, and when that was."""
         self.cut_off: set[int] = set()
+        """The members that have armed NOSPACE again. They run, and only this client cannot reach them."""
         self.behind_backup: set[int] = set()
+        """The members that have never answered, and stream a backup. That can block them for ever."""
         self.changed_at = -math.inf
+        """When a member last went, came back or restarted."""
         self.largest_file = 0
         self._patience = patience
         self._grace = min(grace, patience)
         self._clock = clock
         self._silent_since: dict[int, float] = {}
+        """Since when each member has not answered. It is -inf for one that never has."""
         self._first_missed = math.inf
+        """When a member first went or came back in this outage."""
 
     def is_harmed_by_turn(self, member_id: int) -> bool:
-        """Whether a defragmentation takes this member down: it outlasts a time limit, or has failed twice."""
+        """Return whether defragmenting restarts this member: a time limit explains it, or it happened twice."""
         restart = self.restarts.get(member_id)
         return restart is not None and (restart.repeated or not restart.doubtful)
 
@@ -76,8 +82,9 @@ class Presence:
         return bool(self._silent_since.keys() - self.seen.keys())
 
     def note(self, statuses: Mapping[int, MemberStatus | EtcdError]) -> None:
-        """Take in the answer of every member of the list."""
-        now, before = self._clock.monotonic(), self._silent_since
+        """Record the status or the error of each member. `statuses` must cover the whole member list."""
+        now = self._clock.monotonic()
+        silent_before = self._silent_since
         removed = self.seen.keys() - statuses.keys()
         self.seen = {
             member_id: status
@@ -86,42 +93,44 @@ class Presence:
         }
         self.largest_file = max([self.largest_file, *(s.db_size for s in self.seen.values())])
         self._silent_since = {
-            member_id: before.get(member_id, now if member_id in self.seen else -math.inf)
+            member_id: silent_before.get(member_id, now if member_id in self.seen else -math.inf)
             for member_id, answer in statuses.items()
             if isinstance(answer, EtcdError)
         }
         self.cut_off &= self._silent_since.keys()
         for member_id in self.disarmed_without.keys() - self._silent_since.keys():
             del self.disarmed_without[member_id]
-        if removed or self.seen.keys() & (before.keys() ^ self._silent_since.keys()):
-            self.changed_at, self._first_missed = now, min(now, self._first_missed)
+        # A change: a member that has answered at some time was removed, has gone, or has come back.
+        if removed or self.seen.keys() & (silent_before.keys() ^ self._silent_since.keys()):
+            self.changed_at = now
+            self._first_missed = min(now, self._first_missed)
 
     def note_backups(self, observation: Observation) -> None:
-        """Take in the metrics of the members whose answers were just noted."""
+        """Update `behind_backup` from the members' metrics. Call `note` first."""
         self.behind_backup = {
             member_id
-            for member_id, page in observation.metrics.items()
-            if page and page.snapshot_streams and member_id not in self.seen
+            for member_id, metrics in observation.metrics.items()
+            if metrics and metrics.snapshot_streams and member_id not in self.seen
         }
 
     def note_writes(self) -> None:
-        """Take in that etcd accepts writes. Once that has lasted, the next alarm is a new outage."""
-        lasted = self._clock.monotonic() - self._patience
-        self.disarmed_without = {i: at for i, at in self.disarmed_without.items() if at > lasted}
+        """Record that etcd accepts writes. After `patience` seconds of that, the next alarm is a new outage."""
+        cutoff = self._clock.monotonic() - self._patience
+        self.disarmed_without = {i: at for i, at in self.disarmed_without.items() if at > cutoff}
         self.cut_off &= self.disarmed_without.keys()
         if not self._silent_since:
-            # The next outage waits anew. A member that is still silent has had its time.
+            # The next outage gets a new `grace`, unless a member is still gone: that one has had its time.
             self._first_missed = math.inf
 
     def note_turn(self, turn: Turn) -> None:
-        """Take in a turn that is over."""
+        """Record a finished defragmentation. One without a restart clears the member's earlier restart."""
         earlier = self.restarts.pop(turn.member_id, None)
         if turn.restarted:
             self.restarts[turn.member_id] = replace(turn, repeated=earlier is not None)
             self.changed_at = self._clock.monotonic()
 
     def left_out(self, statuses: Mapping[int, MemberStatus | EtcdError]) -> set[str]:
-        """Name the silent members without which the others may have their turns."""
+        """Return the hexadecimal IDs of the down members without which the others may be defragmented."""
         if self._clock.monotonic() - self._first_missed < self._grace:
             return set()
         return {
@@ -133,7 +142,7 @@ class Presence:
         }
 
     def expected(self, member_id: int) -> MemberStatus | None:
-        """Return the last status of a silent member that may soon be back, else None."""
+        """Return the last status of a member that has stopped answering and may soon be back, else None."""
         since = self._silent_since.get(member_id, -math.inf)
         return (
             self.seen.get(member_id) if self._clock.monotonic() - since < self._patience else None

@@ -1,4 +1,4 @@
-"""Finds out whether the etcd user may do everything, without changing or delaying anything."""
+"""Checks whether the etcd user has the role root, which Defragment needs, without changing or delaying etcd."""
 
 from __future__ import annotations
 

@@ -1,12 +1,16 @@
-"""Who may begin on a cluster: one run at a time, the oldest first, when nothing stands against it (D3).
+"""Decides when a run may begin: one at a time on each etcd, the oldest first, and within a limit (D3).
 
-The queue is about order inside one process, and spares the members of a cluster the questions of a hundred
-runs that wait for it. The lock keeps runs of different processes apart, and also those of different
-namespaces: two etcds can have the same cluster ID, so the queue compares their IDs only where there is no lock.
+`RunQueue` orders the runs of one process, so that a hundred waiting runs do not all poll the same etcd.
+`Admission` takes one run through the queue, the health check and the lock. `Steps` and `Sweep` call it.
 
-A run that has begun keeps others off its etcd until it ends or makes way. It has one of the process's places
-only while it works: one that waits for long gives its place up, and needs one again before its next member.
-A silent member without /metrics may still work. It keeps the place, except against a run for a full etcd.
+The queue orders only runs of one namespace, because two etcds can have the same cluster ID. The lock in etcd
+keeps all other runs apart. Only where there is no lock does the queue compare IDs across namespaces.
+
+A *slot* (`place` in the names here) is one of the --max-concurrent-runs. A run that has begun keeps others off
+its etcd until it ends or *makes way*, that is, releases the lock for a while. It needs a slot only while it
+works: in a long wait it gives the slot up, and needs one again before its next member. A member that does not
+answer and has no /metrics may still be defragmenting. Its run keeps the slot, except against a run for a full
+etcd.
 """
 
 from __future__ import annotations
@@ -40,7 +44,7 @@ class Queued(LockHeld):
 
 
 class _NoPlace(LockHeld):
-    """A run has given its place up, and none is free. It checks its cluster before it asks again."""
+    """A run has given its slot up, and none is free. It checks its cluster before it asks again."""
 
     reason = "Queued"
 
@@ -50,47 +54,48 @@ class Ticket:
     """One run's entry in the queue. It is unrelated to the tickets that lock a full etcd.
 
     `order` sorts by age, namespace and name. Runs that had begun when they arrived sort first.
-    The flags make seven states:
+    The flags make seven states, whose names appear only here:
 
         State      Flags                   The run
-        ASIDE      deferred                is refused by its cluster, and holds up nobody
-        IN_LINE    none                    waits for its turn on its etcd
-        NEXT       crowded                 waits only for a place
-        WORKING    running                 has its etcd and a place
-        RESTING    running, idle           has its etcd, and has given its place up
-        RETURNING  running, idle, crowded  has its etcd, and waits for a place again
-        OVERDRAWN  running, idle, at_work  has given its place up, but counts since its member works
+        ASIDE      deferred                cannot begin on its cluster now, and blocks no other run
+        IN_LINE    none                    waits for other runs on its etcd
+        NEXT       crowded                 waits only for a slot
+        WORKING    running                 has its etcd and a slot
+        RESTING    running, idle           has its etcd, and has given its slot up
+        RETURNING  running, idle, crowded  has its etcd, and waits for a slot again
+        OVERDRAWN  running, idle, at_work  has given its slot up, but counts since its member defragments
 
-    In any state, a run also counts while it is `silent` or `at_work`: a resumed one may not reach its etcd.
+    In any state, a run also counts against the limit while it is `silent` or `at_work`, because a resumed run
+    may have a member in flight and not reach its etcd.
     """
 
     name: str
     order: tuple[str, str]
     cluster_ref: str
     cluster_id: int | None = None
-    """The etcd cluster that the reference has led to: two names for one etcd share a place."""
+    """The ID of the etcd that `cluster_ref` has led to. Runs on one etcd wait for each other."""
     deferred: bool = False
-    """Whether its cluster refuses it for now: then it holds up no other run."""
+    """Whether it cannot begin on its cluster for now, or is a dry run. It then blocks no other run."""
     running: bool = False
     """Whether it keeps other runs off its etcd."""
     crowded: bool = False
-    """Whether it waits only for a place among those of this process."""
+    """Whether it waits only for a slot."""
     unlocked: bool = False
     """Whether it runs without a lock, because its etcd is full."""
     in_flight: bool = False
     """Whether it has arrived with a member in flight. It then goes before others that have begun."""
     idle: bool = False
-    """Whether it has begun, and only waits. It then needs no place, and begins no member."""
+    """Whether it has begun, and only waits. It then needs no slot, and begins no member."""
     at_work: bool = False
     """Whether it waits for a member that is being defragmented. That counts even if the run is idle."""
     silent: bool = False
-    """Whether its member may be at work, though nothing shows it. That holds up no run for a full etcd."""
+    """Whether its member may be defragmenting, though nothing shows it. That delays no run for a full etcd."""
     full: bool = False
-    """Whether its etcd was full when it last looked."""
+    """Whether its etcd was full at its last check."""
 
     @property
     def has_place(self) -> bool:
-        """Whether it counts against the limit."""
+        """Whether the run takes one of the slots."""
         return self.silent or self.at_work or (self.running and not self.idle)
 
     @property
@@ -102,18 +107,23 @@ class Ticket:
         """Whether the other run has to wait for this one."""
         if self.namespace != other.namespace:
             return False
+        # A run that has arrived with a member in flight sorts before all others.
         later = (not self.in_flight, self.order) > (not other.in_flight, other.order)
         if self.deferred or (later and not self.running):
             return False
         if None not in (self.cluster_id, other.cluster_id):
             return self.cluster_id == other.cluster_id
-        # Of one that has begun, and has not found its cluster again yet, it may be any in its namespace.
+        # A resumed run that has not connected yet may be on any etcd of its namespace, so it blocks them all.
+        # Its creation time in `order` is empty.
         begun = not self.order[0] and self.cluster_id is None
         return begun or self.cluster_ref == other.cluster_ref
 
 
 class RunQueue:
-    """The runs of one process. All methods return at once; those who must wait ask again."""
+    """Orders the runs of one process, and shares `limit` slots among them.
+
+    No method blocks. A run that must wait gets an error, and asks again later.
+    """
 
     def __init__(self, limit: int = 8) -> None:
         self._limit = limit
@@ -121,40 +131,43 @@ class RunQueue:
 
     @property
     def running(self) -> int:
-        """How many runs are under way, with a place or idle."""
+        """How many runs are under way, with or without a slot."""
         return sum(ticket.running for ticket in self._tickets)
 
     @property
     def free(self) -> int:
-        """How many more could begin, those that wait for a place left out."""
+        """How many slots are neither taken nor waited for. It can be negative."""
         return self._limit - sum(ticket.has_place or ticket.crowded for ticket in self._tickets)
 
     @property
     def has_room_if_full(self) -> bool:
-        """Whether silent members have places, and a run for a full etcd would get one without them."""
+        """Whether some runs are `silent`, and a run for a full etcd gets a slot if those are not counted."""
         taken = sum(each.has_place and not each.silent for each in self._tickets)
         return taken < self._limit and any(each.silent for each in self._tickets)
 
     def has_room(self, namespace: str, coming: Iterable[str], *, full: bool = False) -> bool:
-        """Whether a new run of this namespace would get a place now, or the next one that is free.
+        """Return whether a new run of this namespace would get a slot now, or the next one that is free.
 
-        `coming` has the namespace of each run that is about to ask for a place. `full`: its etcd is full.
+        `coming` has the namespace of each run that is about to ask for a slot. `full` says that the new run's
+        etcd is full.
         """
         if full and self.has_room_if_full:
             return True
         taken = Counter(each.namespace for each in self._tickets if each.has_place or each.crowded)
         taken.update(coming)
-        own, most = taken.pop(namespace, 0), max(1, self._limit - 1)
-        return own + sum(min(count, most) for count in taken.values()) < self._limit
+        # Another namespace counts for at most 7 of 8 slots, since the next free one would go to this one.
+        own_count = taken.pop(namespace, 0)
+        namespace_cap = max(1, self._limit - 1)
+        return own_count + sum(min(count, namespace_cap) for count in taken.values()) < self._limit
 
     def arrive(self, name: str, created: str, cluster_ref: str) -> Ticket:
-        """Take a place; with `created` empty before all others."""
+        """Add a run to the queue, and return its entry. An empty `created` sorts before all others."""
         ticket = Ticket(name, (created, name), cluster_ref)
         self._tickets.append(ticket)
         return ticket
 
     def check(self, ticket: Ticket) -> None:
-        """Raise Queued, naming the run to wait for, when another one goes first as far as is known."""
+        """Raise Queued if another run goes first on the same etcd, or if no slot is free. Updates `crowded`."""
         ticket.crowded = False
         if ticket.running:
             return
@@ -162,40 +175,45 @@ class RunQueue:
             if other is not ticket and other.goes_before(ticket):
                 raise Queued(f"waiting for {other.name}, which goes first")
         if not ticket.idle:
-            self._require_place(ticket, Queued)
+            self._require_slot(ticket, Queued)
 
-    def _require_place(self, ticket: Ticket, refusal: type[LockHeld]) -> None:
+    def _require_slot(self, ticket: Ticket, refusal: type[LockHeld]) -> None:
+        """Set `ticket.crowded`, and raise `refusal` unless a slot is free for this run."""
         others = [each for each in self._tickets if each is not ticket]
         if ticket.full and self.has_room_if_full:
-            # Runs for other etcds cannot take a silent member's place, so it is promised to none of them.
+            # Only a run for a full etcd can take a `silent` run's slot, so other waiting runs do not count.
             others = [each for each in others if not each.silent and (each.has_place or each.full)]
-        places = Counter(each.namespace for each in others if each.has_place)
+        slots_by_namespace = Counter(each.namespace for each in others if each.has_place)
 
         def rank(each: Ticket) -> tuple[int, bool]:
-            # A place that is free goes to a namespace with fewer runs, so that none can keep them all.
+            # A free slot goes to the namespace with fewer runs, so that none can keep them all.
             # After that, it goes to a run that keeps others off its etcd.
-            return places[each.namespace], not each.running
+            return slots_by_namespace[each.namespace], not each.running
 
-        promised = sum(each.crowded and rank(each) < rank(ticket) for each in others)
-        ticket.crowded = places.total() + promised >= self._limit
+        runs_ahead = sum(each.crowded and rank(each) < rank(ticket) for each in others)
+        ticket.crowded = slots_by_namespace.total() + runs_ahead >= self._limit
         if ticket.crowded:
             limit = format_count(self._limit, "run is", "runs are")
-            state = "under way" if places.total() >= self._limit else "under way or next"
+            state = (
+                "under way" if slots_by_namespace.total() >= self._limit else "under way or next"
+            )
             message = f"{limit} {state}, which is the limit of --max-concurrent-runs"
             if any(each.silent for each in others):
                 message += ". A run whose member does not answer keeps its place"
             raise refusal(message)
 
     def take_place(self, ticket: Ticket, *, urgent: bool = False) -> None:
-        """Give an idle run a place again, or raise LockHeld. An `urgent` one may exceed the limit."""
+        """Give an idle run a slot again, or raise LockHeld. An `urgent` run may exceed the limit."""
         ticket.at_work = ticket.silent = False
         if ticket.idle and not urgent:
-            self._require_place(ticket, _NoPlace)
+            self._require_slot(ticket, _NoPlace)
         ticket.idle = ticket.crowded = False
 
     def start(self, ticket: Ticket, cluster_id: int) -> None:
-        """Start on the cluster that the run's reference has led to, or raise Queued."""
-        ticket.cluster_id, ticket.deferred, ticket.unlocked = cluster_id, False, False
+        """Mark the run as running on the etcd with this ID, or raise Queued."""
+        ticket.cluster_id = cluster_id
+        ticket.deferred = False
+        ticket.unlocked = False
         self.check(ticket)
         ticket.running = True
 
@@ -204,19 +222,22 @@ class RunQueue:
         return any(t.running and t.name == name and t is not besides for t in self._tickets)
 
     def go_without_lock(self, ticket: Ticket) -> None:
-        """Raise Queued while another run without a lock may be on the same etcd, in any namespace."""
+        """Mark the run as having no lock. Raise Queued if another such run has the same cluster ID."""
         for other in self._tickets:
             if other.running and other.unlocked and other.cluster_id == ticket.cluster_id:
                 raise Queued("etcd is full, and another run without a lock may be working on it")
         ticket.unlocked = True
 
     def leave(self, ticket: Ticket) -> None:
-        """The run is over, or its process stops."""
+        """Remove a run from the queue, because it is over or its process stops."""
         self._tickets.remove(ticket)
 
 
 class Admission:
-    """Lets one run in, when its cluster may be touched and nobody else works on it."""
+    """Admits one run when the queue allows it, its cluster is healthy, and it gets the lock.
+
+    Creating it puts the run into the queue, so the caller must call `leave`.
+    """
 
     def __init__(self, lock: RunLock, queue: RunQueue) -> None:
         self._lock = lock
@@ -228,61 +249,67 @@ class Admission:
         created = "" if self._record.state.begun else request.created
         self._ticket = queue.arrive(request.name, created, request.cluster_ref)
         self._ticket.in_flight = self._record.at_stake
-        # Until the first look at that member, or other runs would begin beside it after each restart.
+        # Keep a slot until that member is checked, or each restart would let more runs exceed the limit.
         self._ticket.silent = self._record.at_stake
         self._ticket.idle = self._record.state.begun and self._record.state.waiting
-        # It touches nothing, so it is in nobody's way.
+        # A dry run changes nothing, so it blocks no other run.
         self._ticket.deferred = request.dry_run
         self.granted = False
-        self._lacking: NoRoom | None = None
-        self._away = False
+        """Whether the run is admitted now."""
+        self._no_room: NoRoom | None = None
+        """Set if the run has made way because the writes during a turn might fill etcd."""
+        self._has_made_way = False
         """Whether the run has begun, and has given its lock back."""
         self._rescue_first_until = -math.inf
-        """Until when a run without a place leaves its full etcd to a rescue."""
-        self._next_look = -math.inf
+        """Until when a run without a slot leaves its full etcd to a rescue."""
+        self._next_full_check = -math.inf
         """When a queued run may ask again whether its etcd is full."""
 
     async def make_way(self, lacking: NoRoom) -> None:
-        """Leave the cluster to other runs until there is room: that can take until the deadline."""
-        self._lacking = lacking
-        await self._give_lock_back(stays_first=False)
+        """Release the lock until the quota has room for a turn's writes, which can take until the deadline."""
+        self._no_room = lacking
+        await self._release_lock(stays_first=False)
 
     async def before_wait(self, error: EtcdmaintError, waited: float) -> None:
-        """Give the place up if the wait is long.
+        """Give up what a waiting run does not need. `waited` is the seconds for which `error` has deferred it.
 
-        Between two members, also make way: for anyone if the run is paused, and else only for a rescue.
+        In a long wait, the run gives its slot up. Between two members it also releases the lock: for any other
+        run if it is paused, and else only for the rescue of its full etcd.
         """
         if not self._record.state.begun or self._deps.is_rescue:
             return
-        self._review_place(error, waited)
+        self._review_slot(error, waited)
         if self._record.at_stake:
             return
         if error.reason == PAUSED:
-            await self._give_lock_back(stays_first=False)
+            await self._release_lock(stays_first=False)
         elif waited >= self._deps.timing.note_after and await self._blocks_rescue():
+            # Without a slot, the run leaves the rescue 30 s by default. Then `_is_urgent` lets it exceed the
+            # limit.
             if self._ticket.crowded:
                 head_start = 2 * self._deps.timing.gate_interval
                 self._rescue_first_until = self._deps.clock.monotonic() + head_start
-            await self._give_lock_back(stays_first=True)
+            await self._release_lock(stays_first=True)
 
-    def _review_place(self, error: EtcdmaintError, waited: float) -> None:
+    def _review_slot(self, error: EtcdmaintError, waited: float) -> None:
+        """Update the flags that decide whether the waiting run keeps its slot."""
         ticket = self._ticket
-        if self._away and not ticket.running:
+        if self._has_made_way and not ticket.running:
             return  # It has nothing to give up, and comes back through the queue.
         ticket.crowded &= isinstance(error, Queued | _NoPlace)
         if isinstance(error, BoundedWait | KubeError):
-            return  # The first is part of the work. The second holds up all runs alike.
+            return  # The first is part of the work. The second delays all runs alike.
         ticket.at_work = counts_as_defragmenting(error, self._lock)
-        # At once for a resumed run, which must not need a place to take its lock over.
+        # A resumed run gives its slot up at once, because it must not need one to take its lock over.
         is_long = not self.granted or waited >= self._deps.timing.gate_interval
         if is_long or self._record.state.in_flight:
-            # Otherwise it stays as it is: the short wait after a member's turn keeps the place.
+            # Otherwise `silent` stays as it is: the short wait after a member's turn keeps the slot.
             ticket.silent = not ticket.at_work and may_defragment_unseen(error, self._lock)
         if (is_long or ticket.silent) and not ticket.at_work:
             ticket.idle = True
 
     def take_place(self) -> bool:
-        """Return whether the run had given its place up, and has one again. Raises LockHeld if none is free."""
+        """Take a slot unless the run has one, and return whether it had none. Raises LockHeld."""
         was_idle = self._ticket.idle
         self._ticket.full = self._is_full()
         self._queue.take_place(self._ticket, urgent=self._is_urgent())
@@ -294,39 +321,47 @@ class Admission:
         return self._is_full() and had_chance and not self._lock.held
 
     def _is_full(self) -> bool:
-        seen = self._view.observed
-        return seen is not None and seen.is_full
+        observation = self._view.observed
+        return observation is not None and observation.is_full
 
     async def _blocks_rescue(self) -> bool:
-        # A run that passes the gate and has a place would take the lock again at once.
+        """Return whether the run holds the lock of a full etcd, and cannot go on itself."""
+        # A run that passes the health check and has a slot would take the lock again at once.
         if not (self._lock.held and (self._view.refused or self._ticket.crowded)):
             return False
-        if seen := self._view.observed:
-            return seen.is_full
+        if observation := self._view.observed:
+            return observation.is_full
         return await self._lock.blocks_rescue()
 
-    async def _give_lock_back(self, *, stays_first: bool) -> None:
-        self.granted, self._away = False, True
+    async def _release_lock(self, *, stays_first: bool) -> None:
+        """Release the lock until `ask` takes it again. With `stays_first`, queued runs cannot overtake."""
+        self.granted = False
+        self._has_made_way = True
         await self._lock.release()
         if not stays_first:
-            self._ticket.running, self._ticket.deferred = False, True
+            self._ticket.running = False
+            self._ticket.deferred = True
             self._ticket.idle = self._ticket.crowded = self._ticket.silent = False
 
     def leave(self) -> None:
-        """Give the place in the queue to others."""
+        """Remove the run from the queue."""
         self._queue.leave(self._ticket)
 
     async def ask(self) -> None:
-        """Let the run in, or raise what stands against it now."""
+        """Admit the run and set `granted`, or raise the reason why it must wait.
+
+        The run is new, or resumed after a restart, or returns after it has made way. Each has its own checks,
+        and then takes the lock. A new run is also saved as Running.
+        """
         begun = self._record.state.begun
-        stays_first = self._away and self._ticket.running
+        stays_first = self._has_made_way and self._ticket.running
         try:
-            if self._away:
+            if self._has_made_way:
                 await self._check_return()
                 self.take_place()
             elif begun:
                 # A member in flight may block. It is dealt with first, whether the run is paused or not,
-                # and every turn has a gate of its own.
+                # and every turn has a health check of its own.
                 await (await self._view.reach(heed_pause=False)).refresh()
             else:
                 await self._check_queue()
@@ -334,31 +369,34 @@ class Admission:
                 await self.check()
                 self._ticket.full = self._is_full()
             self._queue.start(self._ticket, self._view.cluster.cluster_id)
-            before = self._deps.clock.monotonic()
+            locking_began = self._deps.clock.monotonic()
             await self._lock.take(partial(self._queue.is_running, besides=self._ticket))
             if not self._lock.held:
                 self._queue.go_without_lock(self._ticket)
-            if self._away or not begun:
-                await self._refresh_sizes(self._deps.clock.monotonic() - before)
+            if self._has_made_way or not begun:
+                await self._refresh_sizes(self._deps.clock.monotonic() - locking_began)
                 await (self._resume() if begun else self._begin())
         except BaseException as error:
-            if self._record.unsaved and not self._away:
+            if self._record.unsaved and not self._has_made_way:
                 # The failed write may have arrived. Keep the lock: the next step repeats the write.
                 raise
             self._ticket.running = stays_first
             # After a restart, the run whose member the lock names may stand behind this one.
             overtaken = begun and self._lock.behind_sibling and not isinstance(error, Queued)
+            # A run that waits for the lock keeps its position. One that waits for its cluster lets others pass.
             self._ticket.deferred = not stays_first and (
                 overtaken or not isinstance(error, LockHeld)
             )
             self._ticket.crowded &= isinstance(error, Queued | _NoPlace)
-            if self._away or not begun:
+            if self._has_made_way or not begun:
                 await self._lock.release()
-            if isinstance(error, Queued) and not self._away:
-                # Those who wait for their turn keep no connection.
+            if isinstance(error, Queued) and not self._has_made_way:
+                # A queued run keeps no connection to etcd.
                 await self._view.close()
             raise
-        self.granted, self._lacking, self._away = True, None, False
+        self.granted = True
+        self._no_room = None
+        self._has_made_way = False
 
     def yield_to_rescue(self) -> None:
         """Raise Queued while a run that has not begun would slow the rescue of another etcd."""
@@ -366,35 +404,36 @@ class Admission:
             raise Queued("the operator is short of CPU, and first rescues another etcd")
 
     async def _check_queue(self) -> None:
-        """Raise Queued while another run goes first.
+        """Raise Queued while another run goes first, or no slot is free.
 
-        A run that waits only for a silent member's place asks now and then whether its own etcd is full.
+        If only a `silent` run's slot is in the way, check now and then whether this run's own etcd is full,
+        because it may then take that slot.
         """
         try:
             self._queue.check(self._ticket)
         except Queued:
             clock = self._deps.clock
             may_pass = self._ticket.crowded and self._queue.has_room_if_full
-            if not may_pass or clock.monotonic() < self._next_look:
+            if not may_pass or clock.monotonic() < self._next_full_check:
                 raise
             await self._view.reach()
             self._ticket.full = (await self._view.observe(activity=False)).is_full
-            self._next_look = clock.monotonic() + self._deps.timing.gate_interval
+            self._next_full_check = clock.monotonic() + self._deps.timing.gate_interval
             self._queue.check(self._ticket)
 
     async def _check_return(self) -> None:
-        """Raise while a run that has made way would only wait again."""
+        """Raise if a run that has made way would only wait again after taking the lock."""
         await self._view.reach()
-        turn = self._lacking
-        if turn is None and not self._ticket.running:
+        no_room = self._no_room
+        if no_room is None and not self._ticket.running:
             await self._check_queue()
-        observation = await CheckContext(self._lock).require(HEALTH if turn else BEFORE_RETURN)
-        if turn and observation.status(turn.member_id):
-            inputs = self._view.load.inputs(self._view.target, turn.member_id, turn.expected)
+        observation = await CheckContext(self._lock).require(HEALTH if no_room else BEFORE_RETURN)
+        if no_room and observation.status(no_room.member_id):
+            inputs = self._view.load.inputs(self._view.target, no_room.member_id, no_room.expected)
             quota.check_writes(inputs).enforce()
 
     async def _resume(self) -> None:
-        """Judge the cluster again under the lock. Another client may have made its files smaller."""
+        """Repeat the health check under the lock, and record new sizes: others may have defragmented."""
         observation = await CheckContext(self._lock).require(HEALTH)
         waiting = {row.member_id for row in self._record.state.waiting_members}
         for member in observation.members:
@@ -402,18 +441,19 @@ class Admission:
                 self._record.amend_row(self._new_row(observation, member))
 
     async def check(self) -> Observation:
-        """The gate, and whether there is time enough for the whole sweep."""
+        """Run the checks before a run, such as its health and its deadline. Return the observation."""
         return await CheckContext(self._lock).require(BEFORE_RUN)
 
     async def _refresh_sizes(self, took: float) -> None:
+        """Make the members update their sizes. `took` is the seconds that taking the lock needed."""
         try:
             await self._lock.refresh_sizes(took)
         except LockLost as lost:
-            # Nothing has been touched under it: whoever has it now is waited for.
+            # Nothing was changed under this lock yet, so the run waits for its new holder, and does not fail.
             raise LockHeld(str(lost)) from lost
 
     async def _begin(self) -> None:
-        """Judge the cluster again under the lock, and record that the run has begun (D1)."""
+        """Repeat the health check under the lock, and save the run as Running, with its rows (D1)."""
         observation = await CheckContext(self._lock).require(GATE)
         if self._lock.locked:
             await end_hold(self._lock, self._lock.client(), observation)
@@ -432,7 +472,7 @@ class Admission:
         )
 
     def _new_row(self, observation: Observation, member: Member) -> MemberRow:
-        """Record a voter's sizes now, so that a successor can compute the run's deadline."""
+        """Return a pending row. A voter's has its sizes, so that a successor can compute the run's deadline."""
         row = MemberRow(name=observation.name(member.id), member_id=member.id)
         if member.is_learner:
             return row

@@ -1,7 +1,10 @@
-"""When the NOSPACE alarm may be disarmed, and doing it (D40, D41).
+"""Decides whether the NOSPACE alarm may be disarmed, and disarms it at the end of a run (D40, D41).
 
-Disarming too early makes the next write raise it again; so every member that counts must be well under
-its quota by its own fresh word. CORRUPT is never disarmed.
+If it is disarmed too early, the next write raises it again. So each member must report a file well below its
+quota. CORRUPT is never disarmed. `Steps` calls `settle_alarms`, and a dry run asks `why_kept`.
+
+A member is *left out* if it is down and the run has gone on without it. It is *cut off* if it runs after all,
+out of this client's reach, and its full file raises the alarm again.
 """
 
 from __future__ import annotations
@@ -43,17 +46,19 @@ def why_kept(
     full_size: int = 0,
     share: Fraction = HEADROOM_LIMIT,
 ) -> str:
-    """Why NOSPACE may not be disarmed, or ""; an unreadable voter counts as over its quota.
+    """Return why NOSPACE must stay armed, or "" if it may be disarmed.
 
-    `quota_field` is where a person states a quota that no member reports. Such a member must be at half
-    of `full_size` or less: the size of the file that raised the alarm, which is about the quota.
-    Any other must be at this `share` of its quota or less.
+    Each file must be at most `share` of its member's quota, and a voter that does not answer counts as too
+    large. If a quota is unknown, the file must be at most half of `full_size`: the size of the file that raised
+    the alarm, which is about the quota. `quota_field` is the setting in which a person can state the quota.
     """
     obstacles = _obstacles(alarms, observation, quotas, quota_field, full_size, share)
     return next((each.text for each in obstacles), "")
 
 
 class _Obstacle(NamedTuple):
+    """One reason why NOSPACE must stay armed."""
+
     cause: Blocker
     text: str
     of_learner: bool = False
@@ -67,10 +72,12 @@ def _obstacles(
     full_size: int,
     share: Fraction,
 ) -> Iterator[_Obstacle]:
+    """Yield each reason why NOSPACE must stay armed. `why_kept` explains the rules and the parameters."""
     if any(alarm.kind is AlarmKind.CORRUPT for alarm in {*alarms, *observation.alarms}):
         yield _Obstacle(Blocker.DAMAGED, "CORRUPT is armed too")
     for member in observation.members:
-        name, status = observation.name(member.id), observation.status(member.id)
+        name = observation.name(member.id)
+        status = observation.status(member.id)
         quota = quotas.get(member.id)
         if status is None:
             if not member.is_learner:
@@ -79,9 +86,9 @@ def _obstacles(
             text = f"the quota of member {name} is not known: set {quota_field}"
             yield _Obstacle(Blocker.UNKNOWN_QUOTA, text, member.is_learner)
         elif quota and status.db_size > (limit := int(quota * share)):
-            over = format_size(status.db_size - limit)
+            excess = format_size(status.db_size - limit)
             text = (
-                f"member {name} has {format_size(status.db_size)}, {over} over {float(100 * share):g} % "
+                f"member {name} has {format_size(status.db_size)}, {excess} over {float(100 * share):g} % "
                 f"of its quota of {format_size(quota)}"
             )
             cause = (
@@ -93,13 +100,17 @@ def _obstacles(
 
 
 async def settle_alarms(lock: RunLock) -> bool:
-    """Disarm NOSPACE when that is safe (D40); whether one is still armed (D41)."""
+    """Disarm NOSPACE if that is safe (D40), and return whether it stays armed (D41).
+
+    The reason goes into the record's notes and `alarm_left`. If the alarms cannot be read at all, this adds a
+    note and returns False.
+    """
     lock.record.alarm_left = None
     try:
         return await _settle(lock)
     except (LockLost, MembersDiffer) as error:
         cause = Blocker.OTHER_CLIENT if isinstance(error, LockLost) else Blocker.DAMAGED
-        _keep(lock, cause, f"NOSPACE stays armed: {error}".rstrip("."), "AlarmKept")
+        _record_still_armed(lock, cause, f"NOSPACE stays armed: {error}".rstrip("."), "AlarmKept")
         return True
     except (EtcdError, ClusterNotHealthy) as error:
         lock.record.note(f"whether an alarm is armed could not be read at the end: {error}")
@@ -108,20 +119,20 @@ async def settle_alarms(lock: RunLock) -> bool:
 
 
 def last_seen(lock: RunLock, cause: Blocker) -> AlarmLeft | None:
-    """Return the alarm of a run that has not come to disarm it, by what the members last said."""
+    """Return NOSPACE as the members last reported it, or None, for a run that does not get to disarm it."""
     if AlarmKind.NOSPACE not in lock.view.alarms:
         return None
     return AlarmLeft(Blocker.DAMAGED if AlarmKind.CORRUPT in lock.view.alarms else cause, LAST_SEEN)
 
 
-def _keep(lock: RunLock, cause: Blocker, sentence: str, reason: str) -> None:
-    """Note that NOSPACE stays armed. The first cause is the one that is told."""
+def _record_still_armed(lock: RunLock, cause: Blocker, sentence: str, reason: str) -> None:
+    """Add a note that NOSPACE stays armed. Of several causes, the first decides the advice."""
     lock.record.note(sentence, reason)
     lock.record.alarm_left = lock.record.alarm_left or AlarmLeft(cause, sentence)
 
 
-def _cause(obstacle: _Obstacle, run: RunState) -> Blocker:
-    """Another rule helps only if the rule is what has left the free pages."""
+def _blocker_for_advice(obstacle: _Obstacle, run: RunState) -> Blocker:
+    """Return the cause to advise on. A wider rule helps only if the rule has skipped a member."""
     if obstacle.cause is not Blocker.NOT_DEFRAGMENTED:
         return obstacle.cause
     skipped = {row.reason for row in run.with_outcome(Outcome.SKIPPED)} - {"Learner"}
@@ -130,8 +141,11 @@ def _cause(obstacle: _Obstacle, run: RunState) -> Blocker:
     return Blocker.NOT_DEFRAGMENTED if skipped == {"BelowThreshold"} else Blocker.FAILED
 
 
-async def _check_quota(client: MemberClient, timeout: float) -> None:
-    """Have a member arm NOSPACE again if it is over its quota. It checks a put that is never carried out."""
+async def _send_test_write(client: MemberClient, timeout: float) -> None:
+    """Make a member arm NOSPACE again if it is over its quota.
+
+    etcd checks the quota for the put of a Txn, even though the condition fails and nothing is written.
+    """
     never = Compare.mod_revision(LOCK_KEY, -1)
     with contextlib.suppress(SpaceExceeded):
         await client.txn([never], [PutOp(LOCK_KEY, b"")], timeout=timeout)
@@ -140,24 +154,27 @@ async def _check_quota(client: MemberClient, timeout: float) -> None:
 async def _find_cut_off(
     lock: RunLock, client: MemberClient, left_out: set[int], armed: set[int]
 ) -> set[int]:
-    """Return the members that were left out and do not let NOSPACE stay disarmed. `armed` had it before.
+    """Return the members in `left_out` that raise NOSPACE again. `armed` has those that had the alarm before.
 
-    Every member that runs checks its own quota as it applies a write, whichever member took that write.
+    Every running member checks its own quota as it applies a write, whichever member took that write.
+    In a rescue, this also updates `presence`.
     """
-    clock, timing = lock.deps.clock, lock.deps.timing
-    again: set[int] = set()
+    clock = lock.deps.clock
+    timing = lock.deps.timing
+    rearmed: set[int] = set()
     if left_out:
-        await _check_quota(client, timing.rpc_timeout)
+        await _send_test_write(client, timing.rpc_timeout)
         for _ in range(_POLLS):
             await clock.sleep(timing.quick_interval)
             if alarms := await client.alarms(timeout=timing.rpc_timeout):
-                again = left_out & {a.member_id for a in alarms if a.kind is AlarmKind.NOSPACE}
+                rearmed = left_out & {a.member_id for a in alarms if a.kind is AlarmKind.NOSPACE}
                 break
     if (presence := lock.deps.presence) is None:
-        return again
-    # A file just below the quota passes this check, and arms the alarm at a client's larger write.
-    presence.cut_off = again | (left_out & armed & presence.disarmed_without.keys())
-    presence.disarmed_without = dict.fromkeys(left_out - again, clock.monotonic())
+        return rearmed
+    # A file just below the quota passes the test write, and arms the alarm at a client's larger one. So a
+    # member also counts if it had the alarm again after an earlier disarming without it.
+    presence.cut_off = rearmed | (left_out & armed & presence.disarmed_without.keys())
+    presence.disarmed_without = dict.fromkeys(left_out - rearmed, clock.monotonic())
     return presence.cut_off
 
 
@@ -268,7 +285,7 @@ def _report_obstacles(lock: RunLock, obstacles: Sequence[_Obstacle]) -> None:
     record.note(f"NOSPACE stays armed: {obstacles[0].text}", reason)
     most_urgent = min(obstacles, key=lambda obstacle: obstacle.cause)
     record.alarm_left = AlarmLeft(
-        _cause(most_urgent, record.state), f"NOSPACE stays armed: {most_urgent.text}"
+        _blocker_for_advice(most_urgent, record.state), f"NOSPACE stays armed: {most_urgent.text}"
     )
 
 
@@ -287,7 +304,7 @@ async def _disarm(
         except EtcdError as error:
             # One that fails does not stop the others.
             record.event(Severity.WARNING, "AlarmDisarmFailed", f"member {name}: {error}")
-            _keep(
+            _record_still_armed(
                 lock, Blocker.NOT_DISARMED, f"{NOT_DISARMED}: member {name}: {error}", "AlarmArmed"
             )
     if disarmed:
@@ -319,7 +336,7 @@ async def _stays_disarmed(
         )
     try:
         for member_id in without_quota:
-            await _check_quota(lock.view.cluster.client(member_id), timeout)
+            await _send_test_write(lock.view.cluster.client(member_id), timeout)
         for member_id in sorted(await _find_cut_off(lock, client, left_out, armed)):
             record.note(f"Member {observation.name(member_id)} {CUT_OFF}", "MemberCutOff")
         alarms = await client.alarms(timeout=timeout)
@@ -331,7 +348,7 @@ async def _stays_disarmed(
         return False
     names = [observation.name(a.member_id) for a in alarms if a.kind is AlarmKind.NOSPACE]
     if names:
-        _keep(
+        _record_still_armed(
             lock,
             Blocker.ARMED_AGAIN,
             f"NOSPACE is still armed for {', '.join(names)}",

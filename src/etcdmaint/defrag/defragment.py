@@ -1,8 +1,9 @@
-"""One member defragmented: the intent, the last checks, the RPC, and what became of it.
+"""Defragments one member: records the intent, checks once more, sends the RPC, and records the outcome.
 
-Defragment can neither be cancelled nor asked for twice. So everything that can be checked is checked before
-it is sent, and without an answer the member stays in flight in the record: whoever carries the run on, this
-process or another, waits until it is idle and judges by evidence (D33, D36).
+`Steps` calls `Defragmenter` for each member's *turn*. A Defragment call cannot be cancelled, and a second call
+queues a second defragmentation. So everything is checked before it is sent. Without an answer, the member
+stays *in flight* in the run's record. This process or its successor then calls `resolve`, which waits until
+the member is idle, and works out the outcome from metrics and sizes (D33, D36).
 """
 
 from __future__ import annotations
@@ -40,15 +41,16 @@ from etcdmaint.quantities import format_size
 
 STILL_AT_WORK = "it is still being defragmented"
 """Ends the message of a run that waits for a member that answers, and has not finished."""
-# gRPC's words for a peer that went silent at some earlier moment, as after a power cut. A process that is
-# killed while it waits for a slow disk looks the same. That shows after one ping and its timeout.
+# `_SILENT_PEER` matches gRPC's errors for a peer that stopped answering at some earlier moment, as after a
+# power cut, or a kill while it waits for a slow disk. gRPC notices that only after one ping and its timeout, so
+# `_UNNOTICED_SECONDS` are taken off the measured time.
 _UNNOTICED_SECONDS = 20.0
 _SILENT_PEER = re.compile(r"ping timeout|keepalive|connection timed out", re.IGNORECASE)
 
 
 @dataclass(frozen=True, slots=True)
-class _Asked:
-    """A Defragment that this process has sent, and when; `failure`: what came for an answer."""
+class _SentCall:
+    """A Defragment that this process has sent. `at` is the monotonic time, and `failure` its error, if any."""
 
     turn: MemberTurn
     at: float
@@ -58,7 +60,7 @@ class _Asked:
 
 
 class Defragmenter:
-    """Defragments one member after the other, and finds out what became of each."""
+    """Defragments the members of one run, one per call, and finds out the outcome of each."""
 
     def __init__(self, lock: RunLock, turns: Turns) -> None:
         self._lock = lock
@@ -66,17 +68,23 @@ class Defragmenter:
         self._record = lock.record
         self._view = lock.view
         self._turns = turns
-        self._asked: _Asked | None = None
-        self._worked = 0.0
-        """For how many seconds the member in flight was seen at work."""
+        self._sent_call: _SentCall | None = None
+        self._busy_seconds = 0.0
+        """For how many seconds the member in flight was seen defragmenting."""
         self._report = TurnReport(lock, turns)
         self.rpc_seconds = 0.0
+        """The total time of this run's Defragment calls."""
 
     async def defragment(self, observation: Observation, row: MemberRow, expected: float) -> None:
-        """Record the intent, look at everything once more, and send the RPC (D32, D37)."""
-        state, clock = self._record.state, self._deps.clock
-        named = self._deps.request.rule.members
-        rows = [each for each in state.rows if not named or each.name in named]
+        """Save the member as in flight, run the last checks, and send Defragment (D32, D37).
+
+        `expected` is the predicted duration in seconds. If nothing is sent, the member is pending again.
+        If the call ends without a known outcome, the member stays in flight for `resolve`.
+        """
+        state = self._record.state
+        clock = self._deps.clock
+        selected_names = self._deps.request.rule.members
+        rows = [each for each in state.rows if not selected_names or each.name in selected_names]
         turn = MemberTurn(
             row=replace(row, reason=IN_FLIGHT, started_at=clock.now()),
             position=sum(r.outcome is not Outcome.PENDING for r in rows) + 1,
@@ -90,146 +98,164 @@ class Defragmenter:
             patience_seconds=self._view.remaining,
         )
         self._record.amend_row(turn.row)
-        done, sent = None, False
+        finished_row = None
+        sent = False
         try:
             await self._record.save(
                 reason="Running", message=f"member {row.name} is being defragmented"
             )
-            it = PendingCall(self._lock, observation, row, turn.timeout_seconds)
-            if (await run_checks(BEFORE_DEFRAGMENT, it)).enforce():
+            call = PendingCall(self._lock, observation, row, turn.timeout_seconds)
+            if (await run_checks(BEFORE_DEFRAGMENT, call)).enforce():
                 self._deps.recorder.turn(turn)
-                # Checked again after a terminal that stood still, or a process that was stopped.
-                if not self._view.outdated or (await run_checks(BEFORE_DEFRAGMENT, it)).enforce():
+                # Reporting can block on a frozen terminal, or the process was suspended. Then check again.
+                if not self._view.outdated or (await run_checks(BEFORE_DEFRAGMENT, call)).enforce():
                     self._deps.leadership.assert_held()
                     sent = True
-                    done = await self._send(turn)
+                    finished_row = await self._send(turn)
         except (MemberUnreachable, WrongMember, LockLost):
-            # Who the member is, or that the lock is ours, could not be proven, so nothing was sent (D34).
+            # The member's identity or our lock could not be confirmed, so nothing was sent (D34).
             sent = False
             raise
         finally:
             if not sent:
                 self._record.take_back(row)
-        if done is not None:
-            await self._record_outcome(done)
+        if finished_row is not None:
+            await self._record_outcome(finished_row)
 
     async def _send(self, turn: MemberTurn) -> MemberRow | None:
-        """Send Defragment, once; the member's row with its outcome, None where that is not known (D33)."""
-        row, clock = turn.row, self._deps.clock
+        """Send Defragment once. Return the member's row with its outcome, or None if that is unknown (D33)."""
+        row = turn.row
+        clock = self._deps.clock
         client = self._view.cluster.client(row.member_id)
-        asked, self._asked = _Asked(turn, clock.monotonic()), None
+        call = _SentCall(turn, clock.monotonic())
+        self._sent_call = None
         self._lock.expect(row.member_id)
-        stopwatch, self._worked = Stopwatch(clock), 0.0
+        stopwatch = Stopwatch(clock)
+        self._busy_seconds = 0.0
         try:
             await stopwatch.time(
                 client.defragment(turn.timeout_seconds, last_check=self._lock.assert_fresh)
             )
         except (MemberUnreachable, WrongMember):
-            raise
+            raise  # The request was not sent.
         except EtcdError as error:
-            lost_after = clock.monotonic() - asked.at if isinstance(error, ConnectionLost) else 0.0
-            self._asked = replace(asked, failure=error, lost_after=lost_after)
+            lost_after = clock.monotonic() - call.at if isinstance(error, ConnectionLost) else 0.0
+            self._sent_call = replace(call, failure=error, lost_after=lost_after)
             unnoticed = _UNNOTICED_SECONDS if _SILENT_PEER.search(error.details) else 0.0
-            self._worked = max(0.0, stopwatch.seconds - unnoticed)
-            return None if error.reason in OUTCOME_UNKNOWN else self._failed(row, error)
+            self._busy_seconds = max(0.0, stopwatch.seconds - unnoticed)
+            return None if error.reason in OUTCOME_UNKNOWN else self._failed_row(row, error)
         finally:
-            seconds = clock.monotonic() - asked.at
+            seconds = clock.monotonic() - call.at
             self.rpc_seconds += seconds
-        self._asked, self._worked = asked, stopwatch.seconds
+        self._sent_call = call
+        self._busy_seconds = stopwatch.seconds
         self._deps.instrumentation.defragment_seconds(seconds)
         return await self._measure(row, f"in {seconds:.1f} s")
 
     async def resolve(self, row: MemberRow) -> None:
-        """Find out what became of a member that may have been asked, and record it (D33, D36)."""
-        asked = self._asked
+        """Find out the outcome of the member in flight, and record it (D33, D36).
+
+        Raises ClusterNotHealthy while the member may still be defragmenting, and RunOver if another etcd has
+        replaced the cluster. A member that an earlier process did not get defragmented can become due again.
+        """
+        call = self._sent_call
         try:
-            found = await investigate(
-                self._lock, row, asked=asked is not None, failure=asked.failure if asked else None
+            conclusion = await investigate(
+                self._lock, row, asked=call is not None, failure=call.failure if call else None
             )
         except ClusterNotHealthy as waiting:
             if isinstance(waiting, StillAtWork):
-                self._worked = self._age(row)
+                self._busy_seconds = self._turn_age(row)
             elif await is_replaced(self._view, waiting.__cause__, self._deps.timing.rpc_timeout):
                 message = f"another etcd has replaced the cluster of member {row.name}, as after a restore"
                 raise RunOver(Ending.FAILED, "OutcomeUnknown", message) from waiting
             elif await self._stays_down(row):
-                await self._turns.learn(row, self._worked, restarted=True, presumed=True)
+                await self._turns.learn(row, self._busy_seconds, restarted=True, presumed=True)
                 return await self.record_down(row)
             raise
-        how = "after all" if asked else "while no operator ran"
-        if found.resolution is Resolution.DEFRAGMENTED:
-            done = await self._measure(row, how)
-        elif found.resolution is Resolution.INFERRED:
-            done = await self._measure(row, f"{how}, by its size", reason="InferredFromSize")
-        elif found.resolution is Resolution.RESTARTED:
-            done = await self._restarted(row)
-        elif found.resolution is Resolution.PRESUMED_RESTARTED:
-            done = await self._restarted(row, presumed=True)
-        elif found.resolution is Resolution.GONE:
+        how = "after all" if call else "while no operator ran"
+        if conclusion.resolution is Resolution.DEFRAGMENTED:
+            finished_row = await self._measure(row, how)
+        elif conclusion.resolution is Resolution.INFERRED:
+            finished_row = await self._measure(
+                row, f"{how}, by its size", reason="InferredFromSize"
+            )
+        elif conclusion.resolution is Resolution.RESTARTED:
+            finished_row = await self._restarted_row(row)
+        elif conclusion.resolution is Resolution.PRESUMED_RESTARTED:
+            finished_row = await self._restarted_row(row, presumed=True)
+        elif conclusion.resolution is Resolution.GONE:
             return await self.record_gone(row)
-        elif asked is not None and asked.failure is not None:
-            # It was asked, whatever came of it: not again by this process.
-            done = self._failed(row, asked.failure)
+        elif call is not None and call.failure is not None:
+            # This process has sent the call, and never sends it to the same member twice.
+            finished_row = self._failed_row(row, call.failure)
         else:
-            self._record.amend_row(replace(row, reason="", message=found.why, started_at=None))
-            told = f"member {row.name} is due again: {found.why}"
-            return await self._record.save(reason="Running", message=told)
-        return await self._record_outcome(done)
+            self._record.amend_row(replace(row, reason="", message=conclusion.why, started_at=None))
+            due_again = f"member {row.name} is due again: {conclusion.why}"
+            return await self._record.save(reason="Running", message=due_again)
+        return await self._record_outcome(finished_row)
 
-    def _age(self, row: MemberRow) -> float:
+    def _turn_age(self, row: MemberRow) -> float:
         """Return the seconds since the turn began."""
         clock = self._deps.clock
-        if self._asked is not None:
-            return clock.monotonic() - self._asked.at
+        if self._sent_call is not None:
+            return clock.monotonic() - self._sent_call.at
         return max(0.0, (clock.now() - (row.started_at or clock.now())).total_seconds())
 
     async def _stays_down(self, row: MemberRow) -> bool:
-        """Whether the member in flight has stopped, and the run may go on without it (D28)."""
-        presence, asked = self._deps.presence, self._asked
-        if asked is None or not (presence or self._deps.request.accept_down):
+        """Return whether the member in flight has stopped, and the run may go on without it (D28).
+
+        Only a rescue, or a run with `--accept-down`, may do so.
+        """
+        presence = self._deps.presence
+        call = self._sent_call
+        if call is None or not (presence or self._deps.request.accept_down):
             return False
-        seen = await self._view.observe()
-        down = [member for member in seen.down if member.id == row.member_id]
+        observation = await self._view.observe()
+        down = [member for member in observation.down if member.id == row.member_id]
         if not down or (presence and presence.expected(row.member_id)):
             return False
-        # It may only be cut off from this host, and still at work. Its peers know.
-        if (runs := is_running(seen, row.member_id)) is not None:
-            return not runs
+        # It may only be cut off from this host, and still be defragmenting. Its peers know.
+        if (running := is_running(observation, row.member_id)) is not None:
+            return not running
+        # No peer's metrics show it. Then a person must have named the member, and its call must have expired.
         accepted = down[0].is_among(self._deps.request.accept_down)
-        return accepted and self._age(row) > asked.turn.timeout_seconds
+        return accepted and self._turn_age(row) > call.turn.timeout_seconds
 
     async def _measure(self, row: MemberRow, how: str, *, reason: str = "") -> MemberRow:
-        """The row as Defragmented, with the size that the member has now (D35)."""
-        clock, timing = self._deps.clock, self._deps.timing
+        """Read the member's new size, and return its row as Defragmented (D35). `how` goes into the message."""
+        clock = self._deps.clock
+        timing = self._deps.timing
         began = clock.monotonic()
-        after: int | None = None
-        while after is None and clock.monotonic() - began < timing.answer_limit:
+        size_after: int | None = None
+        while size_after is None and clock.monotonic() - began < timing.answer_limit:
             try:
                 client = self._view.cluster.client(row.member_id)
-                after = (await client.status(timeout=timing.rpc_timeout)).db_size
+                size_after = (await client.status(timeout=timing.rpc_timeout)).db_size
             except EtcdError:
                 await clock.sleep(timing.quick_interval)
         why = stored_text.without_prediction(row.message)
-        if after is None:
+        if size_after is None:
             reason = "AfterSizeUnavailable"
             message = f"{why}; done {how}, its size afterwards could not be read"
         else:
-            message = f"{why}; done {how}, now {format_size(after)}"
+            message = f"{why}; done {how}, now {format_size(size_after)}"
         done = row.ended(Outcome.DEFRAGMENTED, reason, message, clock.now())
-        before = row.db_size_before
-        reclaimed = None if before is None or after is None else before - after
-        return replace(done, db_size_after=after, reclaimed_bytes=reclaimed)
+        size_before = row.db_size_before
+        reclaimed = None if size_before is None or size_after is None else size_before - size_after
+        return replace(done, db_size_after=size_after, reclaimed_bytes=reclaimed)
 
-    async def _restarted(self, row: MemberRow, *, presumed: bool = False) -> MemberRow:
-        """The row of a member that restarted in its turn; later runs get to know of it (D34)."""
-        now, seconds = self._deps.clock.now(), self._worked
-        at_most = self._asked.lost_after if self._asked else 0.0
+    async def _restarted_row(self, row: MemberRow, *, presumed: bool = False) -> MemberRow:
+        """Store the member's restart for later runs, and return its row as Failed (D34)."""
+        now = self._deps.clock.now()
+        seconds = self._busy_seconds
+        at_most = self._sent_call.lost_after if self._sent_call else 0.0
         await self._turns.learn(row, seconds, restarted=True, presumed=presumed, at_most=at_most)
         message = restarted_message(seconds, row.db_size_in_use_before or 0, presumed=presumed)
         return row.ended(Outcome.FAILED, "MemberRestarted", message, now)
 
-    def _failed(self, row: MemberRow, error: EtcdError) -> MemberRow:
-        """The row as Failed, with what the error means for its member (D34)."""
+    def _failed_row(self, row: MemberRow, error: EtcdError) -> MemberRow:
+        """Return the row as Failed, with a message that says what the error means for the member (D34)."""
         message = str(error)
         if isinstance(error, NoDiskSpace):
             message += (
@@ -242,52 +268,57 @@ class Defragmenter:
         return row.ended(Outcome.FAILED, error.reason, message, now)
 
     async def record_gone(self, row: MemberRow) -> None:
-        """Record that a member is not there any more that the run counts on (D39)."""
-        message, now = "the member was removed while the run went on", self._deps.clock.now()
+        """Record as Failed a member that was removed from the cluster during the run (D39)."""
+        message = "the member was removed while the run went on"
+        now = self._deps.clock.now()
         gone_row = row.ended(Outcome.FAILED, "MemberGone", message, now)
         await self._record_outcome(gone_row)
 
     async def record_down(self, row: MemberRow) -> None:
         """Record that the run goes on without a member that is down (D28)."""
-        message, now = "it is down, and was left out", self._deps.clock.now()
+        message = "it is down, and was left out"
+        now = self._deps.clock.now()
         await self._record_outcome(row.ended(Outcome.SKIPPED, "MemberDown", message, now))
 
     async def _record_outcome(self, row: MemberRow) -> None:
-        """Learn from a member's turn, and make its outcome durable."""
+        """Save a member's outcome, add its turn to the history, and report how long it was blocked."""
         was_in_flight = self._record.state.row(row.member_id).in_flight
         self._record.amend_row(row)
-        asked, self._asked = self._asked, None
+        call = self._sent_call
+        self._sent_call = None
         if row.outcome is Outcome.DEFRAGMENTED:
             message = f"member {row.name} was defragmented"
-            if asked is not None:
+            if call is not None:
                 # After a broken connection, the member may have worked on for any time.
-                cut_off = isinstance(asked.failure, ConnectionLost)
-                await self._turns.learn(row, 0.0 if cut_off else self._worked)
+                cut_off = isinstance(call.failure, ConnectionLost)
+                await self._turns.learn(row, 0.0 if cut_off else self._busy_seconds)
         else:
             message = f"member {row.name}: {row.message}"
-        block = FinishedTurn(
-            row, self._worked, is_answered=asked is not None and asked.failure is None
+        finished_turn = FinishedTurn(
+            row, self._busy_seconds, is_answered=call is not None and call.failure is None
         )
         # With such a reason, the request may never have reached the member.
         was_blocked = was_in_flight and row.reason not in OUTCOME_UNKNOWN
         if was_blocked:
-            self._report.report_at_once(block)
+            self._report.report_at_once(finished_turn)
         self._record.end_forecasts()
         await self._record.save(reason="Running", message=message)
-        if asked is not None:
-            self._deps.recorder.turn(replace(asked.turn, row=row))
+        if call is not None:
+            self._deps.recorder.turn(replace(call.turn, row=row))
         if was_blocked:
-            await self._report.complete(block)
+            await self._report.complete(finished_turn)
 
 
 async def investigate(
     lock: RunLock, row: MemberRow, *, asked: bool, failure: EtcdError | None = None
 ) -> Conclusion:
-    """What became of the member; `asked`: this process itself has sent the RPC, and got `failure`.
+    """Confirm that the member in flight is idle, and return what its metrics and sizes show of its turn.
 
-    Raises ClusterNotHealthy, `WaitingForMember`, while it may still be defragmenting.
+    `asked` says that this process has sent the call itself, and `failure` is the error that it got.
+    Raises ClusterNotHealthy with the reason `WaitingForMember` while the member may still be defragmenting.
     """
-    view, timing = lock.view, lock.deps.timing
+    view = lock.view
+    timing = lock.deps.timing
     metrics: MemberMetrics | None = None
     try:
         cluster = await view.reach_somehow()
@@ -305,23 +336,24 @@ async def investigate(
             if metrics is not None and metrics.defrag_inflight:
                 raise StillAtWork("", with_backup(STILL_AT_WORK, metrics))
     except (EtcdError, ClusterNotHealthy) as error:
-        told = f"member {row.name} may still be defragmenting: {error}"
-        kind = StillAtWork if isinstance(error, StillAtWork) else ClusterNotHealthy
-        raise kind("WaitingForMember", told) from error
-    seen = Observation(
+        message = f"member {row.name} may still be defragmenting: {error}"
+        error_class = StillAtWork if isinstance(error, StillAtWork) else ClusterNotHealthy
+        raise error_class("WaitingForMember", message) from error
+    observation = Observation(
         members=cluster.members,
         statuses={
             row.member_id: await cluster.client(row.member_id).status(timeout=timing.rpc_timeout)
         },
         metrics={row.member_id: metrics},
     )
-    # Under NOSPACE the lock cannot be written.
-    full = seen.is_full
+    # An earlier process would have named the member in the lock before its call, except under NOSPACE, when
+    # the lock cannot be written.
+    full = observation.is_full
     return weigh(
         row,
         lock.evidence,
         metrics,
-        member_sizes(view.target, seen, row.member_id),
+        member_sizes(view.target, observation, row.member_id),
         lock.deps.request.rule,
         failure=failure,
         marked=not (asked or full),

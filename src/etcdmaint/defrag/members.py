@@ -1,7 +1,8 @@
-"""Which members of a cluster are defragmented, and in which order (D18, D21, D23, D24, D30, D31, D39).
+"""Decides which members a run defragments, in which order, and to which member leadership moves.
 
-Pure: what was just observed goes in, a member's row or ID comes out. All is decided anew before every step,
-since leaders move and sizes change while a sweep goes on.
+The functions are pure: an observation of the cluster goes in, and a member's row or ID comes out. A run asks
+again before each member, because leadership moves and sizes change meanwhile. A member is *due* if the rule in
+`rule.py` selects it. (D18, D21, D23, D24, D30, D31, D39)
 """
 
 from __future__ import annotations
@@ -30,8 +31,9 @@ is at risk. A write that a transfer drops hangs for 7 s."""
 
 
 def member_sizes(target: Target, observation: Observation, member_id: int) -> MemberSizes:
-    """The member's own numbers and its quota (D21, D23). Raises ClusterNotHealthy without them."""
-    status, name = observation.status(member_id), observation.name(member_id)
+    """Return a member's sizes and quota (D21, D23). Raises ClusterNotHealthy if it did not answer."""
+    status = observation.status(member_id)
+    name = observation.name(member_id)
     if status is None:
         raise ClusterNotHealthy("MemberUnreachable", f"member {name} did not answer")
     stated = stated_quota(target, member_id, name)
@@ -48,7 +50,7 @@ def judge_member(
     *,
     urgent: bool = False,
 ) -> MemberRow:
-    """The row with its sizes, and Skipped with the reason when the member is not to be touched."""
+    """Return the row with the member's role and sizes. It is Skipped unless the member may be defragmented."""
     if all(member.id != row.member_id for member in observation.voters):
         row = replace(row, role=Role.LEARNER)
         return row.ended(Outcome.SKIPPED, "Learner", "etcd does not defragment a learner", now)
@@ -63,9 +65,11 @@ def judge_member(
         message=message,
     )
     desired = desired_member(target, row.member_id, row.name)
-    status, metrics = observation.status(row.member_id), observation.metrics.get(row.member_id)
+    status = observation.status(row.member_id)
+    metrics = observation.metrics.get(row.member_id)
     if rule.members and row.name not in rule.members:
-        reason, message = "NotSelected", "the run names other members"
+        reason = "NotSelected"
+        message = "the run names other members"
     elif not due:
         reason = "BelowThreshold"
     elif desired is not None and desired.restarts >= RESTARTS_LIMIT:
@@ -75,21 +79,22 @@ def judge_member(
             "operator of this cluster would delete it"
         )
     elif lacking := why_copy_does_not_fit(target, status, metrics, sizes, urgent=urgent):
-        reason, message = NoDiskSpace.reason, lacking
+        reason = NoDiskSpace.reason
+        message = lacking
     else:
         return row
     return row.ended(Outcome.SKIPPED, reason, message, now)
 
 
 def desired_member(target: Target, member_id: int, name: str) -> DesiredMember | None:
-    """What whoever manages the members says of this one."""
+    """Return what the operator that manages the cluster says about this member, or None."""
     return next((d for d in target.desired or () if d.means(member_id, name)), None)
 
 
 def next_member(waiting: Collection[int], observation: Observation) -> int | None:
-    """The member that comes next: followers before the leader, most reclaimable first (D30).
+    """Return which of the `waiting` members is next: followers first, the most reclaimable bytes first (D30).
 
-    One that is down comes last, since it may be back by then.
+    A member that is down comes last, since it may be back by then.
     """
     down = {member.id for member in observation.down}
 
@@ -108,16 +113,19 @@ def transferee(
     failed: Sequence[int] = (),
     earlier: Observation | None = None,
 ) -> int | None:
-    """The voter that leadership moves to: one that slows no writes, then defragmented, then the least behind.
+    """Return the voter to move leadership to, or None if there is no other.
 
-    `failed` names a voter each time that it did not take or keep leadership. After two, even a slow one is
-    better. The observation has passed the gate, so that every voter in it is healthy and caught up (D31).
-    An `earlier` one tells how fast the disks have been since.
+    One that would not slow writes is best, then one that has not failed, then one that is already defragmented,
+    then the least behind. `failed` names a voter once for each time that it did not take or keep leadership.
+    After two failures, even a slow voter is better.
+
+    `observation` must have passed the health check, so that every voter is healthy and caught up (D31). The
+    difference to an `earlier` one shows how fast the disks have been lately.
     """
     others = [m.id for m in observation.voters if m.id != observation.leader]
     others = [each for each in others if failed.count(each) < 2] or others
-    before = earlier.metrics if earlier else {}
-    delays = delays_as_leader(observation.metrics, before, observation.leader, others)
+    earlier_metrics = earlier.metrics if earlier else {}
+    delays = delays_as_leader(observation.metrics, earlier_metrics, observation.leader, others)
 
     def rank(voter: int) -> tuple[float, float, bool, bool, int, int]:
         status = observation.status(voter)
@@ -128,7 +136,7 @@ def transferee(
 
 
 def gone(rows: Iterable[int], observation: Observation) -> tuple[int, ...]:
-    """Members that the run counts on and that the cluster has no more (D39)."""
+    """Return those of the member IDs in `rows` that were removed from the cluster (D39)."""
     present = {member.id for member in (*observation.members, *observation.down)}
     return tuple(member_id for member_id in rows if member_id not in present)
 
@@ -136,18 +144,23 @@ def gone(rows: Iterable[int], observation: Observation) -> tuple[int, ...]:
 def why_leadership_stays(
     wanted: LeaderTransfer, observation: Observation, expected: float, *, no_backup: bool = False
 ) -> str:
-    """Why leadership is not moved before a turn of `expected` seconds if no lease is at risk, or "" (D31).
+    """Return why the leader keeps its role during a turn of `expected` seconds, or "" if it should move (D31).
 
-    `no_backup`: the leader's open reads have ruled one out.
+    With `Auto`, the caller must still check that no lease is at risk. `no_backup` says that the leader's count
+    of open reads has ruled out a backup.
     """
     if wanted is LeaderTransfer.NEVER:
         return "leadership stays: leaderTransfer is Never"
     if len(observation.voters) == 1:
         return "leadership stays: there is one voter"
     # A client may be reading a snapshot that /metrics does not show, and Defragment blocks until that ends.
-    pages = observation.metrics.items()
-    unseen = [each for each, page in pages if backup_of(page) is not BackupState.NO]
-    short = expected <= AUTO_TRANSFER_SECONDS and (no_backup or observation.leader not in unseen)
+    all_metrics = observation.metrics.items()
+    may_serve_backup = [
+        each for each, metrics in all_metrics if backup_of(metrics) is not BackupState.NO
+    ]
+    short = expected <= AUTO_TRANSFER_SECONDS and (
+        no_backup or observation.leader not in may_serve_backup
+    )
     if wanted is LeaderTransfer.AUTO and short:
         return "leadership stays: the defragmentation is short"
     return ""

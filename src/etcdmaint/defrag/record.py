@@ -1,7 +1,7 @@
-"""The record of a run: all that a process needs to carry it on (D2).
+"""Defines the record of a defragmentation run: all that a process needs to resume it (D2).
 
-It is the status of an EtcdDefrag, or the memory of a command line. This module has only data; `record_writer`
-makes it durable.
+The operator keeps the record in the status of an EtcdDefrag, and a command keeps it in memory. It has one
+*row* for each member. This module has only data, and `record_writer.py` saves it.
 """
 
 from __future__ import annotations
@@ -15,7 +15,7 @@ from etcdmaint.api.vocabulary import Outcome as Outcome
 from etcdmaint.api.vocabulary import Phase as Phase
 from etcdmaint.api.vocabulary import Role as Role
 
-# Words that the object has as well: handed on to whoever speaks of runs.
+# The imports with `as` are re-exported for the callers of a run.
 from etcdmaint.api.vocabulary import Severity as Severity
 from etcdmaint.errors import EtcdmaintError
 
@@ -25,20 +25,26 @@ IN_FLIGHT = "InFlight"
 OUTCOME_UNKNOWN = frozenset(
     {"RPCTimeout", "ConnectionLost", "RPCFailed", "NotEtcd", "OutcomeUnknown"}
 )
-"""Reasons of errors that do not prove that the member is not defragmenting (D33)."""
+"""The reasons of errors after which the member may still be defragmenting (D33)."""
 
 AT_WORK = frozenset({"", "Accepted", "Running"})
 """Reasons of a run that waits for nothing."""
 READING_FILE = "ReadingFile"
-"""The reason of a wait that is part of the work."""
+"""The reason of a run whose member warms its page cache. That is part of the work, so no warning."""
 ALARM_KEPT = ("AlarmKept", "LearnerFull")
+"""The reasons of notes that say why the run did not disarm NOSPACE."""
 ABOUT_ALARM = (*ALARM_KEPT, "AlarmDisarmed", "AlarmArmed", "MemberDown", "MemberCutOff")
+"""The reasons of the notes that `RunState.alarm_notes` returns."""
 _IN_MEMORY = {"shown": False}
+"""Marks a field that is neither stored nor printed."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class MemberRow:
-    """What is recorded of one member; sizes in bytes, None while unknown."""
+    """What a run records of one member. Sizes are in bytes, and None while unknown.
+
+    `keys_expire_at` is set for a leader that was skipped until its expiring keys are gone.
+    """
 
     name: str
     member_id: int
@@ -61,19 +67,24 @@ class MemberRow:
         return self.outcome is Outcome.PENDING and self.reason == IN_FLIGHT
 
     def ended(self, outcome: Outcome, reason: str, message: str, now: datetime) -> MemberRow:
-        """The row once the run is done with the member."""
+        """Return the row with its final outcome."""
         return replace(self, outcome=outcome, reason=reason, message=message, finished_at=now)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class RunState:
-    """The whole record of a run: what a resumed run starts from (D2).
+    """The whole record of a run, from which it can be resumed (D2).
 
-    `reason` and `message` say why the run stands where it stands: what it waits for while it is Pending
-    or Running, how it ended when it is over. `notes` are sentences worth keeping with the result: an
-    alarm that stays armed and why (D41), a release to be wary of (D17). The last five fields are not stored.
-    `failure` is the message of a failed run for a caller that may have touched the cluster itself.
-    `obstacles` is what a dry run has found against the real one, by reason. The notes say it too.
+    `reason` and `message` say what an unfinished run does or waits for, or how a finished one ended. `notes`
+    are sentences for the result, such as why an alarm stays armed (D41), or a warning about the etcd release
+    (D17).
+
+    The last five fields are not stored:
+    - `note_reasons`: the reason of each note, by its text.
+    - `failure`: the message of a failed run, for a caller that may have changed the cluster itself.
+    - `member_at_work`: whether the run waits for a member that reports that it is defragmenting.
+    - `dry_run`: whether this is the result of a dry run.
+    - `obstacles`: what would stop the real run, by reason. The notes of the dry run say it too.
     """
 
     phase: Phase = Phase.NEW
@@ -91,12 +102,12 @@ class RunState:
 
     @property
     def begun(self) -> bool:
-        """Whether the run has passed the gate and is not over."""
+        """Whether the run was admitted and is not over."""
         return self.phase is Phase.RUNNING
 
     @property
     def waiting(self) -> bool:
-        """Whether `reason` says what the run waits for."""
+        """Whether the run is waiting. `reason` then says for what."""
         return not (self.phase.terminal or self.reason in AT_WORK)
 
     @property
@@ -115,16 +126,16 @@ class RunState:
         return "; ".join(reversed(self.noted(*ABOUT_ALARM)))
 
     def noted(self, *reasons: str) -> list[str]:
-        """The notes that have one of these reasons."""
-        known = self.note_reasons
-        return [n for n in self.notes if known.get(n, stored_text.note_reason(n)) in reasons]
+        """Return the notes that have one of these reasons. That of a stored note is derived from its text."""
+        by_text = self.note_reasons
+        return [n for n in self.notes if by_text.get(n, stored_text.note_reason(n)) in reasons]
 
     def row(self, member_id: int) -> MemberRow:
-        """The member's row."""
+        """Return the member's row."""
         return next(row for row in self.rows if row.member_id == member_id)
 
     def with_outcome(self, outcome: Outcome) -> tuple[MemberRow, ...]:
-        """The rows that have this outcome."""
+        """Return the rows that have this outcome."""
         return tuple(row for row in self.rows if row.outcome is outcome)
 
     @property
@@ -139,21 +150,25 @@ class RunState:
 
 
 class Ending(StrEnum):
-    """How a call of the sweep ended; the command line's exit code follows from it."""
+    """How `Sweep.run` ended. The command line's exit code follows from it."""
 
     DONE = "Done"
     FAILED = "Failed"
     DEFERRED = "Deferred"
+    """The cluster did not become healthy or ready in time."""
     UNSAFE = "Unsafe"
+    """The etcd release can lose data in a defragmentation."""
     HELD = "Held"
+    """Another client has the lock or is defragmenting, or the lock was lost."""
     ALARM_LEFT = "AlarmLeft"
+    """The run is complete, but NOSPACE stays armed."""
     STOPPED = "Stopped"
     """Asked to stop; the record is as it was and a later call goes on from it."""
 
 
 @dataclass(frozen=True, slots=True)
 class RunResult:
-    """What a call of the sweep gives back."""
+    """What `Sweep.run` returns: the last saved record, and how the run ended."""
 
     state: RunState
     ending: Ending
@@ -165,12 +180,12 @@ class RunResult:
 
 
 class RunOver(EtcdmaintError):
-    """Ends the run as failed: nothing that it waits for would help."""
+    """Ends the run as failed, because waiting would not help."""
 
     def __init__(self, ending: Ending, reason: str, message: str) -> None:
         super().__init__(message)
         self.ending = ending
-        self.reason = reason  # type: ignore[misc]  # each has its own word
+        self.reason = reason  # type: ignore[misc]  # each instance has its own reason
 
 
 class RunGone(EtcdmaintError):

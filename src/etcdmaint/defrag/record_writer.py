@@ -1,7 +1,8 @@
-"""Every change of a run's record goes through here: it is made durable first, and told then.
+"""Changes and saves the record of a defragmentation run, and reports each change once it is saved.
 
-The events of a run are the differences between two records that were written. So nothing is told that a
-successor would not find in the record, and nothing is told twice.
+The *record* is the run's progress (`RunState`). All parts of a run change it through one `RecordWriter`.
+The events for members and phases come from the difference between two saved records. So a successor finds in
+the record whatever they have reported, and does not report it again.
 """
 
 from __future__ import annotations
@@ -18,25 +19,24 @@ from etcdmaint.errors import SpaceExceeded
 
 
 class RecordWriter:
-    """Holds the state of the run; every change goes through here."""
+    """Keeps a run's record: `state` is the current one in memory, and `durable` the one last read or saved."""
 
     def __init__(self, deps: RunDependencies) -> None:
         self._deps = deps
         self.state = self.durable = RunState()
-        """What is known, and what was read or written last."""
         self.unsaved = False
-        """Whether a write has failed: what it would have said is to be made durable before anything else."""
+        """Whether the next step must first save `state`: after a failed write, or after `take_back`."""
         self.alarm_left: AlarmLeft | None = None
-        """Why NOSPACE stays armed. It is told once the run's end is durable."""
+        """Why NOSPACE stays armed. An EtcdDefrag reports it in an event once the run's end is saved."""
         self._warned: set[str] = set()
 
     def resume(self, state: RunState) -> None:
-        """Go on from a state that is durable."""
+        """Start from a record that is already saved."""
         self.state = self.durable = state
 
     @property
     def at_stake(self) -> bool:
-        """Whether a member may be defragmenting, or the durable record says so."""
+        """Whether a member is in flight, in memory or in the saved record."""
         return (self.state.in_flight or self.durable.in_flight) is not None
 
     def amend(self, **changes: Any) -> None:
@@ -49,50 +49,53 @@ class RecordWriter:
         self.amend(rows=tuple(rows))
 
     def take_back(self, row: MemberRow) -> None:
-        """The member was not asked after all: it is due again, as the record says before anything else."""
+        """Restore a member's pending row, because its Defragment was not sent. The next step saves it."""
         self.amend_row(row)
         self.amend(reason="Running", message=f"member {row.name} is due")
         self.unsaved = True
 
     def event(self, severity: Severity, reason: str, message: str) -> None:
-        """Tell at once what is not in the record."""
+        """Report an event at once, without saving anything."""
         self._deps.recorder.event(severity, reason, message)
 
     def note(self, sentence: str, reason: str = "") -> None:
-        """Keep a sentence with the result. Code finds it by its reason."""
+        """Add a sentence to the run's result, unless it is there. `RunState.noted` finds it by its `reason`."""
         if sentence and sentence not in self.state.notes:
             self.amend(notes=(*self.state.notes, sentence))
             self.amend(note_reasons={**self.state.note_reasons, sentence: reason})
 
     def note_once(self, what: str, why: str, reason: str = "") -> bool:
-        """Keep a sentence with the result, with the first `why` only; whether it is new."""
+        """Add the note "`what`: `why`", unless one begins with `what` already. Return whether it was added."""
         if any(note.startswith(what) for note in self.state.notes):
             return False
         self.note(f"{what}: {why}", reason)
         return True
 
     def warn(self, reason: str, what: str, why: str) -> None:
-        """Keep a warning with the result, and tell it once if the run has begun."""
+        """Add a note as `note_once` does. If the run has begun, also report it once as a warning event."""
         if self.note_once(what, why, reason) and self.state.begun and what not in self._warned:
             self._warned.add(what)
             self.event(Severity.WARNING, reason, f"{what}: {why}")
 
     def end_forecasts(self) -> None:
-        """Drop the notes that predict a turn. It is over, or does not take place."""
+        """Drop the notes that predict a member's turn, because that turn is over or does not take place."""
         self.amend(notes=tuple(n for n in self.state.notes if not stored_text.is_forecast(n)))
 
     async def save(self, **changes: Any) -> None:
-        """Change the record, and return when it is durable. Raises what `Environment.record` raises."""
+        """Change and store the record, then report what has changed. Raises as `Environment.record` does."""
         if self.durable.phase.terminal:
             raise AssertionError("a terminal phase is absorbing")
         self.amend(**changes)
         self.unsaved = True
         await self._deps.environment.record(self.state)
-        before, self.durable, self.unsaved = self.durable, self.state, False
-        self._tell_members(before)
-        self._tell_run(before)
+        before = self.durable
+        self.durable = self.state
+        self.unsaved = False
+        self._report_members(before)
+        self._report_run(before)
 
-    def _tell_members(self, before: RunState) -> None:
+    def _report_members(self, before: RunState) -> None:
+        """Send the metrics and events for each member that has got its outcome since the record `before`."""
         pending = {row.member_id for row in before.with_outcome(Outcome.PENDING)}
         for row in self.durable.rows:
             if row.member_id not in pending or row.outcome is Outcome.PENDING:
@@ -102,13 +105,14 @@ class RecordWriter:
             if reclaimed and self._deps.count_reclaimed:
                 self._deps.count_reclaimed(row.member_id, reclaimed)
             if row.outcome is Outcome.DEFRAGMENTED:
-                told = f"member {row.name}: {row.message}"
-                self._deps.recorder.event(Severity.NORMAL, "MemberDefragmented", told)
+                message = f"member {row.name}: {row.message}"
+                self._deps.recorder.event(Severity.NORMAL, "MemberDefragmented", message)
             elif row.outcome is Outcome.FAILED:
-                told = f"member {row.name}: {row.reason}: {row.message}"
-                self._deps.recorder.event(Severity.WARNING, "MemberFailed", told)
+                message = f"member {row.name}: {row.reason}: {row.message}"
+                self._deps.recorder.event(Severity.WARNING, "MemberFailed", message)
 
-    def _tell_run(self, before: RunState) -> None:
+    def _report_run(self, before: RunState) -> None:
+        """Send the event and metric if the run has ended, begun, or started a new wait since `before`."""
         state = self.durable
         if state.phase.terminal:
             if state.phase is Phase.COMPLETE:
@@ -117,11 +121,11 @@ class RecordWriter:
                 if not (state.dry_run and self._deps.is_rescue):
                     self._deps.recorder.event(severity, "Complete", state.message)
             else:
-                told = f"{state.reason}: {state.message}"
-                self._deps.recorder.event(Severity.WARNING, "DefragFailed", told)
+                message = f"{state.reason}: {state.message}"
+                self._deps.recorder.event(Severity.WARNING, "DefragFailed", message)
             if self.alarm_left and self._deps.request.unattended:
-                told = alarm_warning(self.alarm_left, self._deps.request.cluster_ref)
-                self._deps.recorder.event(Severity.WARNING, SpaceExceeded.reason, told)
+                message = alarm_warning(self.alarm_left, self._deps.request.cluster_ref)
+                self._deps.recorder.event(Severity.WARNING, SpaceExceeded.reason, message)
             self._deps.instrumentation.run_finished(state.phase, state.reason)
         elif state.begun and not before.begun:
             self._deps.recorder.event(Severity.NORMAL, "Running", state.message)
@@ -129,5 +133,5 @@ class RecordWriter:
             self._deps.recorder.event(Severity.NORMAL, READING_FILE, state.message)
         elif state.waiting and state.reason != before.reason:
             self._deps.instrumentation.deferred(state.reason)
-            told = f"{state.reason}: {state.message}"
-            self._deps.recorder.event(Severity.WARNING, "DefragDeferred", told)
+            message = f"{state.reason}: {state.message}"
+            self._deps.recorder.event(Severity.WARNING, "DefragDeferred", message)

@@ -1,7 +1,7 @@
-"""When a member is worth defragmenting, and whether its volume has room for that (D20 to D22, D24).
+"""Decides whether a member is *due*, that is, worth defragmenting, and whether its volume has room for that.
 
-Pure: a member's sizes go in, a decision comes out. The table is that of the EtcdDefrag page; where it says
-"exceeds" the comparison is strict. Sizes are in bytes.
+The functions are pure, and sizes are in bytes. `Rule` is `spec.rule` of an EtcdDefrag. A value must be strictly
+above a threshold to exceed it. Runs, policies and `diagnose` all ask here. (D20 to D22, D24)
 """
 
 from __future__ import annotations
@@ -9,7 +9,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 from fractions import Fraction
 
-# Defaults that an EtcdDefrag has as well: handed on to whoever speaks of rules.
+# The defaults of an EtcdDefrag are re-exported for the users of `Rule`.
 from etcdmaint.api.vocabulary import DEFAULT_FREE_SPACE_ABOVE as DEFAULT_FREE_SPACE_ABOVE
 from etcdmaint.api.vocabulary import DEFAULT_MIN_RECLAIM as DEFAULT_MIN_RECLAIM
 from etcdmaint.health.room import disk_need
@@ -17,14 +17,16 @@ from etcdmaint.quantities import format_size
 
 MIB = 1 << 20
 UNKNOWN_QUOTA = 0
-"""As etcd says it: no member has a quota of no bytes."""
+"""etcd reports 0 for a quota that it does not state. No real quota is 0 bytes."""
 
 
 @dataclass(frozen=True, slots=True)
 class Rule:
-    """When a member is due (D20, P40). Bytes, and shares of the quota and of the file.
+    """The thresholds at which a member is due. One is enough, and `all` makes every member due (D20, P40).
 
-    `members`: only these, by their names.
+    `free_space_above` is the reclaimable bytes. `quota_usage_above` is the file's share of the quota, and
+    `fragmentation_above` the free share of the file. Those two count only with `min_reclaim` bytes to reclaim.
+    If `members` has names, a run leaves all others alone.
     """
 
     all: bool = False
@@ -37,9 +39,9 @@ class Rule:
 
 @dataclass(frozen=True, slots=True)
 class MemberSizes:
-    """One member's own numbers, sampled just before the decision (D23).
+    """The size of one member's file, the bytes in use in it, and its quota (D23).
 
-    `quota` is None for no quota, `UNKNOWN_QUOTA` where nobody says what it is.
+    `quota` is None if there is no limit, and `UNKNOWN_QUOTA` if nothing states it.
     """
 
     db_size: int
@@ -55,34 +57,35 @@ class MemberSizes:
 def evaluate(
     rule: Rule, sizes: MemberSizes, *, setting: str = "--fragmentation-above"
 ) -> tuple[bool, str]:
-    """Whether the member is due, and why, in one sentence with the numbers (D20, D22, P40).
+    """Return whether the member is due, and a sentence with the figures that says why (D20, D22, P40).
 
-    One threshold that is exceeded is enough. `setting` says where a person sets `fragmentation_above`.
+    `setting` is the flag or field in which a person sets `fragmentation_above`.
     """
     free = sizes.reclaimable
-    told = f"{format_size(free)} reclaimable"
+    message = f"{format_size(free)} reclaimable"
     if rule.all:
-        return True, told if rule.members else f"{told}; rule.all"
+        return True, message if rule.members else f"{message}; rule.all"
     above = f"more than freeSpaceAbove {format_size(rule.free_space_above)}"
     if free > rule.free_space_above:
-        return True, f"{told}, {above}"
-    arms = []
+        return True, f"{message}, {above}"
+    # For each threshold that is set: whether it is exceeded, and the words for that.
+    verdicts = []
     if rule.quota_usage_above is not None:
-        arms.append(_quota_usage(rule.quota_usage_above, sizes))
+        verdicts.append(_quota_usage(rule.quota_usage_above, sizes))
     if rule.fragmentation_above is not None:
-        arms.append(_fragmentation(rule.fragmentation_above, sizes))
-    exceeded = [text for over, text in arms if over]
+        verdicts.append(_fragmentation(rule.fragmentation_above, sizes))
+    exceeded = [text for over, text in verdicts if over]
     if exceeded and free >= rule.min_reclaim:
-        return True, f"{told}; {exceeded[0]}"
+        return True, f"{message}; {exceeded[0]}"
     if exceeded:
-        told += f", less than minReclaim {format_size(rule.min_reclaim)}"
-    elif not arms:
-        told += f", not {above}"
-    texts = [text for _, text in arms]
+        message += f", less than minReclaim {format_size(rule.min_reclaim)}"
+    elif not verdicts:
+        message += f", not {above}"
+    texts = [text for _, text in verdicts]
     if rule.fragmentation_above is None and free * 2 > sizes.db_size:
         # The usual alert on fragmentation fires here (P41).
         texts.append(f"{_free_percent(sizes)}% of the file is free: see {setting}")
-    return False, "; ".join((told, *texts))
+    return False, "; ".join((message, *texts))
 
 
 def is_fragmented(share: Fraction, sizes: MemberSizes) -> bool:
@@ -117,18 +120,21 @@ def _quota_usage(share: Fraction, sizes: MemberSizes) -> tuple[bool, str]:
 
 
 def still_due(rule: Rule, sizes: MemberSizes) -> bool:
-    """The rule again after an interruption (D36): `all` counts as over 10 % of the file reclaimable."""
+    """Return whether a member still looks fragmented after a call without an answer (D36).
+
+    With `rule.all`, every member would stay due. So it then takes over 10 % of the file to be reclaimable.
+    """
     if rule.all:
         return sizes.reclaimable * 10 > sizes.db_size
     return evaluate(rule, sizes)[0]
 
 
 def effective_quota(status: int, *fallbacks: int | None) -> int | None:
-    """The quota of a member in bytes, None for none, `UNKNOWN_QUOTA` for unknown (D21).
+    """Return a member's quota in bytes, None if it has no limit, or `UNKNOWN_QUOTA` (D21).
 
-    `status` is StatusResponse.dbSizeQuota: positive is the quota, negative none at all, 0 unknown. The
-    fallbacks are asked in their order (the member's metrics, the EtcdMember's option, the cluster's, the
-    connection's). etcd's default is no answer: who does not tell the quota may well have set another.
+    `status` is StatusResponse.dbSizeQuota: positive for a quota, negative for none, and 0 for unknown. The
+    first of `status` and `fallbacks` that is known decides. etcd's default is never assumed, because a member
+    that does not report its quota may well have another.
     """
     for value in (status, *fallbacks):
         if value:
@@ -139,7 +145,7 @@ def effective_quota(status: int, *fallbacks: int | None) -> int | None:
 def lacking_room(
     sizes: MemberSizes, volume_size: int, *, urgent: bool = False, wal: int = 0
 ) -> str | None:
-    """Why the volume has too little room for the copy that Defragment writes, or None (D24).
+    """Return why the volume has too little room for the copy that Defragment writes, or None (D24).
 
     `wal` is the size of the write-ahead log. If it is `urgent`, the reserve is no larger than the data in use.
     """

@@ -1,7 +1,8 @@
-"""What a run is asked for, and what it needs from outside.
+"""Defines the inputs of a defragmentation run: the request, the time limits, and the caller's interfaces.
 
-A run is asked for by an EtcdDefrag object or by a person at a terminal, and the steps must not know by which:
-each of the two ways in brings its own `Environment`.
+An EtcdDefrag, a command and the rescue of a full etcd each build a `RunDependencies` and pass it to `Sweep`.
+Each brings its own `Environment`, so the run knows neither Kubernetes nor the terminal. A *turn* is the
+defragmentation of one member.
 """
 
 from __future__ import annotations
@@ -12,7 +13,7 @@ from dataclasses import dataclass, field
 from fractions import Fraction
 from typing import TYPE_CHECKING, Protocol
 
-# A run's own words, which its object has as well: handed on to whoever speaks of runs.
+# The imports with `as` are re-exported for the callers of a run.
 from etcdmaint.api.vocabulary import LeaderTransfer as LeaderTransfer
 from etcdmaint.api.vocabulary import Severity
 from etcdmaint.clock import Clock
@@ -32,49 +33,54 @@ if TYPE_CHECKING:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class RunRequest:
-    """What is asked for.
-
-    `name` is what people call the run (`team-a/etcd-now`), `uid` tells it from an earlier one of the same
-    name. `age` is how many seconds ago it was asked for, when the sweep starts. `patience` is how many
-    seconds the gate may defer it each time, None for as long as the deadline allows. `created` orders
-    runs that wait for one cluster. `max_turn` is how many seconds a member's turn may take (D25).
-    `accept_down` names the members that may be down (D28); only a person can accept that.
-    `allow_unsafe_version` has releases, separated by commas. Without `defragment` the run only checks the
-    cluster and disarms NOSPACE, which no defect of a release concerns. `urgent`: etcd is full and compacted,
-    so a small copy needs only a small reserve on the disk. An `unattended` run leaves the last tickets
-    to a person. NOSPACE is disarmed with files of at most `disarm_below` of their quota. A run that
-    `waits_for_room` begins no member while the writes of its turn may fill etcd, and skips a leader whose
-    transfer has no room; any other warns. With `leader_may_stay`, such a leader is treated as with `Auto`.
-    """
+    """What the caller asks a run to do."""
 
     name: str
+    """What people call the run, such as `team-a/etcd-now`."""
     uid: str
+    """Distinguishes the run from an earlier one of the same name."""
     rule: Rule
     leader_transfer: LeaderTransfer = LeaderTransfer.ALWAYS
     dry_run: bool = False
     allow_unsafe_version: str = ""
+    """The etcd releases whose risk of data loss the user accepts, separated by commas."""
     created: str = ""
+    """The creation time, which orders the runs that wait for one cluster."""
     cluster_ref: str = ""
     age: float = 0.0
+    """The seconds between the request and the start of `Sweep.run`. They count against the deadline."""
     patience: float | None = None
+    """The seconds that each wait may last, or None for as long as the deadline allows."""
     max_turn: float | None = None
+    """The seconds that one turn may take (D25)."""
     accept_down: frozenset[str] = frozenset()
+    """The members that a person allows to be down (D28)."""
     defragment: bool = True
+    """If false, the run only checks the cluster and disarms NOSPACE, which is safe on any etcd release."""
     urgent: bool = False
+    """Whether etcd is full and compacted. A small copy then needs only a small reserve on the disk."""
     unattended: bool = False
+    """True for an EtcdDefrag. On a full etcd, such a run leaves the last lock tickets to a person."""
     disarm_below: Fraction = HEADROOM_LIMIT
+    """NOSPACE is disarmed only if each file takes at most this share of its quota."""
     waits_for_room: bool = False
+    """If true, the run waits while the writes during a turn might fill etcd, and skips a leader whose transfer
+    might. If false, it only warns."""
     leader_may_stay: bool = False
+    """Whether a leader whose transfer might fill etcd is treated as with `leaderTransfer: Auto`."""
 
     @property
     def of_policy(self) -> bool:
-        """Whether an EtcdDefragPolicy made this run. No other `waits_for_room`."""
+        """Whether an EtcdDefragPolicy created this run. Only such a run sets `waits_for_room`."""
         return self.waits_for_room
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class MemberTurn:
-    """The turn of one member, told just before its Defragment is sent and again when it is over."""
+    """One member's turn, as reported just before its Defragment is sent and again when it is over.
+
+    It is number `position` of `total`, counted from 1. `only_member` says that the cluster has one voter.
+    """
 
     row: MemberRow
     position: int
@@ -88,133 +94,139 @@ class MemberTurn:
 
 
 class Environment(Protocol):
-    """The world of one run: how its cluster is reached, and where its record is kept.
+    """Tells a run how to reach its cluster, and stores its record.
 
     Every method tries once. KubeError means that the Kubernetes API cannot answer now: the run tries again.
     """
 
     async def look(self) -> Target:
-        """Read afresh how to reach the cluster.
+        """Read the cluster's current endpoints, credentials and settings.
 
         Raises ClusterNotFound, ClusterNotReady or CredentialsUnavailable, which defer the run, and RunGone.
         """
 
     async def probes(self, target: Target, cluster: ClusterClient, member: Member) -> Probes:
-        """The liveness probes that fail while this member of the cluster defragments (D25).
-
-        Asked only when a member's turn is to be decided. Raises EtcdError.
-        """
+        """Return the liveness probes that fail while this member defragments (D25). Raises EtcdError."""
 
     async def record(self, state: RunState) -> None:
-        """Return only when the state is durable. Raises RunGone, and LeadershipLost."""
+        """Store the run's record, and return only when it is durable. Raises RunGone and LeadershipLost."""
 
 
 class LeadershipCheck(Protocol):
-    """Whether this process may still act, and who it is in the cluster's lock (D37, D60 to D63)."""
+    """Says whether this process may still act, and names it in the cluster's lock (D37, D60 to D63).
+
+    This is about the operator's leader election, and not about etcd's leader.
+    """
 
     @property
     def holder(self) -> str:
-        """Who holds the lock: the same for all replicas of one operator."""
+        """The name of the lock's holder. All replicas of one operator have the same."""
 
     @property
     def epoch(self) -> str:
-        """Tells this process from its predecessors."""
+        """Distinguishes this process from earlier ones of the same holder."""
 
     def assert_held(self) -> None:
         """Raise LeadershipLost unless this process may act at this instant."""
 
 
 class EventRecorder(Protocol):
-    """Who is told what happens. Both return at once and never raise."""
+    """Reports a run's progress to people. Both methods return at once and never raise."""
 
     def event(self, severity: Severity, reason: str, message: str) -> None:
-        """One sentence for each transition."""
+        """Report one change, in one sentence."""
 
     def turn(self, turn: MemberTurn) -> None:
-        """A member's turn begins (its row is in flight) or has ended (its row has an outcome)."""
+        """Report that a turn begins (its row is in flight) or has ended (its row has an outcome)."""
 
 
 class Instrumentation:
-    """Counts what happens; this one counts nothing, for the command line."""
+    """Receives a run's metrics. This base class drops them, which suits the command line."""
 
     def run_finished(self, phase: str, reason: str) -> None:
-        """A run reached its terminal phase."""
+        """Count a run that has reached its terminal phase."""
 
     def member_finished(self, outcome: str, reason: str, reclaimed_bytes: int) -> None:
-        """A member's row got its outcome."""
+        """Count a member that has got its outcome."""
 
     def defragment_seconds(self, seconds: float) -> None:
-        """How long one successful Defragment RPC took."""
+        """Record how long one successful Defragment call took."""
 
     def sweep_overhead_seconds(self, seconds: float) -> None:
-        """How long a run took from Running to its end, less its Defragment RPCs."""
+        """Record how long a run took from its admission to its end, without its Defragment calls."""
 
     def deferred(self, reason: str) -> None:
-        """The gate deferred a run, for this reason, anew."""
+        """Count a run that has begun to wait for this reason."""
 
     def leadership_transfer(self, result: str) -> None:
-        """`moved`, `failed`."""
+        """Count a transfer of etcd's leadership. `result` is `moved` or `failed`."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Timing:
-    """Every duration that a run keeps to, in seconds, so that tests can shrink them."""
+    """The timeouts and intervals of a run, in seconds. They are fields so that tests can shrink them."""
 
     deadline_floor: float = 3600.0
+    """The shortest deadline of a run."""
     waiting_budget: float = 900.0
+    """The part of the deadline that is for waiting before the run begins."""
     timeout_floor: float = 60.0
+    """The shortest timeout of a Defragment call."""
     settle_limit: float = 300.0
+    """The time allowed for a member to catch up after its turn. It limits several other waits too."""
     settle_samples: int = 3
+    """In how many checks in a row the members must have caught up."""
     quick_interval: float = 0.1
+    """The shortest sleep between two attempts of a run that has begun."""
     queue_interval: float = 1.0
-    """Between two looks at what a run waits for, at first."""
+    """The shortest sleep between two attempts in other waits."""
     gate_interval: float = 15.0
-    """… and at last."""
+    """The longest sleep between two attempts."""
     note_after: float = 2.0
-    """How long a running sweep may wait before it says so: shorter waits are not worth a write."""
+    """How long a run that has begun waits before it records that. Shorter waits are not worth a write."""
     tell_again: float = 60.0
-    """How long what was written of a wait may be out of date, as long as its reason is the same."""
+    """How often the recorded message of a wait is updated while its reason stays the same."""
     gate_keeps: float = 5.0
-    """How long after the gate a member may still be asked by what was seen there."""
+    """For how long a passed health check allows a call that changes a member."""
     dial_timeout: float = 5.0
     rpc_timeout: float = 5.0
     metrics_timeout: float = 2.0
     transfer_timeout: float = 5.0
     answer_limit: float = 30.0
+    """For how long a run tries to read a member's size after its turn."""
     idle_samples: int = 3
+    """In how many checks in a row a member must be idle after its answer was lost."""
     idle_interval: float = 1.0
     missing_grace: float = 30.0
+    """The age from which a run fails, and no longer waits, if its cluster's object does not exist."""
     commit_interval: float = 0.45
-    """After three writes, until every member says what it has in use: an idle etcd never updates it. Longer
-    where writing takes long."""
+    """The least time for the three writes that make the members update their size in use."""
     lockless_pause: float = 3.0
+    """The longest random sleep before a turn without a lock."""
     lock_margin: float = 60.0
+    """By how much the lock's lease outlasts the timeout of a turn."""
     absence_limit: float = 60.0
     """How long a rescue waits for a member that has gone."""
 
     def member_timeout(self, size: int, expected: float = 0.0) -> float:
-        """How long one Defragment may take, with so many bytes in use and expected seconds (D33)."""
+        """Return the timeout of a Defragment for `size` bytes in use and `expected` seconds (D33).
+
+        By default, 2 GB get 30 s + 2 GB / 10 MB/s = 230 s, or three times `expected` if that is more.
+        """
         return max(self.timeout_floor, self.timeout_floor / 2 + size / 10_000_000, 3 * expected)
 
     def sweep_seconds(self, timeouts: Collection[float]) -> float:
-        """The longest that a sweep of members with these timeouts may take."""
+        """Return the longest time that turns with these timeouts may take, with the catching up after each."""
         return sum(timeouts) + len(timeouts) * self.settle_limit
 
     def deadline(self, timeouts: Collection[float]) -> float:
-        """Seconds from creation to the end of a run, waiting included (D4)."""
+        """Return the seconds from a run's creation to its deadline, waiting included (D4)."""
         return max(self.deadline_floor, self.waiting_budget + self.sweep_seconds(timeouts))
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class RunDependencies:
-    """What a run is asked for, and all that it stands on; the same from its beginning to its end.
-
-    `stop` is set to have the run end after the member in flight: its object is deleted, or the process ends.
-    `is_wanted` is asked right before an early compaction: whether the object still asks for it.
-    `holds_burst` says whether early compaction is holding a burst of writes.
-    `yields_to_rescue` says whether a run that has not begun is to leave the CPU to another etcd's rescue.
-    While a run `waits_for_writes`, it has the wait of one that `waits_for_room`, but skips no leader.
-    """
+    """The request of one run, and everything that the run needs from its caller."""
 
     request: RunRequest
     environment: Environment
@@ -222,17 +234,23 @@ class RunDependencies:
     recorder: EventRecorder
     clock: Clock
     stop: asyncio.Event = field(default_factory=asyncio.Event)
+    """Set to stop the run after the member in flight, because its object is deleted or the process ends."""
     timing: Timing = field(default_factory=Timing)
     instrumentation: Instrumentation = field(default_factory=Instrumentation)
     count_reclaimed: Callable[[int, int], None] | None = None
     """Takes the ID of a member that was defragmented, and the bytes that it gave back."""
     is_wanted: Callable[[], Awaitable[bool]] | None = None
+    """Asked right before an early compaction: whether the object still asks for it."""
     holds_burst: Callable[[], bool] = bool
+    """Whether early compaction is absorbing a burst of writes. The default, `bool`, returns False."""
     presence: Presence | None = None
+    """Tracks the members that come and go during a rescue. Other runs have none."""
     yields_to_rescue: Callable[[], bool] = bool
+    """Whether a run that has not begun must leave the CPU to the rescue of another etcd."""
     waits_for_writes: Callable[[], bool] = bool
+    """Whether the run now waits as with `RunRequest.waits_for_room`. This skips no leader."""
 
     @property
     def is_rescue(self) -> bool:
-        """Whether the run is part of a rescue. No other follows the `presence` of members."""
+        """Whether the run is part of the rescue of a full etcd."""
         return self.presence is not None

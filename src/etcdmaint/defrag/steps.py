@@ -1,8 +1,10 @@
-"""One step of a run: look at its record and its cluster, do one thing, change the record.
+"""Takes one step of a defragmentation run: reads its record and the cluster, does one thing, and saves.
 
-A run is its record. A crash, a timeout and a lost answer are therefore the same case: the next step finds
-a member in flight, waits until it is idle, takes its outcome from evidence, and the run goes on. A step
-that cannot be done now raises; `sweep` waits and takes the next one.
+The *record* is the run's saved progress, with one *row* for each member. Each step follows from it, so a
+crash, a timeout and a lost answer are the same case: the next step finds a member *in flight* (it may have
+been asked to defragment), waits until that member is idle, and works out its outcome.
+
+`Sweep` calls `Steps.step` in a loop. A step that cannot go on raises an error, and `Sweep` waits and retries.
 """
 
 from __future__ import annotations
@@ -38,7 +40,7 @@ from etcdmaint.quantities import format_part, format_size
 
 
 class Steps:
-    """The steps of one run, and what this process remembers between two of them."""
+    """Chooses and takes the steps of one run, and keeps what this process remembers between them."""
 
     def __init__(self, lock: RunLock, admission: Admission) -> None:
         self._lock = lock
@@ -47,19 +49,20 @@ class Steps:
         self._view = lock.view
         self._admission = admission
         self._candidate = Candidate(lock, Turns(lock))
-        self._members = Defragmenter(lock, self._candidate.turns)
-        self._reading = CacheWarmup(self._candidate)
+        self._defragmenter = Defragmenter(lock, self._candidate.turns)
+        self._warmup = CacheWarmup(self._candidate)
         self.over: RunOver | None = None
-        """Why the run is cut short."""
+        """Set by `Sweep` to cut the run short. The following steps then end it with this reason."""
         self._ending = Ending.FAILED
-        """How it ended, once its phase is terminal."""
-        self._began = 0.0
-        self._warns_ahead = not (self._deps.request.of_policy or self._deps.is_rescue)
+        """How the run ended. It is valid only once the phase is terminal."""
+        self._admitted_at = 0.0
+        self._owes_transfer_warning = not (self._deps.request.of_policy or self._deps.is_rescue)
+        """Whether a person's run has yet to check, ahead of time, what moving leadership will cost."""
 
     async def step(self) -> Ending | None:
-        """Do the next thing for the run; how it ended, once it has.
+        """Take the next step. Return how the run ended, or None if more steps follow.
 
-        Raises what defers the run, RunOver where nothing that it waits for would help, and StopRequested.
+        Raises RunOver if waiting would not help, StopRequested, or any other error that defers the run.
         """
         record = self._record
         if record.unsaved:
@@ -68,13 +71,13 @@ class Steps:
         if state.phase.terminal:
             return self._ending
         if state.phase is Phase.NEW:
-            waits = "waiting for the first check of the cluster"
-            await record.save(phase=Phase.PENDING, reason="Accepted", message=waits)
+            message = "waiting for the first check of the cluster"
+            await record.save(phase=Phase.PENDING, reason="Accepted", message=message)
         elif state.in_flight is None and self.over is None and self._deps.stop.is_set():
             raise StopRequested("asked to stop")
         elif not self._admission.granted:
             if self.over is not None:
-                # The cluster is not its own to touch.
+                # The run is not admitted, so it ends without touching the alarms.
                 record.alarm_left = last_seen(self._lock, Blocker.FAILED)
                 await self._conclude()
             elif self._deps.request.dry_run and not state.begun:
@@ -83,9 +86,9 @@ class Steps:
             else:
                 await self._admission.ask()
                 self._forget_waits()
-                self._began = self._deps.clock.monotonic()
+                self._admitted_at = self._deps.clock.monotonic()
         elif state.in_flight is not None and self.over is None:
-            await self._members.resolve(state.in_flight)
+            await self._defragmenter.resolve(state.in_flight)
         elif self.over or state.with_outcome(Outcome.FAILED) or not state.waiting_members:
             await self._finish()
         else:
@@ -93,78 +96,83 @@ class Steps:
         return None
 
     def _forget_waits(self) -> None:
-        """Look for compactions anew. The time that has passed was no wait for one, or for a backup."""
+        """Reset the waits for compactions and backups, because the run has waited for something else."""
         self._candidate.compactions.forget()
         self._candidate.backups.stop_waiting()
 
     async def _next_member(self) -> None:
-        """Decide about the members in their order, up to the first that has its turn (D30)."""
-        it = self._candidate
-        observation = await it.require(checklist.BEFORE_MEMBER)
-        it.leadership.confirm(observation)
-        # After the gate, so that a run whose member is still absent asks for no place.
+        """Check the cluster, then the remaining members in order, and act on the first that is due (D30)."""
+        candidate = self._candidate
+        observation = await candidate.require(checklist.BEFORE_MEMBER)
+        candidate.leadership.confirm(observation)
+        # After the health check, so that a run whose member is still absent takes no concurrency slot.
         if self._admission.take_place():
             self._forget_waits()
-        await it.require(checklist.WITH_SLOT)
-        if await self._reading.has_just_ended():
-            return None
+        await candidate.require(checklist.WITH_SLOT)
+        if await self._warmup.has_just_ended():
+            return None  # The observation is outdated. The next step checks again.
         waiting = {row.member_id for row in self._record.state.waiting_members}
-        for missing in gone(waiting, observation):
-            return await self._members.record_gone(self._record.state.row(missing))
-        if self._warns_ahead and observation.leader in waiting:
-            await warn_of_transfer(it)
-            self._warns_ahead = False
-        # A member that has just restarted has the most time until it is restarted again.
-        # One that has read its file may lose it again.
-        first = set(self._deps.presence.restarts if self._deps.presence else ())
-        first |= self._reading.asked - {observation.leader}
-        first -= {member.id for member in observation.down}
-        while (member_id := next_member(waiting & first or waiting, observation)) is not None:
+        for removed_id in gone(waiting, observation):
+            return await self._defragmenter.record_gone(self._record.state.row(removed_id))
+        if self._owes_transfer_warning and observation.leader in waiting:
+            await warn_of_transfer(candidate)
+            self._owes_transfer_warning = False
+        # Two kinds of member go first. One that has just restarted has the most time until it is restarted
+        # again. A follower that has warmed its page cache may lose those pages if it waits.
+        preferred = set(self._deps.presence.restarts if self._deps.presence else ())
+        preferred |= self._warmup.asked - {observation.leader}
+        preferred -= {member.id for member in observation.down}
+        while (member_id := next_member(waiting & preferred or waiting, observation)) is not None:
             waiting.discard(member_id)
             row = self._record.state.row(member_id)
             if any(member.id == member_id for member in observation.down):
-                return await self._members.record_down(row)
-            result = await checklist.check_member(it, row)
+                return await self._defragmenter.record_down(row)
+            result = await checklist.check_member(candidate, row)
             if result.verdict is not Verdict.SKIP:
-                return await self._follow(result)
-            self._record.amend_row(it.row)
+                return await self._act_on_checks(result)
+            self._record.amend_row(candidate.row)
             self._record.end_forecasts()
         return None
 
-    async def _follow(self, result: RunCheckResult) -> None:
-        """Wait, move leadership off the member, have it read its file, or defragment it."""
-        it, row = self._candidate, self._candidate.row
+    async def _act_on_checks(self, result: RunCheckResult) -> None:
+        """Act on a member's checks: wait, move leadership away, warm its page cache, or defragment it."""
+        candidate = self._candidate
+        row = self._candidate.row
         if isinstance(result.error, NoRoom):
             await self._admission.make_way(result.error)
         if not result.enforce():
             return
         if result.move_leader:
-            intent = PendingCall(self._lock, it.seen, row, self._deps.timing.transfer_timeout)
-            if (await run_checks(checklist.BEFORE_MOVE_LEADER, intent)).enforce():
-                await it.leadership.move(intent.seen, row)
+            call = PendingCall(self._lock, candidate.seen, row, self._deps.timing.transfer_timeout)
+            if (await run_checks(checklist.BEFORE_MOVE_LEADER, call)).enforce():
+                await candidate.leadership.move(call.seen, row)
             return
-        if not await self._reading.read():
+        if not await self._warmup.read():
             return
-        if sentence := it.leadership.outcomes.get(row.member_id, result.message):
-            # The role that it had when its turn came, though it may have moved on since.
+        if sentence := candidate.leadership.outcomes.get(row.member_id, result.message):
+            # The row shows the member as the leader that it was, also if leadership has moved since.
             row = replace(row, role=Role.LEADER, message=f"{row.message}; {sentence}")
-        await self._members.defragment(it.seen, row, it.expected)
+        await self._defragmenter.defragment(candidate.seen, row, candidate.expected)
 
     async def _dry_run(self) -> None:
-        """A dry run: every member's decision, and what would stop the run (D8)."""
-        it, rows = self._candidate, []
-        it.compactions.forget()  # It has not waited for those that an earlier attempt saw.
-        for member in (await it.require(checklist.BEFORE_RUN)).members:
-            row = MemberRow(name=it.seen.name(member.id), member_id=member.id)
-            if (await checklist.check_member(it, row)).verdict is Verdict.GO:
-                it.row = replace(it.row, outcome=Outcome.SKIPPED, reason="WouldDefragment")
-            rows.append(it.row)
-        await predict_obstacles(it, rows, _failure(rows))
-        due = sum(row.reason == "WouldDefragment" for row in rows)
-        summary = f"dry run: {format_part(due, len(rows), 'member')} would be defragmented"
-        self._ending, now = Ending.DONE, self._deps.clock.now()
-        left = last_seen(self._lock, Blocker.DRY_RUN)
-        self._record.alarm_left = left and left.after(*self._record.state.obstacles)
+        """Do a whole dry run: record the decision for each member, and what would stop a real run (D8)."""
+        candidate = self._candidate
+        rows = []
+        candidate.compactions.forget()  # A dry run has not waited for those of an earlier attempt.
+        for member in (await candidate.require(checklist.BEFORE_RUN)).members:
+            row = MemberRow(name=candidate.seen.name(member.id), member_id=member.id)
+            if (await checklist.check_member(candidate, row)).verdict is Verdict.GO:
+                candidate.row = replace(
+                    candidate.row, outcome=Outcome.SKIPPED, reason="WouldDefragment"
+                )
+            rows.append(candidate.row)
+        await predict_obstacles(candidate, rows, _failure(rows))
+        due_count = sum(row.reason == "WouldDefragment" for row in rows)
+        summary = f"dry run: {format_part(due_count, len(rows), 'member')} would be defragmented"
+        self._ending = Ending.DONE
+        now = self._deps.clock.now()
+        alarm = last_seen(self._lock, Blocker.DRY_RUN)
+        self._record.alarm_left = alarm and alarm.after(*self._record.state.obstacles)
         await self._record.save(
             phase=Phase.COMPLETE,
             reason="Complete",
@@ -176,58 +184,64 @@ class Steps:
         )
 
     async def _finish(self) -> None:
-        """End a run that holds its cluster: alarms, the lock, and the terminal phase last (D34, D40)."""
+        """End an admitted run: disarm NOSPACE if that is safe (D40), release the lock, and save the result."""
         if not self._lock.locked and self.over is None:
             # Another client may have defragmented a member during the last turn (D64).
             with contextlib.suppress(EtcdError, ClusterNotHealthy):
                 self._lock.check_foreign(await self._view.observe())
         alarm_left = await settle_alarms(self._lock)
         self._record.note(await self._lock.release())
-        took = self._deps.clock.monotonic() - self._began
-        self._deps.instrumentation.sweep_overhead_seconds(took - self._members.rpc_seconds)
+        run_seconds = self._deps.clock.monotonic() - self._admitted_at
+        self._deps.instrumentation.sweep_overhead_seconds(
+            run_seconds - self._defragmenter.rpc_seconds
+        )
         await self._conclude(alarm_left=alarm_left)
 
     async def _conclude(self, *, alarm_left: bool = False) -> None:
-        """Write the terminal phase: who dies before it leaves a run that ends the same way."""
-        over, now = self.over, self._deps.clock.now()
+        """Give the remaining members an outcome, and save the terminal phase.
+
+        This write comes last: if the process dies before it, the next one ends the run in the same way.
+        """
+        over = self.over
+        now = self._deps.clock.now()
         why = str(over) if over else "a member before this one failed"
         self._record.amend(rows=stopped_rows(self._record.state, why, now))
         self._record.end_forecasts()
-        end = concluded(self._record.state, over, defragment=self._deps.request.defragment)
-        if end["phase"] is Phase.FAILED and (left := self._record.alarm_left):
-            self._record.alarm_left = left.after(end["reason"], *self._troubles())
-        self._record.amend(**end, completed_at=now)
+        final_fields = concluded(self._record.state, over, defragment=self._deps.request.defragment)
+        if final_fields["phase"] is Phase.FAILED and (alarm := self._record.alarm_left):
+            self._record.alarm_left = alarm.after(final_fields["reason"], *self._failure_reasons())
+        self._record.amend(**final_fields, completed_at=now)
         self._ending = over.ending if over else ending_of(self._record.state)
         if alarm_left and self._ending is Ending.DONE:
             self._ending = Ending.ALARM_LEFT
         await self._record.save()
 
-    def _troubles(self) -> list[str]:
-        """The reasons of the members that have failed, and of the wait that the deadline has ended."""
+    def _failure_reasons(self) -> list[str]:
+        """Return the reasons of the failed members, and that of a wait which the deadline has ended."""
         state = self._record.state
-        troubles = [row.reason for row in state.with_outcome(Outcome.FAILED)]
+        reasons = [row.reason for row in state.with_outcome(Outcome.FAILED)]
         if self.over and self.over.reason == "DeadlineExceeded":
-            troubles.append(state.reason)
-        return troubles
+            reasons.append(state.reason)
+        return reasons
 
 
-# How a run ends, by its record.
+# The rest of the file derives a run's result from its record.
 
-_OWN_WORD = frozenset(
+_RUN_LEVEL_REASONS = frozenset(
     {NoDiskSpace.reason, PermissionDenied.reason, "MemberGone", "MemberRestarted"}
 )
-"""Reasons of a failed member that are those of its run as well."""
-_LEFT_OUT = frozenset({NoDiskSpace.reason, "TurnTooLong", "MemberRestarted"})
-"""Reasons of a member that is due and was skipped, which fails the run."""
+"""A member that fails for one of these gives the run its reason. Any other gives it `MemberFailed`."""
+_FAILING_SKIP_REASONS = frozenset({NoDiskSpace.reason, "TurnTooLong", "MemberRestarted"})
+"""A member that is skipped for one of these needed a defragmentation, so the run fails."""
 
 
 def only_skipped(state: RunState) -> bool:
     """Whether the run failed only because it skipped a member that was due."""
-    return state.reason in _LEFT_OUT and not state.with_outcome(Outcome.FAILED)
+    return state.reason in _FAILING_SKIP_REASONS and not state.with_outcome(Outcome.FAILED)
 
 
 def stopped_rows(state: RunState, why: str, now: datetime) -> tuple[MemberRow, ...]:
-    """The rows, with an outcome for the members that will not have their turn any more (D34)."""
+    """Return the rows of a run that ends: a member in flight has failed, and pending ones are skipped (D34)."""
 
     def stopped(row: MemberRow) -> MemberRow:
         if row.in_flight:
@@ -246,7 +260,7 @@ def stopped_rows(state: RunState, why: str, now: datetime) -> tuple[MemberRow, .
 
 
 def concluded(state: RunState, over: RunOver | None, *, defragment: bool = True) -> dict[str, Any]:
-    """The terminal phase with its reason and message; `over` where the run was cut short."""
+    """Return the record's final fields: phase, reason and messages. `over` is why the run was cut short."""
     failure = (over.reason, str(over)) if over else _failure(state.rows)
     total = len(state.rows)
     summary = f"{format_part(state.defragmented, total, 'member')} defragmented"
@@ -263,24 +277,25 @@ def concluded(state: RunState, over: RunOver | None, *, defragment: bool = True)
     if reason == PermissionDenied.reason:
         why = f"give the etcd user the role root: {why}"
     message = ". ".join((f"{why.rstrip('.')}; {summary}", *state.notes))
-    told = message if total else ". ".join((why.rstrip("."), *state.notes))
-    return {"phase": Phase.FAILED, "reason": reason, "message": message, "failure": told}
+    # A caller such as a rescue may have changed etcd itself, so it is not told "nothing was touched".
+    for_caller = message if total else ". ".join((why.rstrip("."), *state.notes))
+    return {"phase": Phase.FAILED, "reason": reason, "message": message, "failure": for_caller}
 
 
 def ending_of(state: RunState) -> Ending:
-    """How a run stands, by its record alone."""
+    """Return how a run has ended, by its phase alone. An unfinished run counts as stopped."""
     if not state.phase.terminal:
         return Ending.STOPPED
     return Ending.DONE if state.phase is Phase.COMPLETE else Ending.FAILED
 
 
 def _failure(rows: Collection[MemberRow]) -> tuple[str, str] | None:
-    """Why the run failed by its members' rows, or None when it did not."""
+    """Return the reason and message if a member's row fails the run, else None."""
     for row in rows:
         if row.outcome is Outcome.FAILED:
-            reason = row.reason if row.reason in _OWN_WORD else "MemberFailed"
+            reason = row.reason if row.reason in _RUN_LEVEL_REASONS else "MemberFailed"
             return reason, f"member {row.name}: {row.reason}: {row.message}"
     for row in rows:
-        if row.reason in _LEFT_OUT:
+        if row.reason in _FAILING_SKIP_REASONS:
             return row.reason, f"member {row.name}: {row.message}"
     return None

@@ -1,7 +1,11 @@
-"""The life of one run: step after step until it has ended, waiting where a step cannot be taken now.
+"""Drives one defragmentation run: repeats its steps until the run ends, and waits when a step cannot go on.
 
-This is the one entry for whoever wants a cluster defragmented. It must not know who asked: what it needs
-from outside it asks of the Protocols in `run`.
+A *run* defragments the members of one etcd cluster, one at a time. The run's *record* is its saved progress:
+in the operator, the status of the EtcdDefrag. A member is *in flight* from when it may have been asked to
+defragment until its outcome is known.
+
+The operator, the command line and the rescue of a full etcd all start their runs here, and pass what differs
+between them in `RunDependencies`. `steps.py` has the steps. This file only retries, or gives up.
 """
 
 from __future__ import annotations
@@ -62,7 +66,7 @@ class _WaitTimer:
 
 
 class Sweep:
-    """One run. `run` may be called once."""
+    """Carries out one defragmentation run. Call `run` only once."""
 
     def __init__(
         self,
@@ -79,18 +83,20 @@ class Sweep:
         self._record = RecordWriter(deps)
         self._view = ClusterView(deps, self._record, observer, connect)
         self._lock = RunLock(deps, self._record, self._view, break_lock=break_lock, tickets=tickets)
-        self._told = -math.inf
-        """When the record was last written because of a wait."""
-        self._told_kind: tuple[bool, bool] | None = None
-        """What that status said: (the member is at work, the member is absent)."""
+        self._wait_saved_at = -math.inf
+        """When the reason for a wait was last written to the record, in monotonic time."""
+        self._saved_member_state: tuple[bool, bool] | None = None
+        """What that write said: (the member is still defragmenting, the member is absent)."""
 
     async def run(self, state: RunState | None = None) -> RunResult:
-        """Carry the run on from `state` until it has ended or is asked to stop.
+        """Start the run, or resume it from `state`, and return when it has ended or was asked to stop.
 
-        Raises LeadershipLost when this process may not act any more: the lock then waits for a successor.
-        Raises RunGone when the object that asked for the run is not there, and KubeError when the record
-        could not be written for long, under NOSPACE, or for lack of a right after a request to stop:
-        then the lock is given back, unless a member may be at it.
+        Raises LeadershipLost if this process may no longer act. The lock then stays for the next leader.
+
+        After these errors the lock is released, unless a member is in flight:
+        - RunGone: the object that asked for the run no longer exists.
+        - KubeError: the record cannot be written, and that has lasted for `settle_limit`, or etcd is full,
+          or the run is stopping and the write is forbidden.
         """
         state = state or RunState()
         if state.phase.terminal:
@@ -151,7 +157,7 @@ class Sweep:
         if await self._gives_up_saving(error, waited):
             # `run` releases the lock for others. Unsaved progress is found out again, as after a crash.
             raise error
-        if steps.over is None and (over := self._hopeless(error, waited)):
+        if steps.over is None and (over := self._reason_to_give_up(error, waited)):
             steps.over = over
         else:
             await admission.before_wait(error, waited)
@@ -167,24 +173,29 @@ class Sweep:
             return True
         return waited >= self._deps.timing.settle_limit or await self._lock.blocks_rescue()
 
-    def _hopeless(self, error: EtcdmaintError, waited: float) -> RunOver | None:
-        """Why the run does not wait any longer for what has deferred it, or None."""
-        state, request, timing = self._record.state, self._deps.request, self._deps.timing
-        # A Secret may be mended while a run waits, the flags of a command line are not.
-        flags = request.patience is not None
-        login = isinstance(error, AuthenticationFailed | AuthenticationRequired)
-        missing = isinstance(error, ClusterNotFound) and self._view.age >= timing.missing_grace
-        if missing or (flags and login) or isinstance(error, PermissionDenied):
+    def _reason_to_give_up(self, error: EtcdmaintError, waited: float) -> RunOver | None:
+        """Return why the run must end after `waited` seconds of `error`, or None to keep waiting."""
+        state = self._record.state
+        request = self._deps.request
+        timing = self._deps.timing
+        # `patience` limits each wait of a command or a rescue. An EtcdDefrag has none, and also waits out a
+        # failed login, because its Secret may be corrected meanwhile.
+        has_wait_limit = request.patience is not None
+        login_failed = isinstance(error, AuthenticationFailed | AuthenticationRequired)
+        not_found = isinstance(error, ClusterNotFound) and self._view.age >= timing.missing_grace
+        if not_found or (has_wait_limit and login_failed) or isinstance(error, PermissionDenied):
             return RunOver(Ending.FAILED, error.reason, str(error))
         if self._view.remaining <= 0:
-            told = f"the deadline is over, still waiting: {error.reason}: {error}"
+            message = f"the deadline is over, still waiting: {error.reason}: {error}"
             reason = "OutcomeUnknown" if state.in_flight else "DeadlineExceeded"
-            return RunOver(Ending.FAILED, reason, told)
+            return RunOver(Ending.FAILED, reason, message)
         if request.patience is None or state.in_flight or isinstance(error, BoundedWait):
             return None
         if error.reason == PAUSED and self._deps.is_rescue and self._lock.held:
-            # A rescue has its ticket until it ends, and can be run again.
+            # A rescue does not release the lock during a pause. So it ends, and can be run again later.
             return RunOver(Ending.DEFERRED, error.reason, str(error))
+        # A run that has begun waits longer: by default 300 s more once it has defragmented a member, and 5 s
+        # more before that.
         grace = 0.0
         if state.begun:
             grace = timing.settle_limit if state.defragmented else timing.transfer_timeout
@@ -198,43 +209,54 @@ class Sweep:
         return RunOver(ending, error.reason, str(error))
 
     async def _wait(self, error: EtcdmaintError, waited: float) -> None:
-        """Say what the run waits for, and let some time pass."""
-        clock, timing, state = self._deps.clock, self._deps.timing, self._record.state
-        quick = state.begun and not isinstance(error, KubeError)
+        """Record what the run waits for, and sleep until the next attempt.
+
+        The sleep grows with the wait. By default, after 20 s of waiting it is usually 2 s for a run that has
+        begun and 5 s for any other, and it is never over 15 s.
+        """
+        clock = self._deps.clock
+        timing = self._deps.timing
+        state = self._record.state
+        poll_quickly = state.begun and not isinstance(error, KubeError)
         if not isinstance(error, KubeError) and (not state.begun or waited >= timing.note_after):
-            await self._tell(error)
-        # Members settle within a moment. Whatever else is waited for costs the Kubernetes API several requests.
-        shortest = timing.quick_interval if quick else timing.queue_interval
-        pause = min(timing.gate_interval, max(shortest, waited / (10 if quick else 4)))
+            await self._record_wait(error)
+        # Poll quickly in a run that has begun, because members recover within moments. In other waits, each
+        # attempt costs several requests to the Kubernetes API.
+        shortest = timing.quick_interval if poll_quickly else timing.queue_interval
+        pause = min(timing.gate_interval, max(shortest, waited / (10 if poll_quickly else 4)))
         if isinstance(error, BoundedWait | Queued):
             # These can end at any moment, so the pause grows only to `queue_interval`.
             pause = min(timing.queue_interval, max(shortest, waited))
         if 0 < self._view.remaining < pause:
             pause = self._view.remaining
         if self._deps.stop.is_set():
+            # Waiting for an event that is already set would return at once.
             await clock.sleep(pause)
         else:
             await wait_for_event(clock, pause, self._deps.stop)
 
-    async def _tell(self, error: EtcdmaintError) -> None:
-        """Say in the record why the run does not go on (D19).
+    async def _record_wait(self, error: EtcdmaintError) -> None:
+        """Write to the record why the run is waiting (D19).
 
-        Written when the reason is new, and each minute: it may be about another member by now.
-        With a member in flight, only once in each process, and when it goes silent or is back at work.
+        A new reason is written at once. A new message for the same reason, which may name another member, is
+        written at most once a minute. While a member is in flight, a new message is written only once in
+        each process, and when the member stops answering or is seen defragmenting again.
         """
-        record, now = self._record, self._deps.clock.monotonic()
-        new = record.state.reason != error.reason
+        record = self._record
+        now = self._deps.clock.monotonic()
+        is_new_reason = record.state.reason != error.reason
         at_work = isinstance(error, StillAtWork)
         absent = reports_absence(error, self._lock)
         message = describe_absence(error, self._lock) if absent else str(error)
         record.amend(reason=error.reason, message=message, member_at_work=at_work)
-        kind = at_work, absent
-        changed = kind != self._told_kind
-        # The object of a run that is asked to stop may be gone. A write would then end the wait.
-        worth_it = record.state.in_flight is None or (changed and not self._deps.stop.is_set())
-        stale = worth_it and now - self._told >= self._deps.timing.tell_again
-        if new or (stale and message != record.durable.message):
-            self._told = now
-            self._told_kind = kind
+        member_state = at_work, absent
+        changed = member_state != self._saved_member_state
+        # If the run is asked to stop, its object may be gone. A write would then raise RunGone, and end the
+        # wait for the member in flight.
+        may_refresh = record.state.in_flight is None or (changed and not self._deps.stop.is_set())
+        refresh_due = may_refresh and now - self._wait_saved_at >= self._deps.timing.tell_again
+        if is_new_reason or (refresh_due and message != record.durable.message):
+            self._wait_saved_at = now
+            self._saved_member_state = member_state
             with contextlib.suppress(KubeError):
                 await record.save()

@@ -1113,7 +1113,7 @@ def test_an_alarm_that_stays_for_an_unknown_quota_names_the_option_that_states_i
 def test_with_an_unknown_quota_the_alarm_of_a_removed_member_is_disarmed_too(monkeypatch):
     """D21, D40: as after --force-new-cluster."""
     monkeypatch.setattr("tests.unit.defrag.pretended.QUOTA", 0)
-    monkeypatch.setattr("etcdmaint.defrag.alarms._check_quota", lambda *_: asyncio.sleep(0))
+    monkeypatch.setattr("etcdmaint.defrag.alarms._send_test_write", lambda *_: asyncio.sleep(0))
     world = World([1.0, 1.0], nospace=True, leader=2)
     del world.members[1]
     result = timeless(Process(world, "1").sweep().run())

@@ -1,1 +1,1 @@
-"""May this member begin? `checklist` has every check, in its order."""
+"""The checks that decide whether a run, or a member's defragmentation, may begin. Begin with `checklist.py`."""

@@ -1,8 +1,10 @@
-"""Every check of a run, in its order. The first that does not say GO decides.
+"""Lists every check of a defragmentation run in its order. The first whose verdict is not GO decides.
 
-A dry run takes BEFORE_RUN and `check_member`. The rescue's plan and the advice of `diagnose` make a dry run.
+The comment beside a check says what happens if it does not pass. A member is *due* if it needs and can take a
+defragmentation, and *ready* if this is a good moment. `Admission` and `Steps` run the lists. A dry run, which
+the rescue's plan and the advice of `diagnose` also use, takes BEFORE_RUN and `check_member`.
 
-Some checks feed later ones, and must stay before them:
+Some checks set fields of the context for later ones, and must stay before them:
 
 - `healthy` sets `seen`, the members' answers, which nearly every later check reads.
 - `selected_by_rule` puts the member's role and sizes into `row`. Each skip is written there too.
@@ -37,12 +39,12 @@ GATE = (*HEALTH, cluster.no_other_defragmenter)  # or fail
 
 # A run then takes the lock, and passes GATE again. One that is resumed goes on with BEFORE_MEMBER.
 BEFORE_RUN = (*GATE, cluster.room_for_run, cluster.time_for_run)  # or wait; or fail
-# A run that has given its place up then asks for one, and passes these again until it has one.
+# A run that has given its concurrency slot up then asks for one, and passes these again until it has one.
 BEFORE_MEMBER = (cluster.caught_up, *GATE, cluster.pages_read)  # or wait; or fail
-# A run then waits for its read of a file (`Reading`), and chooses a member.
+# A run then waits for a member that warms its page cache (`CacheWarmup`), and chooses a member.
 # It skips one that is accepted as down, and fails if one was removed.
 WITH_SLOT: Checks[CheckContext] = (cluster.before_deadline,)  # or fail
-# A run that has made way takes the lock again after these.
+# A run that has released the lock during a wait takes it again after these.
 # One that lacked room passes HEALTH and `quota.check_writes`.
 BEFORE_RETURN = (cluster.caught_up, *HEALTH)  # or wait; or fail
 
@@ -54,7 +56,7 @@ DUE: Checks[Candidate] = (
     member.room_beside_leftover,  # or skip
     duration.within_time_limit,  # or skip
 )
-# These serve the quota, so each wait ends when waiting is worse than going on. A dry run never waits here.
+# Each of these waits also ends when waiting would endanger the quota more than going on. A dry run never waits.
 READY: Checks[Candidate] = (
     member.sizes_are_current,  # or choose again: its compaction has just ended
     member.room_for_writes,  # or wait without the lock; a person's run warns
@@ -78,16 +80,20 @@ BEFORE_DEFRAGMENT: Checks[PendingCall] = (
 )
 
 
-async def check_member(it: Candidate, row: MemberRow) -> RunCheckResult:
-    """Decide about one member, and report the warnings. `it.row` then has its sizes, and a skip."""
-    it.row, it.expected = row, 0.0
-    due = await run_checks(DUE, it)
-    if not member.may_become_due(it):
+async def check_member(candidate: Candidate, row: MemberRow) -> RunCheckResult:
+    """Run DUE and READY for one member, record the warnings, and return the deciding result.
+
+    Afterwards, `candidate.row` has the member's sizes, and its outcome if it is skipped.
+    """
+    candidate.row = row
+    candidate.expected = 0.0
+    due = await run_checks(DUE, candidate)
+    if not member.may_become_due(candidate):
         return due
-    # A member that its sizes rule out also waits for its compaction, which changes them.
-    ready = await run_checks(READY, it)
+    # A member that is skipped for its sizes also waits for a running compaction, which changes them.
+    ready = await run_checks(READY, candidate)
     if ready.verdict is Verdict.WAIT:
         return ready
     for warning in ready.warnings:
-        it.record.warn(*warning)
+        candidate.record.warn(*warning)
     return ready if due.verdict is Verdict.GO else due

@@ -1,4 +1,7 @@
-"""The checks of the whole cluster."""
+"""The checks of the whole cluster, which a run passes before it begins and before each member.
+
+`checklist.py` has their order. Each returns GO, or a verdict that makes the run wait or fail.
+"""
 
 from __future__ import annotations
 
@@ -15,66 +18,71 @@ from etcdmaint.health.observation import judge
 from etcdmaint.health.versions import find_hazards, refused_releases
 
 
-async def not_paused(it: CheckContext) -> RunCheckResult:
-    """The cluster can be dialled, and no annotation holds runs back (D9)."""
+async def not_paused(context: CheckContext) -> RunCheckResult:
+    """Connect to the cluster. Wait while it is not ready, or an annotation pauses the run (D9)."""
     try:
-        await it.view.reach()
+        await context.view.reach()
     except ClusterNotReady as error:
         return wait(error)
     return GO
 
 
-async def healthy(it: CheckContext) -> RunCheckResult:
-    """Ask every member. The later checks go by these answers (D10 to D16)."""
+async def healthy(context: CheckContext) -> RunCheckResult:
+    """Ask every member, and wait unless the cluster is healthy (D10 to D16). Sets `context.seen`."""
     try:
-        it.seen = await it.view.observe(patient=True)
-        judge(it.seen, desired=it.view.target.desired)
+        context.seen = await context.view.observe(patient=True)
+        judge(context.seen, desired=context.view.target.desired)
     except ClusterNotHealthy as error:
         return wait(error)
     return GO
 
 
-async def same_data(it: CheckContext) -> RunCheckResult:
-    """No member is shown to differ from the others."""
-    began = it.deps.clock.monotonic()
+async def same_data(context: CheckContext) -> RunCheckResult:
+    """Wait while a comparison shows that the members' data differs.
+
+    A thorough comparison delays writes, so one that has passed is repeated only after a minute.
+    """
+    began = context.deps.clock.monotonic()
     try:
-        await it.view.compare(it.seen, thorough=began - it.view.counted_at > RECOUNT_AFTER)
+        await context.view.compare(
+            context.seen, thorough=began - context.view.counted_at > RECOUNT_AFTER
+        )
     except MembersDiffer as error:
         return wait(error)
     # A member that the comparison waited for may have failed since it was observed.
-    waited = it.deps.clock.monotonic() - began > it.deps.timing.queue_interval
-    return await healthy(it) if waited else GO
+    waited = context.deps.clock.monotonic() - began > context.deps.timing.queue_interval
+    return await healthy(context) if waited else GO
 
 
-def pages_read(it: CheckContext) -> RunCheckResult:
-    """No /metrics page that was readable has timed out, or it has been tried often enough."""
-    late = it.view.late_pages.awaited(it.seen, it.view.target.access.readable_pages)
+def pages_read(context: CheckContext) -> RunCheckResult:
+    """Wait for a few more tries if a member's /metrics were readable, and have now timed out."""
+    late = context.view.late_pages.awaited(context.seen, context.view.target.access.readable_pages)
     if not late:
         return GO
-    names = ", ".join(map(it.seen.name, late))
+    names = ", ".join(map(context.seen.name, late))
     why = f"/metrics of {names} has timed out, so a backup is not ruled out"
     return wait(BoundedWait("MetricsTimedOut", f"{why}. The run tries again for a minute"))
 
 
-def safe_release(it: CheckContext) -> RunCheckResult:
+def safe_release(context: CheckContext) -> RunCheckResult:
     """Refuse etcd releases whose defragmentation loses data, and warn of others (D17)."""
-    members = it.seen.members if it.deps.request.defragment else ()
-    versions = [status.version for each in members if (status := it.seen.status(each.id))]
-    if refused := refused_releases(versions, it.deps.request.allow_unsafe_version):
-        told = "; ".join(refused.values())
-        if it.deps.request.unattended:
-            told = f"{told}. {_ways_out(versions, of_policy=it.deps.request.of_policy)}"
-        return fail(RunOver(Ending.UNSAFE, UnsafeEtcdVersion.reason, told))
+    members = context.seen.members if context.deps.request.defragment else ()
+    versions = [status.version for each in members if (status := context.seen.status(each.id))]
+    if refused := refused_releases(versions, context.deps.request.allow_unsafe_version):
+        message = "; ".join(refused.values())
+        if context.deps.request.unattended:
+            message = f"{message}. {_unsafe_release_advice(versions, of_policy=context.deps.request.of_policy)}"
+        return fail(RunOver(Ending.UNSAFE, UnsafeEtcdVersion.reason, message))
     for version in versions:
         for _, sentence in find_hazards(version):
-            if sentence not in it.record.state.notes:
-                it.record.note(sentence)
-                it.record.event(Severity.WARNING, UnsafeEtcdVersion.reason, sentence)
+            if sentence not in context.record.state.notes:
+                context.record.note(sentence)
+                context.record.event(Severity.WARNING, UnsafeEtcdVersion.reason, sentence)
     return GO
 
 
-def _ways_out(versions: list[str], *, of_policy: bool) -> str:
-    """The advice of an EtcdDefrag that is refused for its release. The command line has its own."""
+def _unsafe_release_advice(versions: list[str], *, of_policy: bool) -> str:
+    """Return the advice for an EtcdDefrag that is refused for its release. The command line has its own."""
     annotation = f"{ALLOW_UNSAFE_VERSION_ANNOTATION}={','.join(refused_releases(versions))}"
     where = "the EtcdDefragPolicy" if of_policy else "a new EtcdDefrag"
     return (
@@ -83,64 +91,76 @@ def _ways_out(versions: list[str], *, of_policy: bool) -> str:
     )
 
 
-async def not_left_to_a_person(it: CheckContext) -> RunCheckResult:
-    """Quota protection does not hold. A dry run reports that with what else would stop the run."""
-    hold = None if it.deps.request.dry_run else await find_hold(it.lock, it.seen)
+async def not_left_to_a_person(context: CheckContext) -> RunCheckResult:
+    """Wait while quota protection deliberately leaves etcd full (`_hold.py`).
+
+    A dry run passes here, and reports that later with its other obstacles.
+    """
+    hold = None if context.deps.request.dry_run else await find_hold(context.lock, context.seen)
     return wait(hold) if hold else GO
 
 
-def record_passed_check(it: CheckContext) -> RunCheckResult:
-    """Let the run act on what was seen, for `Timing.gate_keeps` seconds."""
-    it.view.note_passed(it.seen)
+def record_passed_check(context: CheckContext) -> RunCheckResult:
+    """Record that the health check has passed, which allows calls for `Timing.gate_keeps` seconds."""
+    context.view.note_passed(context.seen)
     return GO
 
 
-def no_other_defragmenter(it: CheckContext) -> RunCheckResult:
-    """A run without the lock has seen no defragmentation by another client (D64)."""
+def no_other_defragmenter(context: CheckContext) -> RunCheckResult:
+    """Fail a run without the lock if another client has defragmented a member (D64)."""
     try:
-        it.lock.check_foreign(it.seen)
+        context.lock.check_foreign(context.seen)
     except RunOver as error:
         return fail(error)
     return GO
 
 
-async def caught_up(it: CheckContext) -> RunCheckResult:
-    """Every voter has kept up for a while since the last defragmentation (D14)."""
-    if it.settled < it.record.state.defragmented:
+async def caught_up(context: CheckContext) -> RunCheckResult:
+    """After each defragmentation, wait until every voter has kept up in several checks in a row (D14)."""
+    if context.settled < context.record.state.defragmented:
         try:
-            await it.view.settled()
+            await context.view.settled()
         except (ClusterNotHealthy, ClusterNotReady) as error:
             return wait(error)
-        it.settled = it.record.state.defragmented
+        context.settled = context.record.state.defragmented
     return GO
 
 
-def room_for_run(it: CheckContext) -> RunCheckResult:
-    """A run that would only wait for room does not take the lock."""
-    request, target, now = it.deps.request, it.view.target, it.deps.clock.now()
-    for voter in it.seen.voters if request.of_policy or it.deps.waits_for_writes() else ():
-        row = MemberRow(name=it.seen.name(voter.id), member_id=voter.id)
-        if judge_member(request.rule, target, it.seen, row, now).outcome is Outcome.PENDING:
-            result = quota.check_writes(it.view.load.inputs(target, voter.id, 0.0))
+def room_for_run(context: CheckContext) -> RunCheckResult:
+    """Wait, before taking the lock, if the writes during a due member's defragmentation might fill etcd.
+
+    Only a policy's run, or one that is set to wait for writes, waits for that.
+    """
+    request = context.deps.request
+    target = context.view.target
+    now = context.deps.clock.now()
+    for voter in (
+        context.seen.voters if request.of_policy or context.deps.waits_for_writes() else ()
+    ):
+        row = MemberRow(name=context.seen.name(voter.id), member_id=voter.id)
+        if judge_member(request.rule, target, context.seen, row, now).outcome is Outcome.PENDING:
+            result = quota.check_writes(context.view.load.inputs(target, voter.id, 0.0))
             if result.verdict is Verdict.WAIT:
                 return result
     return GO
 
 
-def time_for_run(it: CheckContext) -> RunCheckResult:
-    """All members can be done before the deadline (D4)."""
-    return time_for(it, it.deps.timing.sweep_seconds(it.view.timeouts.values()), "the run")
+def time_for_run(context: CheckContext) -> RunCheckResult:
+    """Fail unless all members can be defragmented before the deadline, even at their timeouts (D4)."""
+    return time_for(
+        context, context.deps.timing.sweep_seconds(context.view.timeouts.values()), "the run"
+    )
 
 
-def before_deadline(it: CheckContext) -> RunCheckResult:
-    """The deadline has not passed (D4)."""
-    return time_for(it, 0, "the rest of the members")
+def before_deadline(context: CheckContext) -> RunCheckResult:
+    """Fail if the run's deadline has passed (D4)."""
+    return time_for(context, 0, "the rest of the members")
 
 
-def time_for(it: CheckContext, seconds: float, what: str) -> RunCheckResult:
-    """So many seconds are left until the deadline."""
+def time_for(context: CheckContext, seconds: float, what: str) -> RunCheckResult:
+    """Fail unless `seconds` remain until the deadline. `what` names the work in the message."""
     try:
-        it.view.check_time(seconds, what)
+        context.view.check_time(seconds, what)
     except RunOver as error:
         return fail(error)
     return GO

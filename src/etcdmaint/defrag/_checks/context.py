@@ -1,4 +1,8 @@
-"""What the checks look at, and how a list of them is run. A call that gets no answer raises its error."""
+"""Defines the contexts that the checks of a run read and fill in, and runs a list of checks.
+
+A *check* is a function from a context to a `RunCheckResult`. `checklist.py` has the lists. If a request of a
+check gets no answer, its error is raised, and the run waits.
+"""
 
 from __future__ import annotations
 
@@ -18,29 +22,36 @@ from etcdmaint.defrag._member.turns import Turns
 from etcdmaint.defrag.record import MemberRow, Outcome
 from etcdmaint.health.observation import Observation
 
-_It = TypeVar("_It")
-Check = Callable[[_It], RunCheckResult | Awaitable[RunCheckResult]]
-Checks = tuple[Check[_It], ...]
+_Context = TypeVar("_Context")
+Check = Callable[[_Context], RunCheckResult | Awaitable[RunCheckResult]]
+Checks = tuple[Check[_Context], ...]
 
 
 class CheckContext:
-    """The parts of a run, and what the members said in its last health check."""
+    """The context for checks of the whole cluster. `seen` has the members' answers in the last health check."""
 
     seen: Observation
 
     def __init__(self, lock: RunLock) -> None:
-        self.deps, self.record, self.view, self.lock = lock.deps, lock.record, lock.view, lock
+        self.deps = lock.deps
+        self.record = lock.record
+        self.view = lock.view
+        self.lock = lock
         self.settled = 0
-        """After how many defragmentations the members were seen to have caught up."""
+        """How many members were defragmented when the voters were last seen to have caught up."""
 
     async def require(self, checks: Checks[CheckContext]) -> Observation:
-        """Return what the members say. Raises what defers or ends the run."""
+        """Run the checks, and return the members' answers. Raises the error that defers or ends the run."""
         (await run_checks(checks, self)).enforce()
         return self.seen
 
 
 class Candidate(CheckContext):
-    """The member that may be next. The checks fill in its `row` and `expected` seconds."""
+    """The context for deciding about the member that may be next. One instance serves a whole run.
+
+    The checks fill in the member's `row`, the `earlier_turns` on this etcd, the `expected` seconds of its
+    defragmentation, and the `inputs` for the rules in `quota.py`.
+    """
 
     row: MemberRow
     earlier_turns: tuple[Turn, ...]
@@ -48,39 +59,45 @@ class Candidate(CheckContext):
 
     def __init__(self, lock: RunLock, turns: Turns) -> None:
         super().__init__(lock)
-        self.turns, self.leadership = turns, Leadership(lock)
+        self.turns = turns
+        self.leadership = Leadership(lock)
         self.compactions = CompactionWaits(self.deps, self.view)
         self.backups = BackupWaits(lock)
         self.expected = 0.0
         self.control_plane = ControlPlaneFinder(lock)
 
     def skip(self, reason: str, message: str) -> RunCheckResult:
-        """Leave the member out."""
+        """Mark the member's row as Skipped, and return the verdict SKIP."""
         self.row = self.row.ended(Outcome.SKIPPED, reason, message, self.deps.clock.now())
         return RunCheckResult(Verdict.SKIP, reason, message)
 
 
 class PendingCall(CheckContext):
-    """A member that is about to get a call of at most `timeout` seconds, because of what was `seen`."""
+    """The context for the last checks before Defragment or MoveLeader is sent to the member in `row`.
+
+    `timeout` is the call's, in seconds. `led` says whether the member was the leader when the call was decided.
+    """
 
     def __init__(self, lock: RunLock, seen: Observation, row: MemberRow, timeout: float) -> None:
         super().__init__(lock)
-        self.seen, self.row, self.timeout = seen, row, timeout
+        self.seen = seen
+        self.row = row
+        self.timeout = timeout
         self.led = seen.leader == row.member_id
 
 
-async def run_checks(checks: Checks[_It], it: _It) -> RunCheckResult:
+async def run_checks(checks: Checks[_Context], context: _Context) -> RunCheckResult:
     """Return the first result that is not GO, or else the last one, with all warnings up to it."""
     result = GO
     for check in checks:
-        if not isinstance(found := check(it), RunCheckResult):
-            found = await found
-        result = replace(found, warnings=(*result.warnings, *found.warnings))
+        if not isinstance(outcome := check(context), RunCheckResult):
+            outcome = await outcome
+        result = replace(outcome, warnings=(*result.warnings, *outcome.warnings))
         if result.verdict is not Verdict.GO:
             break
     return result
 
 
-def only_if(condition: Callable[[_It], bool], *checks: Check[_It]) -> Check[_It]:
-    """Return one check that runs these if the condition holds."""
-    return lambda it: run_checks(checks, it) if condition(it) else GO
+def only_if(condition: Callable[[_Context], bool], *checks: Check[_Context]) -> Check[_Context]:
+    """Combine `checks` into one check, which passes without running them if `condition` is false."""
+    return lambda context: run_checks(checks, context) if condition(context) else GO

@@ -1,6 +1,8 @@
-"""The check of a turn's duration, and the warnings that follow from it (D25 to D27).
+"""Skips a member whose defragmentation would take too long, and warns of what its pause can cause (D25 to D27).
 
-A limit that is not known stops nothing. The result names it, with the field that sets it.
+A member answers no request during its *turn*, that is, its defragmentation. The turn's *budget* is the time
+that liveness probes or `maxTurn` allow. An unknown budget stops nothing: the run's result then names the
+setting. `checklist.py` calls `within_time_limit`, and `_duration/turn_limit.py` has the arithmetic.
 """
 
 from __future__ import annotations
@@ -18,98 +20,128 @@ from etcdmaint.defrag._member.control_plane import GUIDE
 from etcdmaint.quantities import rough_duration
 
 
-async def within_time_limit(it: Candidate) -> RunCheckResult:
-    """The turn is expected to end before anything restarts the member."""
-    turns, member_id, size = it.turns, it.row.member_id, it.row.db_size_in_use_before or 0
-    probes = await turns.prepare(member_id, full=it.seen.is_full)
-    budget, kept = turns.budget(probes), turns.relevant(it.earlier_turns, probes)
-    if it.deps.is_rescue or turns.full or should_warm_cache(it):
-        prediction = turn_limit.predict(member_id, size, turns.own, kept)
+async def within_time_limit(candidate: Candidate) -> RunCheckResult:
+    """Skip the member if its turn is predicted to exceed its budget, or to restart it as an earlier one did.
+
+    Otherwise set `candidate.expected`, and record the warnings for that duration.
+    """
+    turns = candidate.turns
+    member_id = candidate.row.member_id
+    size = candidate.row.db_size_in_use_before or 0
+    probes = await turns.prepare(member_id, full=candidate.seen.is_full)
+    budget = turns.budget(probes)
+    history = turns.relevant(candidate.earlier_turns, probes)
+    if candidate.deps.is_rescue or turns.full or should_warm_cache(candidate):
+        # The page cache will be warm. Under NOSPACE that is assumed, since a skip would keep etcd read-only.
+        prediction = turn_limit.predict(member_id, size, turns.own, history)
     else:
-        prediction = turn_limit.predict(member_id, size, unread(turns.own), unread(kept))
-    _note_unchecked(it, budget)
-    restart, presence = turn_limit.restart_of(member_id, kept), it.deps.presence
-    ends = turn_limit.doubt_ends(restart) if restart else None
+        # The member will read its file while it is blocked, so add the time of the earlier warm-ups.
+        prediction = turn_limit.predict(member_id, size, unread(turns.own), unread(history))
+    _note_unchecked(candidate, budget)
+    restart = turn_limit.restart_of(member_id, history)
+    presence = candidate.deps.presence
+    retry_at = turn_limit.doubt_ends(restart) if restart else None
     if presence and presence.is_harmed_by_turn(member_id):
+        # It has restarted in this rescue. As `doubtful`, it is tried again only if its data has shrunk.
         restart = replace(presence.restarts[member_id], doubtful=True)
-        ends = None
-    field = it.view.target.fields.max_turn
+        retry_at = None
+    field = candidate.view.target.fields.max_turn
     if refused := turn_limit.refusal(prediction, budget, restart, field, size):
         reason, message = refused
-        if ends and reason == "MemberRestarted":
-            message += f". Otherwise, a run after {ends:%Y-%m-%d %H:%M} UTC tries it again"
-        return it.skip(reason, message)
-    it.expected = prediction.seconds
-    _warn_of_silence(it, probes, budget)
+        if retry_at and reason == "MemberRestarted":
+            message += f". Otherwise, a run after {retry_at:%Y-%m-%d %H:%M} UTC tries it again"
+        return candidate.skip(reason, message)
+    candidate.expected = prediction.seconds
+    _warn_of_blocked_member(candidate, probes, budget)
     if not turns.full:
-        await _warn_of_controllers(it, probes, prediction)
-    it.row = replace(it.row, message=f"{it.row.message}; {prediction}")
+        await _warn_of_controllers(candidate, probes, prediction)
+    candidate.row = replace(candidate.row, message=f"{candidate.row.message}; {prediction}")
     return GO
 
 
-def _note_unchecked(it: Candidate, budget: Budget) -> None:
-    fields, note = it.view.target.fields, it.record.note_once
-    if silent := [it.seen.name(m.id) for m in it.seen.members if it.seen.metrics.get(m.id) is None]:
-        why = f"/metrics of {', '.join(silent)} cannot be read, see {fields.metrics}"
+def _note_unchecked(candidate: Candidate, budget: Budget) -> None:
+    """Add a note for each check that cannot be made, with the setting that would enable it (D27)."""
+    fields = candidate.view.target.fields
+    note = candidate.record.note_once
+    if without_metrics := [
+        candidate.seen.name(m.id)
+        for m in candidate.seen.members
+        if candidate.seen.metrics.get(m.id) is None
+    ]:
+        why = f"/metrics of {', '.join(without_metrics)} cannot be read, see {fields.metrics}"
         note("Clients that read a snapshot are not noticed", why)
-    if unknown := unknown_disks(it.view.target, it.seen):
-        whose = f" for {', '.join(unknown)}" if len(unknown) < len(it.seen.voters) else ""
+    if unknown := unknown_disks(candidate.view.target, candidate.seen):
+        whose = f" for {', '.join(unknown)}" if len(unknown) < len(candidate.seen.voters) else ""
         note("Room on the disk is not checked", f"set {fields.volume_size}{whose}")
     if budget.seconds is None:
         note("The time that liveness probes allow is not known", f"set {fields.max_turn}")
 
 
-def _warn_of_silence(it: Candidate, probes: Probes, budget: Budget) -> None:
-    name, expected, shortest = it.row.name, it.expected, probes.shortest
+def _warn_of_blocked_member(candidate: Candidate, probes: Probes, budget: Budget) -> None:
+    """Add notes on whom the blocked member affects: the kubelet, the nodes, or every client."""
+    name = candidate.row.name
+    expected = candidate.expected
+    shortest = probes.shortest
     if budget.seconds is not None and shortest is not None and budget.seconds > shortest.budget:
-        it.record.note_once(
+        candidate.record.note_once(
             f"{budget.source} is longer than a liveness probe allows",
             f"the kubelet may restart {name} after {rough_duration(shortest.budget)}",
         )
-    is_plan_of_rescue = it.deps.is_rescue and it.deps.request.dry_run
+    is_plan_of_rescue = candidate.deps.is_rescue and candidate.deps.request.dry_run
     blocked = turn_limit.time_blocked(max(expected, 1), before_compaction=is_plan_of_rescue)
     if probes.api_server and expected > turn_limit.LONG_FOR_API_SERVER:
         why = f"the one beside {name} does not answer for {blocked}"
-        it.record.warn("LongTurn", "Nodes that use one API server alone may become NotReady", why)
-    if sum(not member.is_learner for member in it.seen.members) == 1:
-        it.record.note_once(
+        candidate.record.warn(
+            "LongTurn", "Nodes that use one API server alone may become NotReady", why
+        )
+    if sum(not member.is_learner for member in candidate.seen.members) == 1:
+        candidate.record.note_once(
             "Every client stops during the defragmentation",
             f"{name} is the only member, and does not answer for {blocked}",
         )
 
 
-async def _warn_of_controllers(it: Candidate, probes: Probes, prediction: Prediction) -> None:
-    """An API server does not avoid a blocked member, so controllers exit with an external etcd too."""
-    name, stated = it.row.name, it.view.target.controllers
-    if it.expected < (deadline := turn_limit.deadline_of(probes, stated)):
-        if prediction.assumed and it.deps.request.dry_run:
-            await _note_assumption(it, deadline, known=bool(stated or probes.api_server))
+async def _warn_of_controllers(
+    candidate: Candidate, probes: Probes, prediction: Prediction
+) -> None:
+    """Warn if the turn may outlast the leader election of the Kubernetes controllers.
+
+    An API server does not avoid a blocked member, so controllers exit with an external etcd too.
+    """
+    name = candidate.row.name
+    stated = candidate.view.target.controllers
+    if candidate.expected < (deadline := turn_limit.deadline_of(probes, stated)):
+        if prediction.assumed and candidate.deps.request.dry_run:
+            await _note_assumed_rate(candidate, deadline, known=bool(stated or probes.api_server))
         return
     waits = f"kube-controller-manager waits {rough_duration(deadline)}"
-    times = f"for about {rough_duration(it.expected)}, and {waits}"
+    times = f"for about {rough_duration(candidate.expected)}, and {waits}"
     if (
         stated
         or probes.api_server
-        or await it.control_plane.has_api_server_on_host(it.row.member_id)
+        or await candidate.control_plane.has_api_server_on_host(candidate.row.member_id)
     ):
         why = f"the API server beside {name} does not answer {times}. On k3s, etcd exits with it"
-    elif await it.control_plane.is_stored():
+    elif await candidate.control_plane.is_stored():
         why = f"API servers keep sending requests to {name}. It does not answer {times} by default"
     else:
         return
     what = "Controllers may lose their leader election and exit"
-    it.record.warn("ControllersMayRestart", what, f"{why}. See {GUIDE}")
+    candidate.record.warn("ControllersMayRestart", what, f"{why}. See {GUIDE}")
 
 
-async def _note_assumption(it: Candidate, deadline: float, *, known: bool) -> None:
-    """Say which rate the controllers need. It is no warning, because most disks are faster."""
-    size = it.row.db_size_in_use_before or 0
+async def _note_assumed_rate(candidate: Candidate, deadline: float, *, known: bool) -> None:
+    """Note how fast the unmeasured disk must be for the controllers. Most are faster, so it is no warning.
+
+    `known` says that controllers are known to depend on this etcd.
+    """
+    size = candidate.row.db_size_in_use_before or 0
     # The rate of a smaller member is never recorded, so the note would stay for ever.
     if size < turn_limit.TELLING_SIZE or deadline == math.inf:
         return
-    if known or await it.control_plane.is_stored():
-        it.record.note_once(
+    if known or await candidate.control_plane.is_stored():
+        candidate.record.note_once(
             "The disk is not measured yet",
-            f"below {size / deadline / 1e6:.0f} MB/s, {it.row.name} is blocked for more than "
+            f"below {size / deadline / 1e6:.0f} MB/s, {candidate.row.name} is blocked for more than "
             f"{rough_duration(deadline)}, and kube-controller-manager may exit",
         )

@@ -1,4 +1,7 @@
-"""The checks directly before a call that changes a member: much can happen after a decision (D37)."""
+"""The checks directly before Defragment or MoveLeader is sent, since much can change after a decision (D37).
+
+`checklist.py` has their order.
+"""
 
 from __future__ import annotations
 
@@ -10,54 +13,63 @@ from etcdmaint.defrag._checks.result import GO, RunCheckResult, Verdict, fail, w
 from etcdmaint.errors import LockLost, StopRequested
 
 _CHANGED = RunCheckResult(Verdict.WAIT, "MemberChanged")
+"""It has no error, so the run chooses its next member again at once."""
 
 
-def not_stopped(it: PendingCall) -> RunCheckResult:
-    """The run's object is not deleted, and the process does not end (D7)."""
-    return wait(StopRequested("asked to stop")) if it.deps.stop.is_set() else GO
+def not_stopped(call: PendingCall) -> RunCheckResult:
+    """Stop the run if its object is being deleted, or the process is ending (D7)."""
+    return wait(StopRequested("asked to stop")) if call.deps.stop.is_set() else GO
 
 
-def is_outdated(it: PendingCall) -> bool:
+def is_outdated(call: PendingCall) -> bool:
     """Whether the last health check is too old, as after a slow read of the leases."""
-    return it.view.outdated
+    return call.view.outdated
 
 
-def is_outdated_or_unlocked(it: PendingCall) -> bool:
-    """Without the lock, another client may just have begun. Earlier releases do not see tickets."""
-    return it.lock.tickets.held or not it.lock.locked or it.view.outdated
+def is_outdated_or_unlocked(call: PendingCall) -> bool:
+    """Whether the health check must be repeated: it is too old, or the run lacks the ordinary lock.
+
+    Without that lock, another client may just have begun. Earlier releases of etcdmaint do not see the tickets
+    that replace it under NOSPACE.
+    """
+    return call.lock.tickets.held or not call.lock.locked or call.view.outdated
 
 
-async def try_lock(it: PendingCall) -> RunCheckResult:
-    """Take the lock if etcd accepts writes again. Jitter parts two runs that have none (D64)."""
-    if not it.lock.held:
-        jitter = random.uniform(0, it.deps.timing.lockless_pause)  # noqa: S311 - no secret
-        await it.deps.clock.sleep(jitter)
-        await it.lock.take()
+async def try_lock(call: PendingCall) -> RunCheckResult:
+    """If the run has no lock, try to take it now, since etcd may accept writes again.
+
+    A random sleep comes first, so that two runs without a lock do not begin together (D64).
+    """
+    if not call.lock.held:
+        jitter = random.uniform(0, call.deps.timing.lockless_pause)  # noqa: S311 - no secret
+        await call.deps.clock.sleep(jitter)
+        await call.lock.take()
     return GO
 
 
-def still_leads(it: PendingCall) -> RunCheckResult:
-    """The member is the leader, and another voter can take over (D31)."""
-    return GO if it.seen.leader == it.row.member_id and len(it.seen.voters) > 1 else _CHANGED
+def still_leads(call: PendingCall) -> RunCheckResult:
+    """Pass if the member is still the leader, and another voter can take over (D31)."""
+    return GO if call.seen.leader == call.row.member_id and len(call.seen.voters) > 1 else _CHANGED
 
 
-def same_role(it: PendingCall) -> RunCheckResult:
-    """The member is still there, and has not become the leader (D30, D39)."""
-    leads = it.seen.leader == it.row.member_id
-    present = any(member.id == it.row.member_id for member in it.seen.members)
-    return _CHANGED if not present or (leads and not it.led) else GO
+def same_role(call: PendingCall) -> RunCheckResult:
+    """Pass if the member is still in the cluster, and has not become the leader (D30, D39)."""
+    leads = call.seen.leader == call.row.member_id
+    present = any(member.id == call.row.member_id for member in call.seen.members)
+    return _CHANGED if not present or (leads and not call.led) else GO
 
 
-def time_for_member(it: PendingCall) -> RunCheckResult:
-    """The call times out before the deadline (D4)."""
-    return time_for(it, it.timeout, f"member {it.row.name}")
+def time_for_member(call: PendingCall) -> RunCheckResult:
+    """Fail unless the call's timeout ends before the run's deadline (D4)."""
+    return time_for(call, call.timeout, f"member {call.row.name}")
 
 
-async def lock_names_member(it: PendingCall) -> RunCheckResult:
+async def lock_names_member(call: PendingCall) -> RunCheckResult:
     """Write the member into the lock, which proves that the run still holds it (D36)."""
-    member_id, client = it.row.member_id, it.lock.client(prefer=it.seen.leader)
+    member_id = call.row.member_id
+    client = call.lock.client(prefer=call.seen.leader)
     try:
-        await it.lock.mark(member_id, it.seen.metrics.get(member_id), client, it.timeout)
+        await call.lock.mark(member_id, call.seen.metrics.get(member_id), client, call.timeout)
     except LockLost as error:
         return fail(error)
     return GO

@@ -1,4 +1,8 @@
-"""The checks of one member: the rule, its disk, and what `quota` says of this moment."""
+"""The checks of one member: does it need a defragmentation, does the copy fit, and is this a good moment?
+
+`checklist.py` has their order. A member is *due* while no check has skipped it, and its *turn* is its
+defragmentation. The checks of the moment gather their inputs here, and `quota.py` decides.
+"""
 
 from __future__ import annotations
 
@@ -24,175 +28,242 @@ from etcdmaint.quantities import format_size
 from etcdmaint.target import Target
 
 _NEVER_DUE = frozenset({"NotSelected", "Learner", "RestartCountTooHigh"})
-# Seconds for which a person waits to see whether leases are kept alive, before a warning.
-_WATCH_LEASES = 5.0
+"""The reasons for a skip that no compaction changes."""
+# How long a person's run or a dry run watches whether leases are kept alive, before it warns of expiring keys.
+_WATCH_LEASES_SECONDS = 5.0
 
 
-def selected_by_rule(it: Candidate) -> RunCheckResult:
-    """The member is a voter with enough to give back (D18, D20)."""
-    target = replace(it.view.target, volume_size=None, measure_disk=None)
-    row = it.row = judge_member(it.deps.request.rule, target, it.seen, it.row, it.deps.clock.now())
-    return GO if row.outcome is Outcome.PENDING else it.skip(row.reason, row.message)
+def selected_by_rule(candidate: Candidate) -> RunCheckResult:
+    """Skip the member unless it is a voter that the rule selects (D18, D20). Fills in its row."""
+    # Hide the disk here. `room_on_disk` checks it, and knows whether the run is urgent.
+    target = replace(candidate.view.target, volume_size=None, measure_disk=None)
+    row = candidate.row = judge_member(
+        candidate.deps.request.rule,
+        target,
+        candidate.seen,
+        candidate.row,
+        candidate.deps.clock.now(),
+    )
+    return GO if row.outcome is Outcome.PENDING else candidate.skip(row.reason, row.message)
 
 
-def room_on_disk(it: Candidate) -> RunCheckResult:
-    """Its volume has room for the copy, if it is stated or can be measured (D24)."""
-    return _copy_fits(it, it.view.target)
+def room_on_disk(candidate: Candidate) -> RunCheckResult:
+    """Skip the member if its disk is stated or measured, and has no room for the copy (D24)."""
+    return _copy_fits(candidate, candidate.view.target)
 
 
-def defragmentation_wanted(it: Candidate) -> RunCheckResult:
-    """The run is not one that only disarms NOSPACE."""
-    return GO if it.deps.request.defragment else it.skip("NotSelected", "only alarms are checked")
+def defragmentation_wanted(candidate: Candidate) -> RunCheckResult:
+    """Skip the member if the run is only meant to disarm NOSPACE."""
+    return (
+        GO
+        if candidate.deps.request.defragment
+        else candidate.skip("NotSelected", "only alarms are checked")
+    )
 
 
-async def read_earlier_turns(it: Candidate) -> RunCheckResult:
+async def read_earlier_turns(candidate: Candidate) -> RunCheckResult:
     """Read the recorded defragmentations for the next checks."""
-    it.earlier_turns = await it.turns.read_kept()
+    candidate.earlier_turns = await candidate.turns.read_kept()
     return GO
 
 
-def room_beside_leftover(it: Candidate) -> RunCheckResult:
-    """The copy also fits beside the one that a restart leaves, from etcd 3.7 on."""
-    volume_size, status = it.view.target.volume_size, it.seen.status(it.row.member_id)
-    unstored = it.deps.presence.restarts.values() if it.deps.presence else ()
-    restart = restart_of(it.row.member_id, (*it.earlier_turns, *unstored))
+def room_beside_leftover(candidate: Candidate) -> RunCheckResult:
+    """Skip the member if the copy does not fit next to one that its last restart may have left.
+
+    That concerns etcd 3.7 and later, and a volume whose size is stated.
+    """
+    volume_size = candidate.view.target.volume_size
+    status = candidate.seen.status(candidate.row.member_id)
+    unstored = candidate.deps.presence.restarts.values() if candidate.deps.presence else ()
+    restart = restart_of(candidate.row.member_id, (*candidate.earlier_turns, *unstored))
     version = status and parse_version(status.version)
     if not (restart and volume_size) or (version and version < (3, 7)):
         return GO
-    size, key = format_size(restart.size), TURNS_KEY.decode()
-    left = (
+    size = format_size(restart.size)
+    key = TURNS_KEY.decode()
+    leftover = (
         f"its last restart may have left a file db.tmp.* of {size}. Delete that and the key {key}"
     )
     if restart.presumed:
-        left = f"its last defragmentation gave no answer, and may have left a copy of {size} ({RUNBOOK})"
-    smaller = replace(it.view.target, volume_size=max(1, volume_size - restart.size))
-    return _copy_fits(it, smaller, f"{left}. Beside it, ")
+        leftover = f"its last defragmentation gave no answer, and may have left a copy of {size} ({RUNBOOK})"
+    smaller = replace(candidate.view.target, volume_size=max(1, volume_size - restart.size))
+    return _copy_fits(candidate, smaller, f"{leftover}. Beside it, ")
 
 
-def _copy_fits(it: Candidate, target: Target, preface: str = "") -> RunCheckResult:
-    member_id, urgent = it.row.member_id, it.deps.request.urgent
-    status, metrics = it.seen.status(member_id), it.seen.metrics.get(member_id)
-    sizes = member_sizes(target, it.seen, member_id)
+def _copy_fits(candidate: Candidate, target: Target, preface: str = "") -> RunCheckResult:
+    """Skip the member unless the copy fits on the disk of `target`. `preface` begins the message."""
+    member_id = candidate.row.member_id
+    urgent = candidate.deps.request.urgent
+    status = candidate.seen.status(member_id)
+    metrics = candidate.seen.metrics.get(member_id)
+    sizes = member_sizes(target, candidate.seen, member_id)
     lacking = why_copy_does_not_fit(target, status, metrics, sizes, urgent=urgent)
-    return it.skip(NoDiskSpace.reason, preface + lacking) if lacking else GO
+    return candidate.skip(NoDiskSpace.reason, preface + lacking) if lacking else GO
 
 
-def may_become_due(it: Candidate) -> bool:
+def may_become_due(candidate: Candidate) -> bool:
     """Whether the member is due, or a compaction can make it so."""
-    return it.deps.request.defragment and it.row.reason not in _NEVER_DUE
+    return candidate.deps.request.defragment and candidate.row.reason not in _NEVER_DUE
 
 
-async def sizes_are_current(it: Candidate) -> RunCheckResult:
-    """Gather the inputs of the next checks. After an awaited compaction, have the freed pages counted."""
-    it.inputs = replace(
-        it.view.load.inputs(it.view.target, it.row.member_id, it.expected),
-        due=it.row.outcome is Outcome.PENDING,
-        compaction_wait=await it.compactions.wait_left(it.seen, it.row.member_id),
+async def sizes_are_current(candidate: Candidate) -> RunCheckResult:
+    """Set `candidate.inputs` for the next checks, or restart the checks if a compaction has just ended.
+
+    The members are then made to update their sizes, so that the freed pages count.
+    """
+    candidate.inputs = replace(
+        candidate.view.load.inputs(
+            candidate.view.target, candidate.row.member_id, candidate.expected
+        ),
+        due=candidate.row.outcome is Outcome.PENDING,
+        compaction_wait=await candidate.compactions.wait_left(
+            candidate.seen, candidate.row.member_id
+        ),
     )
-    if not it.compactions.just_ended:
+    if not candidate.compactions.just_ended:
         return GO
-    await it.lock.refresh_sizes(0.0)
+    await candidate.lock.refresh_sizes(0.0)
     return RunCheckResult(Verdict.WAIT, "Compacted")
 
 
-def room_for_writes(it: Candidate) -> RunCheckResult:
-    """What clients write during the turn fits in the quota."""
-    return quota.check_writes(it.inputs)
+def room_for_writes(candidate: Candidate) -> RunCheckResult:
+    """Wait or warn if what clients write during the turn may not fit in the quota."""
+    return quota.check_writes(candidate.inputs)
 
 
-def not_compacting(it: Candidate) -> RunCheckResult:
-    """The member has finished its compaction, or has been waited for long enough."""
-    if (result := quota.check_compaction(it.inputs)).verdict is Verdict.GO:
-        it.compactions.stop_waiting()
+def not_compacting(candidate: Candidate) -> RunCheckResult:
+    """Wait until the member has finished its compaction, for a limited time."""
+    if (result := quota.check_compaction(candidate.inputs)).verdict is Verdict.GO:
+        candidate.compactions.stop_waiting()
     return result
 
 
-async def no_uncounted_backup(it: Candidate) -> RunCheckResult:
-    """Where /metrics may miss a backup: the member has no open read, or has been waited for long enough."""
-    inputs, member_id = it.inputs, it.row.member_id
-    status, it.backups.fresh = it.seen.status(member_id), None
-    if not (it.backups.may_be_uncounted(it.seen, member_id) and inputs.due and status):
+async def no_uncounted_backup(candidate: Candidate) -> RunCheckResult:
+    """If the member's release can miss a backup: wait for a limited time while it has an open read."""
+    inputs = candidate.inputs
+    member_id = candidate.row.member_id
+    status = candidate.seen.status(member_id)
+    candidate.backups.fresh = None
+    if not (
+        candidate.backups.may_be_uncounted(candidate.seen, member_id) and inputs.due and status
+    ):
         return GO
-    looks = _looks_for_backups(it, inputs)
+    can_check = _can_check_open_reads(candidate, inputs)
     advice = (
         "Upgrade to 3.6.6 or later, or schedule runs and backups apart"
-        if looks
+        if can_check
         else "End any backup first, or its member answers nothing until it ends. 3.6.6 counts them"
     )
-    it.record.note_once(
+    candidate.record.note_once(
         "The run cannot be sure that no backup runs",
         f"etcd {status.version} may not count one in its metrics. {advice}",
     )
-    if inputs.dry_run or not looks:
+    if inputs.dry_run or not can_check:
         return GO
-    wait_left = await it.backups.wait_left(it.seen, member_id)
-    result = quota.check_open_read(inputs, wait_left, is_shown=it.backups.fresh is not None)
+    wait_left = await candidate.backups.wait_left(candidate.seen, member_id)
+    result = quota.check_open_read(inputs, wait_left, is_shown=candidate.backups.fresh is not None)
     if result.verdict is Verdict.GO:
-        it.backups.stop_waiting()
+        candidate.backups.stop_waiting()
     return result
 
 
-def _looks_for_backups(it: Candidate, inputs: MemberInputs) -> bool:
+def _can_check_open_reads(candidate: Candidate, inputs: MemberInputs) -> bool:
+    """Return whether the run can use the member's count of open reads to rule out a backup."""
     # Without a write, the number of open reads may be old. A wait would also prolong an outage.
-    return not (inputs.full or it.deps.is_rescue)
+    return not (inputs.full or candidate.deps.is_rescue)
 
 
-async def leadership_may_move(it: Candidate) -> RunCheckResult:
-    """The keys whose expiry a transfer delays fit in the quota (D31). GO says whether leadership moves."""
-    if not it.inputs.due or it.row.role is not Role.LEADER:
+async def leadership_may_move(candidate: Candidate) -> RunCheckResult:
+    """For the leader: decide whether leadership moves first, stays, or the leader is skipped (D31).
+
+    A transfer delays the expiry of leased keys, which must then still fit in the quota.
+    """
+    if not candidate.inputs.due or candidate.row.role is not Role.LEADER:
         return GO
-    page = it.seen.metrics.get(it.row.member_id) if it.inputs.dry_run else it.backups.fresh
-    if (result := await _transfer(it, it.inputs, page)).verdict is not Verdict.SKIP:
+    metrics = (
+        candidate.seen.metrics.get(candidate.row.member_id)
+        if candidate.inputs.dry_run
+        else candidate.backups.fresh
+    )
+    if (
+        result := await _decide_transfer(candidate, candidate.inputs, metrics)
+    ).verdict is not Verdict.SKIP:
         return result
-    expiry = it.deps.clock.now() + timedelta(seconds=result.keys_expire_in)
-    it.row = replace(it.row, keys_expire_at=expiry)
-    warning = (result.reason, f"The leader {it.row.name} is skipped", result.message)
-    return replace(it.skip(result.reason, result.message), warnings=(warning,))
+    expiry = candidate.deps.clock.now() + timedelta(seconds=result.keys_expire_in)
+    candidate.row = replace(candidate.row, keys_expire_at=expiry)
+    warning = (result.reason, f"The leader {candidate.row.name} is skipped", result.message)
+    return replace(candidate.skip(result.reason, result.message), warnings=(warning,))
 
 
-async def warn_of_transfer(it: Candidate) -> None:
-    """Warn a person of the leader's transfer before the first member begins."""
-    request, target, row = it.deps.request, it.view.target, it.record.state.row(it.seen.leader)
-    row = judge_member(request.rule, target, it.seen, row, it.deps.clock.now())
+async def warn_of_transfer(candidate: Candidate) -> None:
+    """Record the warnings about moving leadership ahead of time, before the first member begins."""
+    request = candidate.deps.request
+    target = candidate.view.target
+    row = candidate.record.state.row(candidate.seen.leader)
+    row = judge_member(request.rule, target, candidate.seen, row, candidate.deps.clock.now())
     if row.outcome is Outcome.PENDING and request.defragment:
-        expected, _ = await it.turns.estimate(row.member_id, row.db_size_in_use_before or 0)
-        inputs = it.view.load.inputs(target, row.member_id, expected)
-        result = await _transfer(it, inputs, it.seen.metrics.get(row.member_id))
+        expected, _ = await candidate.turns.estimate(row.member_id, row.db_size_in_use_before or 0)
+        inputs = candidate.view.load.inputs(target, row.member_id, expected)
+        result = await _decide_transfer(
+            candidate, inputs, candidate.seen.metrics.get(row.member_id)
+        )
         for warning in result.warnings:
-            it.record.warn(*warning)
+            candidate.record.warn(*warning)
 
 
-async def _observe(it: Candidate, inputs: MemberInputs, *, no_backup: bool) -> TransferInputs:
-    transfer = await it.leadership.observe(it.seen, inputs.expected)
+async def _observe_transfer(
+    candidate: Candidate, inputs: MemberInputs, *, no_backup: bool
+) -> TransferInputs:
+    """Sample the leases, and return the inputs for `quota.check_leader`."""
+    transfer = await candidate.leadership.observe(candidate.seen, inputs.expected)
     if no_backup and transfer.leases:
         return replace(transfer, leases=replace(transfer.leases, snapshots_seen=True))
     return transfer
 
 
-async def _transfer(
-    it: Candidate, inputs: MemberInputs, page: MemberMetrics | None
+async def _decide_transfer(
+    candidate: Candidate, inputs: MemberInputs, metrics: MemberMetrics | None
 ) -> RunCheckResult:
-    """`page` has the leader's open reads. It is a fresh one before a turn, and any for a forecast."""
-    deps = it.deps
-    no_backup = backup_of(page, after_commit=_looks_for_backups(it, inputs)) is BackupState.NO
-    stays = why_leadership_stays(
-        deps.request.leader_transfer, it.seen, inputs.expected, no_backup=no_backup
+    """Return the result for the leader. Its `move_leader` says whether leadership moves.
+
+    `metrics` has the leader's open reads. Before a real turn they are fresh, and for a prediction they may be
+    older.
+    """
+    deps = candidate.deps
+    no_backup = (
+        backup_of(metrics, after_commit=_can_check_open_reads(candidate, inputs)) is BackupState.NO
     )
-    if stays and deps.request.leader_transfer is LeaderTransfer.AUTO and len(it.seen.voters) > 1:
-        leases = (await _observe(it, inputs, no_backup=no_backup)).leases
-        stays = stays if leases and leases.outlast(inputs.expected) else ""
+    why_stays = why_leadership_stays(
+        deps.request.leader_transfer, candidate.seen, inputs.expected, no_backup=no_backup
+    )
+    # With `Auto`, the leader stays only if every lease that clients keep alive outlasts its turn.
+    if (
+        why_stays
+        and deps.request.leader_transfer is LeaderTransfer.AUTO
+        and len(candidate.seen.voters) > 1
+    ):
+        leases = (await _observe_transfer(candidate, inputs, no_backup=no_backup)).leases
+        why_stays = why_stays if leases and leases.outlast(inputs.expected) else ""
     # The plan of a rescue is made before history is dropped, so the room is not known yet.
-    if stays or it.seen.leader in it.leadership.outcomes or (inputs.full and inputs.dry_run):
-        return replace(GO, message=stays)
+    if (
+        why_stays
+        or candidate.seen.leader in candidate.leadership.outcomes
+        or (inputs.full and inputs.dry_run)
+    ):
+        return replace(GO, message=why_stays)
+    # Keys count as expiring until a renewal of their lease is seen, so watch briefly before a warning. A
+    # policy's real run does not block here: `check_leader` makes it wait between steps.
     while True:
-        transfer = await _observe(it, inputs, no_backup=no_backup)
+        transfer = await _observe_transfer(candidate, inputs, no_backup=no_backup)
         result = quota.check_leader(inputs, transfer)
-        watch = min(_WATCH_LEASES, transfer.leases.renewal_within if transfer.leases else 0)
-        hurried = inputs.full or (inputs.of_policy and not inputs.dry_run)
+        watch_seconds = min(
+            _WATCH_LEASES_SECONDS, transfer.leases.renewal_within if transfer.leases else 0
+        )
+        must_not_block = inputs.full or (inputs.of_policy and not inputs.dry_run)
         if (
             result.reason != quota.EXPIRING_KEYS
-            or hurried
-            or transfer.watched >= watch
+            or must_not_block
+            or transfer.watched >= watch_seconds
             or await wait_for_event(deps.clock, deps.timing.queue_interval, deps.stop)
         ):
             return result

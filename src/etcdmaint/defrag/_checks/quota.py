@@ -1,4 +1,12 @@
-"""Whether writes, a compaction, a read or expiring keys hold a member back. Pure, so `diagnose` asks too."""
+"""Decides whether defragmenting a member now would endanger the quota, and whether waiting would be better.
+
+Four things can delay a member's *turn*, its defragmentation: heavy writes, a running compaction, a read that
+may be a backup, and, for the leader, expiring keys. A change of leader restarts every lease, so keys such as
+Events then pile up for another TTL. *Room* is the bytes that can be written after the turn: the quota less
+those in use.
+
+The functions are pure. `member.py` calls them for a run, and `diagnose` for its advice.
+"""
 
 from __future__ import annotations
 
@@ -18,12 +26,14 @@ from etcdmaint.quantities import format_size, rough_duration
 EXPIRING_KEYS: Final = "ExpiringKeys"
 """The reason of a leader that is skipped, and of the warning before a transfer without room."""
 
-# Seconds that a wait is taken to last on. A file that is full sooner ends it.
-_BURST_LASTS, _COMPACTION_LASTS = 300.0, 30.0
+# The seconds for which a burst or a compaction is assumed to go on. A run does not wait if a file fills sooner.
+_BURST_LASTS = 300.0
+_COMPACTION_LASTS = 30.0
 # Seconds for which the leader's file, and at most its leases, are watched before it is skipped.
-_WATCH_FILE, _WATCH_LEASES = 10.0, 30.0
+_WATCH_FILE = 10.0
+_WATCH_LEASES = 30.0
 # Expiring keys can grow this many times as fast as the measured writes, which vary and fill pages in part.
-_UNEVEN: Final = 3
+_KEY_GROWTH_FACTOR: Final = 3
 _MAY_FILL: Final = "etcd may fill up during the defragmentation"
 # Heavy writes can be an etcd's usual state. Only a person knows that.
 _BEGIN_ANYWAY: Final = (
@@ -32,146 +42,178 @@ _BEGIN_ANYWAY: Final = (
 )
 
 
-def check_writes(it: MemberInputs) -> RunCheckResult:
-    """A run of a policy or a migration waits while the writes of a turn may not fit. Any other warns."""
-    if not it.due or not (load := _load(it)):
+def check_writes(inputs: MemberInputs) -> RunCheckResult:
+    """Wait or warn if the writes during the turn may not fit in the quota.
+
+    Only a policy's run waits, or one that is set to, such as a migration's. Any other warns and goes on.
+    """
+    if not inputs.due or not (risk := _why_writes_may_not_fit(inputs)):
         return GO
-    may_wait = it.of_policy or it.waits_for_writes
-    if may_wait and not (it.dry_run or _waiting_is_worse(it, _BURST_LASTS)):
-        reason, why = load
-        message = why if it.of_policy else f"{why}. {_BEGIN_ANYWAY}"
-        return wait(NoRoom(reason, message, it.member_id, it.expected))
-    return replace(GO, warnings=(("NoRoomForWrites", _MAY_FILL, load[1]),))
+    may_wait = inputs.of_policy or inputs.waits_for_writes
+    if may_wait and not (inputs.dry_run or _waiting_is_worse(inputs, _BURST_LASTS)):
+        reason, why = risk
+        message = why if inputs.of_policy else f"{why}. {_BEGIN_ANYWAY}"
+        return wait(NoRoom(reason, message, inputs.member_id, inputs.expected))
+    return replace(GO, warnings=(("NoRoomForWrites", _MAY_FILL, risk[1]),))
 
 
-def check_compaction(it: MemberInputs) -> RunCheckResult:
-    """Wait for the member's compaction, for a limited time."""
-    if it.compaction_wait is None:
+def check_compaction(inputs: MemberInputs) -> RunCheckResult:
+    """Wait for the member's compaction, for a limited time. Then go on with a warning."""
+    if inputs.compaction_wait is None:
         return GO
-    why = f"{it.name} has not finished a compaction, which frees more pages"
-    if it.compaction_wait > 0 and not (it.dry_run or _waiting_is_worse(it, _COMPACTION_LASTS)):
+    why = f"{inputs.name} has not finished a compaction, which frees more pages"
+    if inputs.compaction_wait > 0 and not (
+        inputs.dry_run or _waiting_is_worse(inputs, _COMPACTION_LASTS)
+    ):
         return wait(BoundedWait("Compacting", why))
     return replace(GO, warnings=(("Compacting", "A later run may give back more", why),))
 
 
 def check_open_read(
-    it: MemberInputs, wait_left: float | None, *, is_shown: bool = True
+    inputs: MemberInputs, wait_left: float | None, *, is_shown: bool = True
 ) -> RunCheckResult:
-    """Wait for a read that may be a backup, for at most so many more seconds. None: there is no such read.
+    """Wait for a read that may be a backup, for at most `wait_left` more seconds. Then go on with a warning.
 
-    It `is_shown` unless the member's /metrics gave no answer.
+    `wait_left` is None if there is no such read. `is_shown` is false if the member's /metrics gave no answer.
     """
     if wait_left is None:
         return GO
     why = (
-        f"{it.name} shows an open read, which may be a backup or a large range request"
+        f"{inputs.name} shows an open read, which may be a backup or a large range request"
         if is_shown
-        else f"the /metrics of {it.name} gave no answer, so a backup is not ruled out"
+        else f"the /metrics of {inputs.name} gave no answer, so a backup is not ruled out"
     )
-    if wait_left > 0 and not _waiting_is_worse(it, wait_left):
+    if wait_left > 0 and not _waiting_is_worse(inputs, wait_left):
         then = "The run goes on within minutes. A backup that still runs then blocks that member"
         return wait(BoundedWait("PossibleBackup", f"{why}. {then}"))
     warning = ("PossibleBackup", "A member's turn began although a backup may have run", why)
     return replace(GO, warnings=(warning,))
 
 
-def read_fits(it: MemberInputs) -> bool:
-    """Whether the member has time and room to read its file before its turn.
+def read_fits(inputs: MemberInputs) -> bool:
+    """Return whether the quota has room for the member to read its file into the page cache before its turn.
 
     No freed page is used again during a read, and a compaction may then copy every page in use.
     """
-    if it.full or it.burst or any(each.full_in < _BURST_LASTS for each in it.files):
+    if inputs.full or inputs.burst or any(each.full_in < _BURST_LASTS for each in inputs.files):
         return False
-    return it.sizes.db_size_in_use + it.write_rate * it.uncompacted <= _room(it)
+    return inputs.sizes.db_size_in_use + inputs.write_rate * inputs.uncompacted <= _room(inputs)
 
 
-def _room(it: MemberInputs) -> float:
-    """Return what can be written once the member is defragmented."""
-    return max(0, it.sizes.quota - it.sizes.db_size_in_use) if it.sizes.quota else math.inf
+def _room(inputs: MemberInputs) -> float:
+    """Return the bytes that can be written once the member is defragmented."""
+    return (
+        max(0, inputs.sizes.quota - inputs.sizes.db_size_in_use) if inputs.sizes.quota else math.inf
+    )
 
 
-def _load(it: MemberInputs) -> tuple[str, str] | None:
-    """Say why the writes may not fit. A blocked member applies them at once, and compacts only afterwards."""
-    if it.full:
+def _why_writes_may_not_fit(inputs: MemberInputs) -> tuple[str, str] | None:
+    """Return a reason and a message if the writes during the turn may fill etcd, else None.
+
+    A blocked member applies them all at once, and compacts only afterwards. For example, 10 MiB/s for 60 s need
+    600 MiB of room. A full etcd accepts no writes.
+    """
+    if inputs.full:
         return None
-    if it.burst:
+    if inputs.burst:
         return (
             "WriteBurst",
             "a burst of writes may need an early compaction, which a blocked member cannot make",
         )
-    if it.write_rate * it.uncompacted <= _room(it):
+    if inputs.write_rate * inputs.uncompacted <= _room(inputs):
         return None
     return "NoRoomForWrites", (
-        f"clients write {format_size(int(it.write_rate))} a second, and {it.name} has room for "
-        f"{format_size(int(_room(it)))}. Its defragmentation and the next compaction may take "
-        f"{rough_duration(it.uncompacted)}"
+        f"clients write {format_size(int(inputs.write_rate))} a second, and {inputs.name} has room for "
+        f"{format_size(int(_room(inputs)))}. Its defragmentation and the next compaction may take "
+        f"{rough_duration(inputs.uncompacted)}"
     )
 
 
-def _waiting_is_worse(it: MemberInputs, seconds: float) -> bool:
-    """Whether a file is full before the wait and the run are over, and defragmenting it doubles its room."""
-    if it.full:
-        enough = it.sizes.db_size_in_use <= NEARLY_FULL * (it.sizes.quota or 0)
-        return it.due and enough
-    turn = RESERVE * it.expected
-    return it.write_rate * turn <= _room(it) and any(
-        each.fragmented > each.spare and each.full_in < seconds + len(it.files) * turn
-        for each in it.files
+def _waiting_is_worse(inputs: MemberInputs, seconds: float) -> bool:
+    """Return whether the turn should begin now, and not after a wait of `seconds`.
+
+    Under NOSPACE, it should if a due member has at most 80 % of its quota in use. Otherwise, it should if the
+    turn's writes fit, and some voter's file would fill before the wait and the run are over, although
+    defragmenting would more than double the space that it can use.
+    """
+    if inputs.full:
+        enough = inputs.sizes.db_size_in_use <= NEARLY_FULL * (inputs.sizes.quota or 0)
+        return inputs.due and enough
+    turn_seconds = RESERVE * inputs.expected
+    return inputs.write_rate * turn_seconds <= _room(inputs) and any(
+        each.fragmented > each.spare and each.full_in < seconds + len(inputs.files) * turn_seconds
+        for each in inputs.files
     )
 
 
-def check_leader(it: MemberInputs, transfer: TransferInputs) -> RunCheckResult:
-    """Decide whether leadership moves, the leader is defragmented in place, or it is skipped."""
-    leases, quota = transfer.leases, it.sizes.quota
+def check_leader(inputs: MemberInputs, transfer: TransferInputs) -> RunCheckResult:
+    """Decide whether leadership moves, the leader is defragmented in place, or it is skipped.
+
+    Leadership moves if nothing speaks against it. Otherwise the leader stays if that is allowed and the leases
+    outlast its turn. Failing that, a person's run moves leadership with a warning. A policy's run watches for a
+    while and then skips the leader, unless that would fill etcd sooner.
+    """
+    leases = transfer.leases
+    quota = inputs.sizes.quota
     # What is in use peaks before each compaction, and the file has held the last peaks.
-    in_use = it.sizes.db_size_in_use + int(min(transfer.history, it.sizes.reclaimable))
-    if leases and transfer.watched >= _WATCH_FILE and not it.full:
-        leases = replace(leases, fastest=_UNEVEN * it.write_rate)
+    in_use = inputs.sizes.db_size_in_use + int(min(transfer.history, inputs.sizes.reclaimable))
+    if leases and transfer.watched >= _WATCH_FILE and not inputs.full:
+        # The write rate is now measured well enough to cap the estimated growth of the expiring keys.
+        leases = replace(leases, fastest=_KEY_GROWTH_FACTOR * inputs.write_rate)
     if leases and quota and not leases.fit(in_use, quota):
-        why, left = leases.describe_cost(in_use, quota), float(leases.delay)
-    elif leases and it.of_policy and leases.are_prolonged and not _are_negligible(it, leases):
+        why = leases.describe_cost(in_use, quota)
+        expire_in = float(leases.delay)
+    elif (
+        leases
+        and inputs.of_policy
+        and leases.are_prolonged
+        and not _keys_are_negligible(inputs, leases)
+    ):
         why = (
             f"leadership moved {rough_duration(max(1, leases.moved_ago or 0))} ago, which delayed the expiry "
             "of keys. Another transfer before they have expired would let them pile up"
         )
-        left = max(0, leases.seconds_until_prolonged_expire - (leases.moved_ago or 0))
+        expire_in = max(0, leases.seconds_until_prolonged_expire - (leases.moved_ago or 0))
     else:
         return RunCheckResult(Verdict.GO, move_leader=True)
     if leases.outlast(transfer.blocked):
         if transfer.may_stay:
             return RunCheckResult(Verdict.GO, EXPIRING_KEYS, f"leadership stays: {why}")
-        why += f". To defragment this leader in place, set {it.fields.auto_transfer}"
-    if not it.of_policy or _file_ends_sooner(it, transfer, leases):
+        why += f". To defragment this leader in place, set {inputs.fields.auto_transfer}"
+    if not inputs.of_policy or _skipping_fills_sooner(inputs, transfer, leases):
         warning = (EXPIRING_KEYS, "Keys may pile up after leadership has moved", why)
         return RunCheckResult(Verdict.GO, EXPIRING_KEYS, why, (warning,), move_leader=True)
-    watch = max(_WATCH_FILE, min(_WATCH_LEASES, leases.renewal_within))
-    if transfer.watched < watch and not (it.dry_run or it.full):
-        why = (
-            f"watching the file and the leases of {it.name}, to decide whether leadership may move"
-        )
+    watch_seconds = max(_WATCH_FILE, min(_WATCH_LEASES, leases.renewal_within))
+    if transfer.watched < watch_seconds and not (inputs.dry_run or inputs.full):
+        why = f"watching the file and the leases of {inputs.name}, to decide whether leadership may move"
         return wait(BoundedWait("WatchingLeader", why))
-    return RunCheckResult(Verdict.SKIP, EXPIRING_KEYS, why, keys_expire_in=left)
+    return RunCheckResult(Verdict.SKIP, EXPIRING_KEYS, why, keys_expire_in=expire_in)
 
 
-def _are_negligible(it: MemberInputs, leases: LeaseSample) -> bool:
-    """Whether a nearly full file would wait for keys that take less than a hundredth of the quota."""
-    quota = it.sizes.quota or 0
-    return 100 * leases.growth < quota and it.sizes.db_size > NEARLY_FULL * quota
+def _keys_are_negligible(inputs: MemberInputs, leases: LeaseSample) -> bool:
+    """Return whether the file is over 80 % of the quota, and a transfer adds less than 1 % in keys."""
+    quota = inputs.sizes.quota or 0
+    return 100 * leases.growth < quota and inputs.sizes.db_size > NEARLY_FULL * quota
 
 
-def _file_ends_sooner(it: MemberInputs, transfer: TransferInputs, leases: LeaseSample) -> bool:
-    """Whether the leader's file, left as it is, ends the writes sooner than a transfer does."""
-    file, in_use, quota = it.sizes.db_size, it.sizes.db_size_in_use, it.sizes.quota
+def _skipping_fills_sooner(
+    inputs: MemberInputs, transfer: TransferInputs, leases: LeaseSample
+) -> bool:
+    """Return whether skipping the leader would stop the writes sooner than moving leadership would."""
+    file_size = inputs.sizes.db_size
+    in_use = inputs.sizes.db_size_in_use
+    quota = inputs.sizes.quota
     if not quota:
-        return it.full
-    # Within its reserve, the copies of any compaction can fill a file.
-    in_reserve = file_room(QuotaUsage(in_use, quota, quota - file)) < 0
-    if in_reserve and leases.growth < it.sizes.reclaimable:
+        return inputs.full
+    # A file this close to its quota can be filled by the pages that any compaction copies.
+    in_reserve = file_room(QuotaUsage(in_use, quota, quota - file_size)) < 0
+    if in_reserve and leases.growth < inputs.sizes.reclaimable:
         return True
     if in_use > HEADROOM_LIMIT * quota:
         return False  # Only the expiry of keys can help, which a transfer delays.
-    if it.full:
-        return file > HEADROOM_LIMIT * quota
+    if inputs.full:
+        # NOSPACE is not disarmed while this file is above 90 % of the quota.
+        return file_size > HEADROOM_LIMIT * quota
     # What makes the file grow goes on after a transfer too, which gains only the free pages.
-    left = transfer.file_full_in
-    return left < leases.delay and left * leases.inflow < it.sizes.reclaimable
+    full_in = transfer.file_full_in
+    return full_in < leases.delay and full_in * leases.inflow < inputs.sizes.reclaimable

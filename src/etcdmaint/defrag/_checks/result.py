@@ -1,4 +1,4 @@
-"""What every check returns: go, wait, skip or fail, and why."""
+"""Defines what every check of a run returns (go, wait, skip or fail), and two errors for special waits."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from etcdmaint.errors import ClusterNotReady, EtcdmaintError
 
 
 class Verdict(Enum):
-    """SKIP leaves out one member. WAIT and FAIL hold for the whole run."""
+    """What a check decides. SKIP leaves out one member. WAIT and FAIL apply to the whole run."""
 
     GO = auto()
     WAIT = auto()
@@ -19,17 +19,21 @@ class Verdict(Enum):
 
 @dataclass(frozen=True, slots=True)
 class RunCheckResult:
-    """Each of the `warnings` has a reason, what may happen, and why."""
+    """A check's verdict, with its reason and message.
+
+    Each of the `warnings` is the arguments of `RecordWriter.warn`: a reason, what may happen, and why.
+    """
 
     verdict: Verdict
     reason: str = ""
     message: str = ""
     warnings: tuple[tuple[str, str, str], ...] = ()
     error: EtcdmaintError | None = None
-    """Its class tells `Sweep` how to wait or fail. After a WAIT without one, the checks begin anew at once."""
+    """Its class tells `Sweep` how to wait or fail. After a WAIT without one, the checks restart at once."""
     move_leader: bool = False
+    """Whether leadership must move away before the member is defragmented."""
     keys_expire_in: float = 0.0
-    """For a skipped leader, the seconds until the keys that hold it back have expired."""
+    """For a skipped leader, the seconds until the keys that prevent the transfer have expired."""
 
     def enforce(self) -> bool:
         """Raise the error, if there is one. Return whether the verdict is GO."""
@@ -42,21 +46,25 @@ GO = RunCheckResult(Verdict.GO)
 
 
 def wait(error: EtcdmaintError) -> RunCheckResult:
-    """Defer the run."""
+    """Return a result that makes the run wait, and try again."""
     return RunCheckResult(Verdict.WAIT, error.reason, str(error), error=error)
 
 
 def fail(error: EtcdmaintError) -> RunCheckResult:
-    """End the run."""
+    """Return a result that ends the run."""
     return RunCheckResult(Verdict.FAIL, error.reason, str(error), error=error)
 
 
 class NoRoom(ClusterNotReady):
-    """A turn of this member, of `expected` seconds, waits without the lock, perhaps until the deadline."""
+    """The writes during this member's defragmentation, of `expected` seconds, might fill etcd.
+
+    The run releases the lock while it waits, because that can last until its deadline.
+    """
 
     def __init__(self, reason: str, message: str, member_id: int, expected: float) -> None:
         super().__init__(reason, message)
-        self.member_id, self.expected = member_id, expected
+        self.member_id = member_id
+        self.expected = expected
 
 
 class BoundedWait(ClusterNotReady):

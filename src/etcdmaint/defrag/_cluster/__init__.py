@@ -1,1 +1,1 @@
-"""How a run reaches its cluster, and what it has seen there."""
+"""Connects a run to its cluster, and keeps what the run has observed there. Begin with `view.py`."""

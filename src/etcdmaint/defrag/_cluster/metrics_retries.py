@@ -1,7 +1,7 @@
-"""Has a run try again for a /metrics page that was readable, and has timed out.
+"""Makes a run try again when a member's /metrics were readable, and have now timed out.
 
-Only that page shows a backup. An operator that is short of CPU misses the usual timeout at healthy members,
-and must not drop the check for that.
+Only /metrics shows a backup, which would prolong a defragmentation. An operator that is short of CPU misses the
+usual timeout at healthy members, and must not drop the check for that.
 """
 
 from __future__ import annotations
@@ -13,28 +13,37 @@ from etcdmaint.etcd._readable_metrics import ReadableMetrics
 from etcdmaint.health.observation import Observation
 
 # With the usual timeout of 2 s, these tries take about a minute.
-_TRIES: Final = 5
-_LONGER: Final = 5
+_MAX_TRIES: Final = 5
+_TIMEOUT_FACTOR: Final = 5
 
 
 class MetricsRetries:
-    """The tries of one run. `timeouts` has the longer one of each member whose page has been late."""
+    """Counts the tries of one run. `timeouts` has a longer timeout for each member that has been late."""
 
     def __init__(self, deps: RunDependencies) -> None:
         self.timeouts: dict[int, float] = {}
         self._deps = deps
         self._tries = 0
 
-    def awaited(self, seen: Observation, readable: ReadableMetrics) -> list[int]:
-        """Return the members whose pages are tried again. After the last try, those count as unreadable."""
-        late = [m.id for m in seen.members if m.id in readable and seen.metrics.get(m.id) is None]
+    def awaited(self, observation: Observation, readable: ReadableMetrics) -> list[int]:
+        """Return the members whose /metrics must be tried again, and count that try.
+
+        After the last try, they are removed from `readable`, and the run goes on without their metrics.
+        """
+        late = [
+            m.id
+            for m in observation.members
+            if m.id in readable and observation.metrics.get(m.id) is None
+        ]
         # A wait would prolong an outage.
-        if not late or seen.alarms or self._deps.is_rescue:
+        if not late or observation.alarms or self._deps.is_rescue:
             self._tries = 0
             return []
-        if self._tries < _TRIES:
+        if self._tries < _MAX_TRIES:
             self._tries += 1
-            self.timeouts |= dict.fromkeys(late, _LONGER * self._deps.timing.metrics_timeout)
+            self.timeouts |= dict.fromkeys(
+                late, _TIMEOUT_FACTOR * self._deps.timing.metrics_timeout
+            )
             return late
         for member_id in late:
             del readable[member_id]

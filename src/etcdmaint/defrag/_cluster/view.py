@@ -1,7 +1,8 @@
-"""The cluster as one run reaches and sees it.
+"""Connects one defragmentation run to its etcd cluster, and keeps the run's observations and its deadline.
 
-Its address, its credentials and the annotation that pauses it are read again each time, so that a change counts
-at once; the connection is made anew when one of the first two has changed (D51).
+Before each health check, the run reads the endpoints, the credentials and the pause annotation again, so that a
+change counts at once. It reconnects if the endpoints or credentials have changed (D51). All parts of a run
+share one `ClusterView`. A *turn* is the defragmentation of one member.
 """
 
 from __future__ import annotations
@@ -25,14 +26,14 @@ from etcdmaint.moved import with_moved_methods
 from etcdmaint.target import Target
 
 PAUSED = "Paused"
-"""The reason of a run that an annotation holds back (D9)."""
+"""The reason of a run that an annotation has paused (D9)."""
 
 Connect = Callable[..., Awaitable[ClusterClient]]
-"""How a cluster is connected: as `ClusterClient.connect` does it."""
+"""A function with the signature of `ClusterClient.connect`."""
 
 
 class ClusterConnection:
-    """Holds at most one connected cluster; an async context manager that closes it at its end."""
+    """Keeps at most one connection to a cluster. As an async context manager, it closes that at the end."""
 
     def __init__(
         self,
@@ -45,9 +46,9 @@ class ClusterConnection:
         self._connect = connect
         self._route: tuple[Any, ...] = ()
         self._cluster: ClusterClient | None = None
-        self._asked = 0
+        self._client_calls = 0
         self.down: frozenset[int] = frozenset()
-        """Members that were silent when last seen, and that the run goes on without."""
+        """The members that did not answer last time, and that the run goes on without."""
 
     @property
     def cluster(self) -> ClusterClient:
@@ -58,7 +59,7 @@ class ClusterConnection:
 
     @property
     def connected(self) -> bool:
-        """Whether there is one."""
+        """Whether a cluster is connected."""
         return self._cluster is not None
 
     def has_endpoints_of(self, target: Target) -> bool:
@@ -66,15 +67,15 @@ class ClusterConnection:
         return self.connected and set(self._route[0]) == set(target.seeds)
 
     async def connect(self, target: Target, *, same_cluster: bool = False) -> ClusterClient:
-        """Connect to the target, or keep the connection when the way there is still the same.
+        """Connect to the target, or keep the connection if its endpoints and access are unchanged.
 
-        With `same_cluster` the target must lead to the cluster that is connected already: raises WrongMember.
+        With `same_cluster`, raise WrongMember if the target leads to another cluster than the connected one.
         """
         route = (target.seeds, target.access, target.metrics_port)
         if self._cluster is not None and self._route == route:
             return self._cluster
         # The old connection stays until there is a new one: credentials that have just been broken must
-        # not take away the means to look after a member in flight.
+        # not take away the means to watch a member that may be defragmenting.
         fresh = await self._connect(
             target.seeds,
             target.access,
@@ -82,26 +83,30 @@ class ClusterConnection:
             observer=self._observer,
             metrics_port=target.metrics_port,
         )
-        known = self._cluster
-        if same_cluster and known is not None and known.cluster_id != fresh.cluster_id:
+        previous = self._cluster
+        if same_cluster and previous is not None and previous.cluster_id != fresh.cluster_id:
             await fresh.close()
             raise WrongMember(
                 f"the endpoints now lead to cluster {format_id(fresh.cluster_id)}, the run began on "
-                f"{format_id(known.cluster_id)}"
+                f"{format_id(previous.cluster_id)}"
             )
-        self._cluster, self._route = fresh, route
-        if known is not None:
-            await known.close()
+        self._cluster = fresh
+        self._route = route
+        if previous is not None:
+            await previous.close()
         return fresh
 
     def client(self, *, prefer: int = 0, avoid: Collection[int] = ()) -> MemberClient:
-        """A voter to ask: the preferred one, else another one each time, those to avoid last."""
+        """Return a client of the voter `prefer`, or else of the voters in rotation.
+
+        Voters in `avoid`, and those that are down, are chosen only if there is no other.
+        """
         voters = voters_of(self.cluster)
-        self._asked += 1
-        first = self._asked % len(voters)
-        turned = [*voters][first:] + [*voters][:first]
-        last = self.down.union(avoid)
-        return voters[min(turned, key=lambda i: (i in last, i != prefer))]
+        self._client_calls += 1
+        first = self._client_calls % len(voters)
+        rotated = [*voters][first:] + [*voters][:first]
+        last_resort = self.down.union(avoid)
+        return voters[min(rotated, key=lambda i: (i in last_resort, i != prefer))]
 
     async def __aenter__(self) -> Self:
         return self
@@ -112,13 +117,14 @@ class ClusterConnection:
     async def close(self) -> None:
         """Close the connection."""
         if self._cluster is not None:
-            cluster, self._cluster = self._cluster, None
+            cluster = self._cluster
+            self._cluster = None
             await cluster.close()
 
 
 @with_moved_methods
 class ClusterView(ClusterConnection):
-    """The connection of a run, and what the run knows of its cluster."""
+    """The connection of one run, with its latest observations and its deadline."""
 
     def __init__(
         self,
@@ -135,29 +141,33 @@ class ClusterView(ClusterConnection):
         self.load = WriteLoad(deps)
         self.late_pages = MetricsRetries(deps)
         self.timeouts: dict[int, float] = {}
-        """The longest that each voter's turn may take, as far as is known: the deadline follows from it."""
+        """By member ID: the longest timeout computed for its turn so far. The deadline grows with these."""
         self.refused = False
-        """Whether the latest check of the cluster has not passed the gate."""
+        """Whether the latest health check has not passed, or not yet."""
         self.observed: Observation | None = None
-        """What the members said in that check, if it came so far."""
+        """The members' answers in that check, or None if it ended before they were asked."""
         self.alarms: frozenset[AlarmKind] = frozenset()
-        """Those that were armed when a member last answered."""
+        """The alarms that were armed when a member last answered."""
         self.first: Observation | None = None
-        """What they said in the first check that has passed."""
+        """The members' answers in the first health check that passed."""
         self.is_redirected = False
         """Whether `reach_somehow` last found that the target has changed, and leads to another cluster."""
-        self._looked = self._gated = self.counted_at = -math.inf
-        self._waiting = 0
-        """How many members had no outcome at the last look."""
+        self._target_read_at = self._passed_at = self.counted_at = -math.inf
+        """`counted_at` is when the members' data last passed a thorough comparison."""
+        self._pending_count = 0
+        """How many members had no outcome when the target was last read."""
 
     def start(self) -> None:
-        """The run begins, or goes on, at this moment."""
+        """Start the run's clock. For a resumed run, restore the timeouts from the recorded sizes."""
         self._began = self._deps.clock.monotonic()
         for row in self._record.state.rows:
             self.allow(row.member_id, row.db_size_in_use_before or row.db_size_before or 0)
 
     def allow(self, member_id: int, size: int, expected: float = 0.0) -> float:
-        """The timeout of a turn with so many bytes in use and expected seconds; the deadline allows for it."""
+        """Return the timeout of a turn for `size` bytes in use and `expected` seconds.
+
+        This also moves the run's deadline, if the member's timeout has grown.
+        """
         timeout = self._deps.timing.member_timeout(size, expected)
         self.timeouts[member_id] = max(timeout, self.timeouts.get(member_id, 0.0))
         return timeout
@@ -173,7 +183,7 @@ class ClusterView(ClusterConnection):
         return self._deps.timing.deadline(self.timeouts.values()) - self.age
 
     def check_time(self, needed: float, what: str) -> None:
-        """End the run unless so many seconds are left until the deadline."""
+        """Raise RunOver unless `needed` seconds remain until the deadline. `what` names the work."""
         if self.remaining < needed:
             raise RunOver(
                 Ending.FAILED,
@@ -186,27 +196,39 @@ class ClusterView(ClusterConnection):
 
     @property
     def outdated(self) -> bool:
-        """Whether what the gate saw is not fresh enough any more to touch a member by it."""
-        return self._deps.clock.monotonic() - self._gated > self._deps.timing.gate_keeps
+        """Whether the last passed health check is too old to allow a call that changes a member."""
+        return self._deps.clock.monotonic() - self._passed_at > self._deps.timing.gate_keeps
 
     async def reach(self, *, heed_pause: bool = True) -> ClusterClient:
-        """The cluster, by the way that is known now; one that is paused is not ready (D9).
+        """Connect with the current endpoints and credentials. This begins a new health check.
 
-        Looked up anew after each member, and else each second at most: it costs several requests.
+        With `heed_pause`, raises ClusterNotReady if the run is paused (D9). Reading the target costs several
+        requests. So while connected, it is read again only after each member, or after a second.
         """
-        # What the last check saw does not count any more, also if this one refuses.
-        self.refused, self.observed, self._gated = True, None, -math.inf
-        waiting, now = len(self._record.state.waiting_members), self._deps.clock.monotonic()
-        keeps = self._deps.timing.queue_interval
-        if waiting != self._waiting or now - self._looked >= keeps or not self.connected:
+        # The last check no longer counts, even if this one fails.
+        self.refused = True
+        self.observed = None
+        self._passed_at = -math.inf
+        pending_count = len(self._record.state.waiting_members)
+        now = self._deps.clock.monotonic()
+        max_age = self._deps.timing.queue_interval
+        if (
+            pending_count != self._pending_count
+            or now - self._target_read_at >= max_age
+            or not self.connected
+        ):
             self.target = await self._deps.environment.look()
-            self._looked, self._waiting = now, waiting
+            self._target_read_at = now
+            self._pending_count = pending_count
         if self.target.paused and heed_pause:
             raise ClusterNotReady(PAUSED, self.target.paused)
         return await self.connect(self.target, same_cluster=self._record.state.begun)
 
     async def reach_somehow(self) -> ClusterClient:
-        """The cluster, where it must be looked after: by the old way where there is no new one (D7)."""
+        """Reconnect if possible, and ignore a pause. Otherwise keep the old connection.
+
+        This is for work that must go on in any case, such as watching a member that may be defragmenting (D7).
+        """
         self.is_redirected = False
         try:
             return await self.reach(heed_pause=False)
@@ -217,7 +239,11 @@ class ClusterView(ClusterConnection):
             return self.cluster
 
     async def observe(self, *, activity: bool = True, patient: bool = False) -> Observation:
-        """What the members say now, without judging it. `patient` gives late pages more time."""
+        """Ask the members for their status, and remember and return the answers, without judging them.
+
+        `activity` also reads their /metrics. `patient` allows more time for /metrics that have timed out
+        before.
+        """
         observation = await observe(
             self.cluster,
             timeout=self._deps.timing.rpc_timeout,
@@ -237,16 +263,17 @@ class ClusterView(ClusterConnection):
         return observation
 
     def note_passed(self, observation: Observation) -> None:
-        """Take in what the members said in a health check that has passed."""
+        """Record a passed health check: its time, the timeouts for the present sizes, and the write load."""
         for member in observation.voters:
             if (status := observation.status(member.id)) is not None:
                 self.allow(member.id, status.db_size_in_use)
-        self._gated, self.refused = self._deps.clock.monotonic(), False
+        self._passed_at = self._deps.clock.monotonic()
+        self.refused = False
         self.first = self.first or observation
         self.load.note(observation)
 
     async def compare(self, observation: Observation, *, thorough: bool = True) -> None:
-        """Raise MembersDiffer if the members that answer are shown to differ."""
+        """Raise MembersDiffer if the data of the members that answer is shown to differ."""
         members = (*observation.members, *observation.down)
         await require_same_data(
             self.cluster,
@@ -259,12 +286,13 @@ class ClusterView(ClusterConnection):
             self.counted_at = self._deps.clock.monotonic()
 
     async def settled(self) -> None:
-        """Raise unless every voter has caught up in several samples in a row (D14)."""
+        """Raise ClusterNotHealthy unless every voter has caught up in several samples in a row (D14)."""
         await self.reach()
-        clock, timing = self._deps.clock, self._deps.timing
-        due = 0.0
+        clock = self._deps.clock
+        timing = self._deps.timing
+        next_sample_at = 0.0
         for sample in range(timing.settle_samples):
             if sample:
-                await clock.sleep(max(0.0, due - clock.monotonic()))
-            due = clock.monotonic() + timing.quick_interval
+                await clock.sleep(max(0.0, next_sample_at - clock.monotonic()))
+            next_sample_at = clock.monotonic() + timing.quick_interval
             judge(await self.observe(activity=False), lag=SETTLED_LAG)

@@ -1,1 +1,1 @@
-"""How long a defragmentation takes, and how long it may take."""
+"""Measures, predicts and limits the duration of a member's defragmentation. Begin with `turn_limit.py`."""

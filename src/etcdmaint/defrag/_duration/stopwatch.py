@@ -1,4 +1,8 @@
-"""Times a call, and notices if this process stands still meanwhile: that time measures nothing."""
+"""Times a Defragment call, and discards the time if this process was suspended meanwhile.
+
+The stopwatch wakes once a second. After a gap of five seconds, the answer may have waited unread, so the time
+does not measure the member.
+"""
 
 from __future__ import annotations
 
@@ -12,7 +16,7 @@ _STANDSTILL = 5.0
 
 
 class Stopwatch:
-    """`seconds` is how long the last call took, or 0 if that is not known."""
+    """Times a call. `seconds` is how long it took, or 0 if that is not known."""
 
     def __init__(self, clock: Clock) -> None:
         self.seconds = 0.0
@@ -20,7 +24,7 @@ class Stopwatch:
         self._ticked = self._longest_gap = 0.0
 
     async def time(self, call: Awaitable[None]) -> None:
-        """Wait for the call, and raise what it raises."""
+        """Await the call, and set `seconds`, also if the call raises."""
         began = self._ticked = self._clock.monotonic()
         try:
             await _accompanied(call, self._keep_ticking())
@@ -35,4 +39,5 @@ class Stopwatch:
 
     def _tick(self) -> None:
         now = self._clock.monotonic()
-        self._ticked, self._longest_gap = now, max(self._longest_gap, now - self._ticked)
+        self._longest_gap = max(self._longest_gap, now - self._ticked)
+        self._ticked = now

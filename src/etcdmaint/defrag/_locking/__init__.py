@@ -1,1 +1,4 @@
-"""What keeps other clients off a cluster: the lock, and tickets while etcd is full."""
+"""Keeps other clients off a cluster during a run: by a lock key, or by tickets while etcd is full.
+
+Begin with `run_lock.py`, which uses both. `lock.py` and `tickets.py` have the two protocols.
+"""

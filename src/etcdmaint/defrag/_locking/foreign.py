@@ -1,4 +1,4 @@
-"""Tells the defragmentations of other clients from those of this run (D64)."""
+"""Detects defragmentations by other clients, for a run that has no lock because etcd is full (D64)."""
 
 from __future__ import annotations
 
@@ -17,29 +17,32 @@ def shrank_unasked(state: RunState, status: MemberStatus | None) -> bool:
 
 
 class DefragCounts:
-    """How many defragmentations each member had when the run began, and ours since."""
+    """Keeps the count of defragmentations that each member should report: its first, plus this run's own."""
 
     def __init__(self) -> None:
         self._counts: dict[int, int] = {}
 
     def foreign(self, state: RunState, observation: Observation) -> list[int]:
-        """Return the members that another client has defragmented."""
-        found = []
+        """Return the members that another client has defragmented, by their counts or else by their sizes.
+
+        Until the run has begun, this only records the counts.
+        """
+        member_ids = []
         for member_id, metrics in observation.metrics.items():
             if metrics is None or metrics.defrag_count is None:
-                foreign = shrank_unasked(state, observation.status(member_id))
+                is_foreign = shrank_unasked(state, observation.status(member_id))
             else:
-                known = metrics.defrag_count
+                expected = metrics.defrag_count
                 if state.begun:
-                    known = self._counts.get(member_id, known)
+                    expected = self._counts.get(member_id, expected)
                 # A member that has restarted counts from zero.
-                self._counts[member_id] = min(known, metrics.defrag_count)
-                foreign = metrics.defrag_count > known
-            if foreign:
-                found.append(member_id)
-        return found
+                self._counts[member_id] = min(expected, metrics.defrag_count)
+                is_foreign = metrics.defrag_count > expected
+            if is_foreign:
+                member_ids.append(member_id)
+        return member_ids
 
     def expect(self, member_id: int) -> None:
-        """The next defragmentation that this member counts is our own."""
+        """Expect one more defragmentation of this member, because this run is about to send it."""
         if member_id in self._counts:
             self._counts[member_id] += 1

@@ -1,9 +1,9 @@
-"""The cluster's lock: one key in the etcd itself that says who is defragmenting it (D60 to D64).
+"""Defines and reads the cluster's lock: one key in the etcd itself that says who defragments it (D60 to D64).
 
-Whoever defragments this cluster, by whatever name it reaches it, must hold the key. It hangs on an etcd
-lease, so that it goes when its holder has gone for good, but not while a member is blocked. The value is
-a protocol between versions of this program: docs/decisions/0102 has it. `run_lock` takes the lock for a run,
-keeps it alive and gives it back.
+Whoever defragments this cluster, by whatever name it reaches it, must hold the key. The key is attached to an
+etcd lease, so it expires when its holder is gone for good, but not while a member is blocked. Other releases
+read its value too: docs/decisions/0102 has the format. `run_lock.py` takes, renews and releases the lock for a
+run.
 """
 
 from __future__ import annotations
@@ -30,7 +30,13 @@ VERSION = 1
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class LockValue:
-    """What the key holds. `member` is the one in flight, with its metrics from before the RPC (D36)."""
+    """The value of the lock key.
+
+    `holder` names an operator or a command's process, and `epoch` one process of that holder. `run` and `uid`
+    name the run, and `since` is when the value was written. `member` is the last member that the run was about
+    to defragment. `defrag_count` and `process_start` are its metrics from before the call, by which a successor
+    finds out whether the call ran (D36).
+    """
 
     holder: str
     epoch: str
@@ -42,7 +48,7 @@ class LockValue:
     process_start: float | None = None
 
     def encode(self) -> bytes:
-        """As JSON, with the member's ID in hexadecimal as etcdctl prints it."""
+        """Return the value as JSON, with the member's ID in hexadecimal as etcdctl prints it."""
         return json.dumps(
             {
                 "v": VERSION,
@@ -60,11 +66,12 @@ class LockValue:
 
     @classmethod
     def decode(cls, data: bytes) -> Self:
-        """Read a value; one that no version of this program wrote is held by an unknown client."""
+        """Parse a value. A malformed one still counts as a lock, held by "an unknown client"."""
         try:
             fields = json.loads(data)
             member = fields.get("member")
-            count, start = fields.get("defragCount"), fields.get("processStart")
+            count = fields.get("defragCount")
+            start = fields.get("processStart")
             return cls(
                 holder=str(fields["holder"])[:512],
                 epoch=str(fields["epoch"])[:512],
@@ -81,7 +88,7 @@ class LockValue:
 
 @dataclass(frozen=True, slots=True)
 class HeldLock:
-    """The key as it stands in etcd."""
+    """The lock key as read from etcd: its value, the revision of its last write, and its lease."""
 
     value: LockValue
     mod_revision: int
@@ -89,7 +96,7 @@ class HeldLock:
 
 
 def age(since: str, now: datetime) -> str:
-    """How long ago, for people: `, for 0:12:31`, or "" where the time is not readable."""
+    """Return the lock's age as the end of a sentence, such as `, for 0:12:31`, or "" if `since` is invalid."""
     try:
         began = datetime.fromisoformat(since)
         return f", for {str(now - began).split('.')[0]}"
@@ -100,8 +107,8 @@ def age(since: str, now: datetime) -> str:
 async def read_lock(client: MemberClient, *, timeout: float | None = None) -> HeldLock | None:
     """Read the lock, linearizably (RPC Range)."""
     result = await client.range(LOCK_KEY, timeout=timeout)
-    for found in result.kvs:
-        return HeldLock(LockValue.decode(found.value), found.mod_revision, found.lease)
+    for entry in result.kvs:
+        return HeldLock(LockValue.decode(entry.value), entry.mod_revision, entry.lease)
     return None
 
 
@@ -113,17 +120,18 @@ async def delete_if(
     timeout: float,
     count: int = 1,
 ) -> bool:
-    """Delete `count` keys if the conditions on revisions hold; whether this call did. Works under NOSPACE.
+    """Delete `count` keys if the revisions in `unchanged` still match. Return whether this call deleted them.
 
-    A member of etcd 3.4 or early 3.5 that is over its quota refuses a Txn that only deletes. Nothing can be
-    put then, so the conditions are read first, and the number of deleted keys tells who came first.
+    This works under NOSPACE. A member of etcd 3.4 or early 3.5 that is over its quota refuses even a Txn that
+    only deletes. Nothing can be put then, so the conditions are read first, and the number of deleted keys
+    shows which client came first.
     """
     try:
         return (await client.txn(unchanged, [keys], timeout=timeout)).succeeded
     except SpaceExceeded:
         for condition in unchanged:
-            found = await client.range(condition.key, timeout=timeout)
-            if sum(each.mod_revision for each in found.kvs) != condition.operand:
+            response = await client.range(condition.key, timeout=timeout)
+            if sum(each.mod_revision for each in response.kvs) != condition.operand:
                 return False
         return (
             await client.delete_range(keys.key, keys.range_end, timeout=timeout)
@@ -131,9 +139,11 @@ async def delete_if(
 
 
 def blocked_by(held: HeldLock | None, holder: str, uid: str) -> LockValue | None:
-    """Whoever else has the lock; None when it is free, this run's, or of one who is proven dead (D63).
+    """Return the lock's value if it blocks the run `uid` of `holder`, else None.
 
-    Another run of the same holder counts while a member may be in flight: it needs what the lock knows (D36).
+    A lock does not block if it is this run's, or its holder is proven dead (D63). Another run of the same
+    holder blocks only if its lock names a member, because that run needs the value to find out the member's
+    outcome (D36).
     """
     if held is None or is_dead(held.value.holder):
         return None
@@ -144,13 +154,13 @@ def blocked_by(held: HeldLock | None, holder: str, uid: str) -> LockValue | None
 
 @dataclass(frozen=True, slots=True)
 class ClusterLockObserver:
-    """Tells those who only read an etcd whether a run works on it; `timeout` (seconds) is for each member."""
+    """Reads who holds the lock, for code that does not take it. `timeout` is in seconds, for each member."""
 
     cluster: ClusterClient
     timeout: float = 2.0
 
     async def holder(self) -> str:
-        """Who holds the lock, for people; "" where no one is known to who may be alive."""
+        """Return the holder's name for people, or "" if the lock is free, unreadable, or its holder is dead."""
         for member in self.cluster.members:
             if member.is_learner:
                 continue
@@ -163,14 +173,14 @@ class ClusterLockObserver:
         return ""
 
 
-# Who a process at a terminal is, so that a later one on the same machine can tell that it is dead (D63). Only
-# one of the same boot and the same PID namespace can be proven dead: of every other it is not known.
+# A command names its process in the lock, so that a later command on the same machine can see that it is dead
+# (D63). That can be proven only within the same boot and the same PID namespace.
 
 _HOLDER = re.compile(r"(\S+@\S+) boot=(\S+) pidns=(\S+) pid=([0-9]{1,9}) start=([0-9]+)")
 
 
 def process_holder() -> str:
-    """This process as the holder of a lock."""
+    """Return this process's name as a holder: user, host, boot ID, PID namespace, PID and start time."""
     try:
         user = getpass.getuser()
     except (OSError, KeyError):
@@ -194,11 +204,12 @@ def is_dead(holder: str) -> bool:
     if started is None:
         # /proc may hide the processes of other users, kill does not.
         return not _exists(pid)
+    # Another start time means that the PID was reused.
     return started != int(match[5])
 
 
 def shown(holder: str) -> str:
-    """The holder as people read it."""
+    """Return a holder's name for people. A process is shortened to `user@host (process 123)`."""
     match = _HOLDER.fullmatch(holder)
     return f"{match[1]} (process {match[4]})" if match else holder
 

@@ -1,4 +1,4 @@
-"""Repeats a call about the lock that may have been lost: a lock that is left behind blocks for minutes."""
+"""Repeats a request about the lock whose answer may have been lost. A lock left behind blocks for minutes."""
 
 from __future__ import annotations
 
@@ -15,12 +15,12 @@ _T = TypeVar("_T")
 
 @dataclass(slots=True)
 class Retry:
-    """Outlasts a new connection or an election, and not an outage."""
+    """Tries a call up to four times: long enough for a reconnection or an election, but not for an outage."""
 
     clock: Clock
     timing: Timing
     answered_in: float = 0.0
-    """The most seconds that an answer has taken."""
+    """The longest time that a successful attempt has taken, in seconds."""
 
     async def __call__(self, call: Callable[[], Awaitable[_T]]) -> _T:
         """Return the first answer, or raise the last error. etcd may carry out every attempt."""
@@ -30,7 +30,7 @@ class Retry:
             try:
                 return await self._timed(call)
             except EtcdError as error:
-                if not _may_pass(error) or self.clock.monotonic() >= deadline:
+                if not _is_transient(error) or self.clock.monotonic() >= deadline:
                     raise
             await self.clock.sleep(pause)
         return await self._timed(call)
@@ -42,7 +42,7 @@ class Retry:
         return answer
 
 
-def _may_pass(error: EtcdError) -> bool:
+def _is_transient(error: EtcdError) -> bool:
     return (error.retryable or isinstance(error, RPCFailed)) and not isinstance(
         error, SpaceExceeded
     )

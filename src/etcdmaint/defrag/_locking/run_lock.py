@@ -1,7 +1,11 @@
-"""The lock of a cluster, as one run has it: takes it, keeps it alive, and gives it back (D60 to D64).
+"""Takes a cluster's lock for one run, keeps it alive, and releases it (D60 to D64).
 
-Where etcd takes no write, the run takes a ticket instead, or goes without a lock if there are none. Either is
-given back only when no member can be defragmenting any more: whoever takes it next starts another.
+The lock is a key in etcd (`lock.py`). A full etcd refuses to write it, so the run then takes a *ticket*, which
+needs only deletions (`tickets.py`). If there are none, the run goes without a lock. Neither is released while a
+member is *in flight*, that is, may be defragmenting: the next holder would block a second member.
+
+Before each Defragment, the run *marks* the member in the lock, with its metrics. After a crash, a successor
+finds out from that mark whether the call ran.
 """
 
 from __future__ import annotations
@@ -46,7 +50,10 @@ from etcdmaint.moved import with_moved_methods
 
 @with_moved_methods
 class RunLock:
-    """What keeps others off the cluster, for one run. A caller that gives its `tickets` releases them."""
+    """The lock of one run. A caller that passes its own `tickets` also releases them.
+
+    The other parts of a run reach `deps`, `record` and `view` through this object.
+    """
 
     def __init__(
         self,
@@ -65,7 +72,7 @@ class RunLock:
         )
         self._own_tickets = tickets is None
         self._break_lock = break_lock
-        self._mine = LockValue(
+        self._own_value = LockValue(
             holder=deps.leadership.holder,
             epoch=deps.leadership.epoch,
             run=deps.request.name,
@@ -73,17 +80,17 @@ class RunLock:
         )
         self._timeout = deps.timing.rpc_timeout
         self.locked = False
-        """Whether the run has the lock: it goes without one under NOSPACE."""
+        """Whether the run has the lock key. Under NOSPACE it may have a ticket instead, or nothing."""
         self.behind_sibling = False
         """Whether the lock was last found with another run of the same holder."""
-        self._written = False
-        """Whether a lock of this run may be in etcd, though a call has gone without an answer."""
+        self._may_have_written = False
+        """Whether this run may have written the lock key, even if that request got no answer."""
         self._retry = Retry(deps.clock, deps.timing)
         self._ttl = 0
         self.leases: set[int] = set()
-        """Those that were granted for the lock."""
+        """The IDs of the leases that were granted for the lock."""
         self.evidence: LockValue | None = None
-        """What the member in flight counted before it was asked, by this process or an earlier one (D36)."""
+        """The last mark of this run, by this process or an earlier one (D36)."""
         self._counts = DefragCounts()
 
     @property
@@ -92,7 +99,7 @@ class RunLock:
         return self.locked or self.tickets.held
 
     def check_foreign(self, observation: Observation) -> None:
-        """Without a lock: end the run when another client has defragmented a member (D64)."""
+        """Raise RunOver if the run lacks the lock key, and another client has defragmented a member (D64)."""
         foreign = self._counts.foreign(self.record.state, observation)
         if foreign and not self.locked:
             raise RunOver(
@@ -102,71 +109,73 @@ class RunLock:
             )
 
     def expect(self, member_id: int) -> None:
-        """The next defragmentation that this member counts is our own."""
+        """Record that this run is about to defragment the member, so that `check_foreign` accepts it."""
         self._counts.expect(member_id)
 
     def client(self, prefer: int = 0) -> MemberClient:
-        """A voter that can answer: not the one in flight, if there is another."""
+        """Return a voter's client: `prefer` if possible, and not the member in flight if there is another."""
         busy = self.record.state.in_flight
         avoid = (busy.member_id,) if busy else ()
         return self.view.client(prefer=prefer, avoid=avoid)
 
     async def take(self, is_running: Callable[[str], bool] = lambda run: False) -> None:
-        """Take the lock, or take it over from a predecessor of ours, by one compare-and-swap (D61, D62).
+        """Take the lock, or take it over from an earlier process of ours, by compare-and-swap (D61, D62).
 
-        Raises LockHeld when another client has it. Where etcd takes no write, a ticket stands in for it.
-        `is_running` says whether another run of that name is under way in this process, and so no predecessor.
+        Raises LockHeld if another client has it. On a full etcd, this takes a ticket instead, or may return
+        with neither: check `held`. `is_running` says whether another run of that name is under way in this
+        process. Its lock is then not taken over.
         """
         self.deps.leadership.assert_held()
         if self.tickets.held:
             return
         client = self.client()
         await self.tickets.release_once(client)
-        held = await self._retry(lambda: read_lock(client, timeout=self._timeout))
-        # What is broken is the lock that its owner has looked at, not that of whoever comes later.
-        break_lock, self._break_lock = self._break_lock, False
-        other = blocked_by(held, self._mine.holder, self._mine.uid)
+        current = await self._retry(lambda: read_lock(client, timeout=self._timeout))
+        # --break-lock applies once: to the lock that the user has seen, and not to that of a later holder.
+        break_lock = self._break_lock
+        self._break_lock = False
+        blocker = blocked_by(current, self._own_value.holder, self._own_value.uid)
         if (
-            held is not None
-            and held.value.holder == self._mine.holder
-            and is_running(held.value.run)
+            current is not None
+            and current.value.holder == self._own_value.holder
+            and is_running(current.value.run)
         ):
-            other = held.value
-        self.behind_sibling = other is not None and other.holder == self._mine.holder
-        if held is not None and other is not None:
+            blocker = current.value
+        self.behind_sibling = blocker is not None and blocker.holder == self._own_value.holder
+        if current is not None and blocker is not None:
             if not break_lock:
-                raise self._held_by(other)
+                raise self._held_by(blocker)
             # Not overwritten: under NOSPACE etcd takes no put, but a delete.
-            if not await self._delete(client, held.mod_revision):
-                raise _taken(LockHeld)
-            held = None
+            if not await self._delete(client, current.mod_revision):
+                raise _just_taken(LockHeld)
+            current = None
         tickets = await self.tickets.free(client, break_lock=break_lock)
-        revision = held.mod_revision if held else 0
-        # A member in flight of which the lock has no mark: nothing is known of it, which is not the same as
-        # that it was not asked. What a predecessor has marked must survive until that member is dealt with.
-        busy = self.record.state.in_flight
-        value = replace(self._mine, member=busy.member_id if busy else None)
-        ours = held is not None and held.value.uid == self._mine.uid
-        if held is not None and ours:
-            self.evidence = held.value
-            value = replace(held.value, holder=value.holder, epoch=value.epoch, run=value.run)
-        longest = max(self.view.timeouts.values(), default=0.0)
+        revision = current.mod_revision if current else 0
+        # A new lock names the member in flight, without metrics. Otherwise a successor would conclude that it
+        # was never asked. The mark of an earlier process of this run is kept, until the outcome is known.
+        in_flight = self.record.state.in_flight
+        value = replace(self._own_value, member=in_flight.member_id if in_flight else None)
+        is_resumed = current is not None and current.value.uid == self._own_value.uid
+        if current is not None and is_resumed:
+            self.evidence = current.value
+            value = replace(current.value, holder=value.holder, epoch=value.epoch, run=value.run)
+        longest_timeout = max(self.view.timeouts.values(), default=0.0)
 
         async def put() -> bool:
             if await self._put(client, value, lease, revision, tickets.unchanged):
                 return True
             # An earlier attempt may have been carried out. No other client knows this lease.
-            found = await read_lock(client, timeout=self._timeout)
-            return found is not None and found.lease == lease and self._owns(found.value)
+            stored = await read_lock(client, timeout=self._timeout)
+            return stored is not None and stored.lease == lease and self._owns(stored.value)
 
         try:
-            lease, ttl = await self._retry(lambda: self._grant(client, longest))
-            self._written = True
+            lease, ttl = await self._retry(lambda: self._grant_lease(client, longest_timeout))
+            self._may_have_written = True
             try:
                 taken = await self._retry(put)
             except BaseException:
                 # The key may be ours: only the answer was lost. A mark that we took over must not go then.
-                if not ours:
+                if not is_resumed:
                     await self._revoke(client, lease)
                 raise
         except SpaceExceeded:
@@ -174,43 +183,49 @@ class RunLock:
             return
         if not taken:
             await self._revoke(client, lease)
-            raise _taken(LockHeld)
-        # The lease that the key hung on is not ours to revoke; it expires, and the key stays.
-        self.locked, self._ttl = True, ttl
+            raise _just_taken(LockHeld)
+        # The key's earlier lease, if any, is left to expire. The key is no longer attached to it.
+        self.locked = True
+        self._ttl = ttl
 
     async def require_free(self, client: MemberClient, *, full: bool) -> None:
-        """Raise LockHeld if `take` would now. Nothing is written. `full`: NOSPACE is armed."""
-        held = await read_lock(client, timeout=self._timeout)
+        """Raise LockHeld if `take` would now, without writing anything. `full` says that NOSPACE is armed."""
+        current = await read_lock(client, timeout=self._timeout)
         tickets = await self.tickets.read(client)
         if not self._break_lock:
-            if other := blocked_by(held, self._mine.holder, self._mine.uid):
-                raise self._held_by(other)
+            if blocker := blocked_by(current, self._own_value.holder, self._own_value.uid):
+                raise self._held_by(blocker)
             if holder := self.tickets.holder(tickets):
                 raise LockHeld(f"the cluster is held by {holder}")
         if full and not self.tickets.suffice(tickets):
-            self._leave_last_tickets(tickets)
+            self._refuse_last_tickets(tickets)
 
     def _held_by(self, other: LockValue) -> LockHeld:
-        run, now = f" for {other.run}" if other.run else "", self.deps.clock.now()
+        run = f" for {other.run}" if other.run else ""
+        now = self.deps.clock.now()
         return LockHeld(f"the cluster is held by {shown(other.holder)}{run}{age(other.since, now)}")
 
-    def _leave_last_tickets(self, found: Tickets) -> None:
-        if self.tickets.automatic or (self.tickets.unattended and found.count):
+    def _refuse_last_tickets(self, tickets: Tickets) -> None:
+        """With too few tickets: raise LockHeld, unless this run may go on without a lock."""
+        if self.tickets.automatic or (self.tickets.unattended and tickets.count):
             raise LockHeld("etcd is full, and its last tickets are left for `etcdmaint rescue`")
 
-    async def _take_ticket(self, client: MemberClient, found: Tickets, lock_revision: int) -> None:
-        if not self.tickets.suffice(found):
-            self._leave_last_tickets(found)
+    async def _take_ticket(
+        self, client: MemberClient, tickets: Tickets, lock_revision: int
+    ) -> None:
+        """Take a ticket if enough are left. `lock_revision` is that of an existing lock key, or 0."""
+        if not self.tickets.suffice(tickets):
+            self._refuse_last_tickets(tickets)
             return
         # A run whose record lies in this etcd fails here, and leaves the tickets to the rescue.
-        await self.record.save(message=f"etcd is full: taking ticket {found.lowest}")
+        await self.record.save(message=f"etcd is full: taking ticket {tickets.lowest}")
         if lock_revision:
-            # That of a predecessor, which cannot be rewritten and would expire.
+            # An earlier holder left this key. It cannot be rewritten, and a ticket requires its absence.
             await self._delete(client, lock_revision)
-        await self.tickets.take(client, found)
+        await self.tickets.take(client, tickets)
 
     async def blocks_rescue(self) -> bool:
-        """Whether this run holds a cluster that is full."""
+        """Return whether this run holds the lock of a full etcd, so that a rescue cannot begin."""
         if self.held:
             with contextlib.suppress(EtcdError):
                 alarms = await self.client().alarms(timeout=self._timeout)
@@ -220,9 +235,12 @@ class RunLock:
     async def mark(
         self, member_id: int, metrics: MemberMetrics | None, client: MemberClient, timeout: float
     ) -> None:
-        """Have the lock name a member, with what it counts before its turn of at most `timeout` seconds."""
+        """Write the member and its metrics into the lock, and confirm that the lock is still ours.
+
+        `timeout` is that of the member's Defragment, which the lock's lease must outlast. Raises LockLost.
+        """
         value = self.evidence = replace(
-            self._mine,
+            self._own_value,
             member=member_id,
             defrag_count=metrics.defrag_count if metrics else None,
             process_start=metrics.process_start if metrics else None,
@@ -236,11 +254,12 @@ class RunLock:
         await self._assert_ours(client)
 
     async def _write(self, client: MemberClient, value: LockValue, timeout: float = 0.0) -> None:
-        """Write the lock. Its lease lasts for so many seconds from now on: a leader that blocks renews none."""
+        """Rewrite our lock, with a lease that outlasts `timeout` seconds: a blocked leader renews none."""
         held = await self._read_own(client)
-        lease, ttl = held.lease, self._ttl
+        lease = held.lease
+        ttl = self._ttl
         if ttl < timeout + self.deps.timing.lock_margin:
-            lease, ttl = await self._grant(client, timeout)
+            lease, ttl = await self._grant_lease(client, timeout)
         elif timeout:
             await client.lease_keep_alive(lease, timeout=self._timeout)
         while not await self._put(client, value, lease, held.mod_revision):
@@ -252,13 +271,14 @@ class RunLock:
         """Write another key, only as long as the lock is ours. Raises LockLost when it is not."""
         if not self.locked:
             raise LockLost("this run has no lock")
-        client, change = self.client(), PutOp(key, value, lease=lease)
+        client = self.client()
+        change = PutOp(key, value, lease=lease)
         held = await self._read_own(client)
-        if not await self._retry(lambda: self._swap(client, change, held.mod_revision)):
-            raise _taken(LockLost)
+        if not await self._retry(lambda: self._put_if_unchanged(client, change, held.mod_revision)):
+            raise _just_taken(LockLost)
 
     async def assert_ours(self, client: MemberClient) -> None:
-        """Directly before an RPC that changes etcd: the Lease and the lock are still ours (D37)."""
+        """Raise unless the operator's Lease and the lock are still ours. Call it before each change (D37)."""
         await self._retry(lambda: self._assert_ours(client))
 
     async def _assert_ours(self, client: MemberClient) -> None:
@@ -270,16 +290,17 @@ class RunLock:
         self.assert_fresh()
 
     def assert_fresh(self) -> None:
-        """The last check before such an RPC is sent, by the clock alone."""
+        """Check the operator's Lease and a ticket's age by the clock alone, as a request is being sent."""
         self.deps.leadership.assert_held()
         self.tickets.assert_fresh()
 
     async def refresh_sizes(self, took: float) -> None:
-        """Have the members tell their sizes anew, not those of an idle hour ago (D23).
+        """Make the members update their size in use, which an idle etcd never does, by writing the lock (D23).
 
-        A commit lets go of the pages that were freed before, unless the read transaction that it replaces
-        is still open just then: so it may take a second one. And it tells what was free before it, so one
-        more says so. The taking of the lock was the first write; `took`: seconds of that.
+        That needs three commits. One releases the pages that were freed before, unless the read transaction
+        that it replaces is still open, so it may take a second. Each commit reports what was free before it,
+        hence the third. Taking the lock was the first, and `took` is its seconds. On a slow disk, the pauses
+        grow with that.
         """
         # Taking needs four calls. More time than that went to a lost one, and says nothing of the disk.
         took = min(took, 4 * self._retry.answered_in)
@@ -287,18 +308,19 @@ class RunLock:
         await self.deps.clock.sleep(pause)
         for _ in range(2):
             if self.locked:
-                await self._retry(lambda: self._write(self.client(), self._mine))
+                await self._retry(lambda: self._write(self.client(), self._own_value))
                 await self.deps.clock.sleep(pause)
 
     async def release(self) -> str:
-        """Give the lock back; the sentence that says why it stays until it expires, or ""."""
-        if (busy := self.record.state.in_flight) is not None:
+        """Release the lock unless a member is in flight. Return a note if it is left to expire, else ""."""
+        if (row := self.record.state.in_flight) is not None:
             if not self.held:
                 return ""
             self.tickets.abandon()
-            return f"the cluster's lock stays until it expires, since {busy.name} may still be defragmenting"
+            return f"the cluster's lock stays until it expires, since {row.name} may still be defragmenting"
         # Other clients may defragment from now on.
-        self.locked, self._counts = False, DefragCounts()
+        self.locked = False
+        self._counts = DefragCounts()
         try:
             if self.view.connected:
                 await self._retry(lambda: self._release_once(self.view.client()))
@@ -309,15 +331,15 @@ class RunLock:
     async def _release_once(self, client: MemberClient) -> None:
         if self._own_tickets:
             await self.tickets.release_once(client)
-        if self._written:
+        if self._may_have_written:
             held = await read_lock(client, timeout=self._timeout)
             if held is not None and self._owns(held.value):
                 with contextlib.suppress(LeaseNotFound):
                     await client.lease_revoke(held.lease, timeout=self._timeout)
-            self._written = False
+            self._may_have_written = False
 
     async def keep(self) -> None:
-        """Keep the lease alive on which the lock hangs, for ever."""
+        """Renew the lock's lease until cancelled. `Sweep` runs this in the background."""
         while True:
             pause = self.deps.timing.gate_interval
             # What fails is soon tried again, with another member; a lock that is lost shows at its next check.
@@ -332,25 +354,25 @@ class RunLock:
 
     def _owns(self, value: LockValue) -> bool:
         """Whether the value was written by this very process for this run."""
-        mine = self._mine
+        mine = self._own_value
         return (value.holder, value.epoch, value.uid) == (mine.holder, mine.epoch, mine.uid)
 
     async def _read_own(self, client: MemberClient) -> HeldLock:
-        """The lock as it is. Raises LockLost unless it still carries our holder and epoch (D37).
+        """Read the lock, and raise LockLost unless this process still holds it for this run (D37).
 
-        Raises LeadershipLost when a successor carries this very run on: then nothing may be recorded.
+        Raises LeadershipLost if a successor has resumed this very run. Then nothing may be recorded.
         """
         held = await read_lock(client, timeout=self._timeout)
         if held is None:
             raise LockLost("the cluster's lock has expired or was removed")
         if self._owns(held.value):
             return held
-        if (held.value.holder, held.value.uid) == (self._mine.holder, self._mine.uid):
+        if (held.value.holder, held.value.uid) == (self._own_value.holder, self._own_value.uid):
             raise LeadershipLost("another process carries this run on")
         raise LockLost(f"the cluster's lock is held by {shown(held.value.holder)} now")
 
-    async def _grant(self, client: MemberClient, longest_turn: float) -> tuple[int, int]:
-        """A lease that outlasts such a turn, and its TTL."""
+    async def _grant_lease(self, client: MemberClient, longest_turn: float) -> tuple[int, int]:
+        """Grant a lease that outlasts a defragmentation of `longest_turn` seconds. Return its ID and TTL."""
         ttl = math.ceil(longest_turn + self.deps.timing.lock_margin)
         lease, ttl = await client.lease_grant(ttl, timeout=self._timeout)
         self.leases.add(lease)
@@ -359,20 +381,22 @@ class RunLock:
     async def _put(
         self, client: MemberClient, value: LockValue, lease: int, mod_revision: int, *also: Compare
     ) -> bool:
+        """Write the lock if it is still at `mod_revision` and `also` is true. Return whether it was written."""
         since = self.deps.clock.now().isoformat(timespec="seconds")
         change = PutOp(LOCK_KEY, replace(value, since=since).encode(), lease=lease)
-        return await self._swap(client, change, mod_revision, *also)
+        return await self._put_if_unchanged(client, change, mod_revision, *also)
 
-    async def _swap(
+    async def _put_if_unchanged(
         self, client: MemberClient, change: PutOp, mod_revision: int, *also: Compare
     ) -> bool:
-        """Carry out a change, unless the lock has been written since; whether it was."""
+        """Apply `change` if the lock is still at `mod_revision` and `also` is true. Return whether it was."""
         unchanged = Compare.mod_revision(LOCK_KEY, mod_revision)
         return (await client.txn([unchanged, *also], [change], timeout=self._timeout)).succeeded
 
     async def _delete(self, client: MemberClient, mod_revision: int) -> bool:
-        """Delete the lock, unless it has been written since; whether there is none now."""
-        same, key = [Compare.mod_revision(LOCK_KEY, mod_revision)], DeleteOp(LOCK_KEY)
+        """Delete the lock if it is still at `mod_revision`. Return whether the lock is gone."""
+        same = [Compare.mod_revision(LOCK_KEY, mod_revision)]
+        key = DeleteOp(LOCK_KEY)
         deleted = await self._retry(lambda: delete_if(client, same, key, timeout=self._timeout))
         return deleted or await read_lock(client, timeout=self._timeout) is None
 
@@ -381,5 +405,5 @@ class RunLock:
             await client.lease_revoke(lease, timeout=self._timeout)
 
 
-def _taken(kind: type[LockHeld | LockLost]) -> LockHeld | LockLost:
+def _just_taken(kind: type[LockHeld | LockLost]) -> LockHeld | LockLost:
     return kind("another client has just taken the lock of the cluster")

@@ -1,12 +1,17 @@
-"""The lock that works under NOSPACE: a counter made of deletions.
+"""Implements the lock that works under NOSPACE, from deletions alone. Runs and rescues use it.
 
-A full etcd refuses every put, but it deletes. So numbered keys are written in advance, and the lowest is the
-state: even is free, odd is held. Each move deletes the lowest tickets in one transaction, which only one client
-can win. docs/decisions/0102 has the protocol.
+A full etcd refuses every put, but it deletes. So numbered keys, the *tickets*, are written in advance. The
+lowest number is the state: even is free, and odd is held. A *move* deletes the lowest tickets in one
+transaction, which only one client can win. For example, taking the lock moves from 100 to 101, renewing it to
+103, and releasing it to 104. After the *takeover time* without a move, another client may release it.
+docs/decisions/0102 has the rest.
 
 Tickets name no owner. A client therefore acts at number n only if etcd has answered that its own moves led to
 n - 2 and to n. So no other client ever acts at n + 2, and after a renewal without an answer the holder of n may
-move on from there, even if it was another client that broke the hold and took n + 2.
+move on from there, even if it was another client that broke the lock and took n + 2.
+
+The number of tickets also stores one fact: fewer than `HOLD_MARK` mean that quota protection is *on hold*, and
+leaves the full etcd to a person.
 """
 
 from __future__ import annotations
@@ -31,23 +36,25 @@ from etcdmaint.quantities import format_duration
 TICKETS_KEY: Final = b"etcdmaint.io/ticket/"
 """The prefix of the tickets. The key itself holds the takeover time."""
 SUPPLY: Final = 256
+"""How many tickets `refill` provides."""
 RESERVE: Final = 32
 """Tickets that automation leaves for a person, above the `HOLD_MARK`."""
 HOLD_MARK: Final = 32
 """Fewer tickets record a hold of quota protection. No run takes the count below it."""
 
-_END = TICKETS_KEY + b":"
-_BATCH = 64
+_RANGE_END = TICKETS_KEY + b":"
+_PUTS_PER_TXN = 64
 """etcd allows 128 operations in a transaction by default."""
 _SUPPLY_BYTES = 128 << 10
 """More than writing all tickets adds to the file."""
 _UNKNOWN_TAKEOVER = 3600.0
+"""The takeover time in seconds if none is stored."""
 _NO_LOCK = Compare.mod_revision(LOCK_KEY, 0)
 
 
 @dataclass(frozen=True, slots=True)
 class Tickets:
-    """The tickets as they stand in etcd; `takeover` in seconds."""
+    """The tickets as read from etcd: the `lowest` number, their `count`, and the `takeover` time in seconds."""
 
     lowest: int = 0
     count: int = 0
@@ -68,7 +75,7 @@ class Tickets:
 
     @property
     def are_spent(self) -> bool:
-        """Whether a run or a hold has taken some since they were written."""
+        """Whether some tickets were used since the last refill, and at least one is left."""
         return 0 < self.count < SUPPLY
 
     @property
@@ -85,66 +92,77 @@ def _key(number: int) -> bytes:
 
 async def read_tickets(client: MemberClient, *, timeout: float, revision: int = 0) -> Tickets:
     """Read the tickets, linearizably (RPC Range). Raises EtcdError."""
-    found = await client.range(TICKETS_KEY, _END, limit=2, revision=revision, timeout=timeout)
-    keys, count, takeover, supplied = list(found.kvs), found.count, _UNKNOWN_TAKEOVER, 0
+    response = await client.range(
+        TICKETS_KEY, _RANGE_END, limit=2, revision=revision, timeout=timeout
+    )
+    keys = list(response.kvs)
+    count = response.count
+    takeover = _UNKNOWN_TAKEOVER
+    supply_revision = 0
     if keys and keys[0].key == TICKETS_KEY:
-        settings, count = keys.pop(0), count - 1
-        supplied = settings.mod_revision
+        settings = keys.pop(0)
+        count = count - 1
+        supply_revision = settings.mod_revision
         with contextlib.suppress(ArithmeticError, KeyError, RecursionError, TypeError, ValueError):
             takeover = float(max(1, int(json.loads(settings.value)["takeoverSeconds"])))
     number = keys[0].key.removeprefix(TICKETS_KEY) if keys else b""
     if not (len(number) == 20 and number.isdigit()):
-        return Tickets(takeover=takeover, supply_revision=supplied)
-    return Tickets(int(number), count, takeover, keys[0].mod_revision, supplied)
+        return Tickets(takeover=takeover, supply_revision=supply_revision)
+    return Tickets(int(number), count, takeover, keys[0].mod_revision, supply_revision)
 
 
 def has_room_for_tickets(sizes: MemberSizes) -> bool:
-    """Whether writing them cannot raise NOSPACE, as far as the quota is known."""
+    """Return whether writing all tickets cannot raise NOSPACE, as far as the quota is known."""
     return not sizes.quota or sizes.db_size + _SUPPLY_BYTES <= sizes.quota
 
 
 async def refill(client: MemberClient, takeover: float, *, timeout: float) -> Tickets:
-    """Add tickets up to the full supply, and store a takeover time that has changed by much.
+    """Add tickets up to the full supply, store the `takeover` time, and return the tickets as last read.
 
-    Writes nothing where both are in order. Raises EtcdError, and SpaceExceeded under NOSPACE.
+    A stored time is kept if it is between `takeover` and twice that, and is never shortened while the lock is
+    held. Nothing is written if both are in order. Raises EtcdError, and SpaceExceeded under NOSPACE.
     """
-    for _ in range(2 * SUPPLY // _BATCH):
-        found = await read_tickets(client, timeout=timeout)
+    for _ in range(2 * SUPPLY // _PUTS_PER_TXN):
+        tickets = await read_tickets(client, timeout=timeout)
         # Clients may differ a little, and must not undo each other's writes.
-        stays = found.supply_revision and (found.held or found.takeover <= 2 * takeover)
-        if found.count >= SUPPLY and stays and found.takeover >= takeover:
+        keeps_stored_time = tickets.supply_revision and (
+            tickets.held or tickets.takeover <= 2 * takeover
+        )
+        if tickets.count >= SUPPLY and keeps_stored_time and tickets.takeover >= takeover:
             break
-        first = found.lowest + found.count
-        if not found.count:
+        first = tickets.lowest + tickets.count
+        if not tickets.count:
             # A move takes a revision and at most two tickets, so no earlier holder has had this number.
             first = 2 * (await client.range(TICKETS_KEY, timeout=timeout)).header.revision
-        seconds = math.ceil(max(takeover, found.takeover if stays else 0))
+        seconds = math.ceil(max(takeover, tickets.takeover if keeps_stored_time else 0))
         settings = json.dumps({"v": 1, "takeoverSeconds": seconds}).encode()
-        added = range(first, first + min(_BATCH, SUPPLY - found.count))
+        added = range(first, first + min(_PUTS_PER_TXN, SUPPLY - tickets.count))
         await client.txn(
-            [found.unchanged, Compare.mod_revision(TICKETS_KEY, found.supply_revision)],
+            [tickets.unchanged, Compare.mod_revision(TICKETS_KEY, tickets.supply_revision)],
             [PutOp(TICKETS_KEY, settings), *(PutOp(_key(number), b"") for number in added)],
             timeout=timeout,
         )
-    return found
+    return tickets
 
 
 async def restock(client: MemberClient, *, timeout: float) -> None:
-    """Replace the tickets that are spent, which ends a hold. It writes none where there are none.
+    """Replace the spent tickets, which ends a hold. An etcd without any tickets gets none.
 
     Raises EtcdError, and SpaceExceeded under NOSPACE.
     """
-    if (found := await read_tickets(client, timeout=timeout)).are_spent:
-        await refill(client, found.takeover, timeout=timeout)
+    if (tickets := await read_tickets(client, timeout=timeout)).are_spent:
+        await refill(client, tickets.takeover, timeout=timeout)
 
 
 async def leave_to_a_person(client: MemberClient, found: Tickets, *, timeout: float) -> bool:
-    """Under NOSPACE: record a hold. False if another client has taken a ticket meanwhile.
+    """Under NOSPACE: record a hold, by deleting all but 30 or 31 tickets. Return whether it is recorded.
 
-    A ticket that was `found` held is taken from its holder. Raises EtcdError.
+    It fails if another client has made a move since the tickets were `found`. If the lock was held then, it is
+    taken from its holder. Raises EtcdError.
     """
     if found.count >= HOLD_MARK:
         spent = found.count - HOLD_MARK + 1
+        # End on an even number, so that the lock is free.
         spent += (found.lowest + spent) % 2
         lowest = DeleteOp(_key(found.lowest), _key(found.lowest + spent))
         await delete_if(client, [found.unchanged], lowest, timeout=timeout, count=spent)
@@ -152,10 +170,10 @@ async def leave_to_a_person(client: MemberClient, found: Tickets, *, timeout: fl
 
 
 class TicketLock:
-    """One client's part in the protocol. Its methods raise EtcdError.
+    """Takes, renews and releases the ticket lock for one client. Its methods raise EtcdError.
 
-    An `unattended` client leaves the reserve. An `automatic` one does too, and changes a full etcd only while
-    it holds a ticket.
+    An `unattended` client leaves the `RESERVE` for a person. An `automatic` one does too, and changes a full
+    etcd only while it holds a ticket. The parameter `found` is always the tickets as just read.
     """
 
     def __init__(
@@ -166,7 +184,7 @@ class TicketLock:
         self.taken = 0
         """How often this client has taken the lock."""
         self.abandoned: int | None = None
-        """The ticket that this client has last left to run out."""
+        """The number at which this client has last left the lock to expire."""
         self.last_read = Tickets()
         self._clock = clock
         self._timeout = timing.rpc_timeout
@@ -174,12 +192,12 @@ class TicketLock:
         self._retry = Retry(clock, timing)
         self._held = False
         self._number: int | None = None
-        """Where the last answered move has led, until the hold is known to have ended."""
+        """The number to which our last answered move has led, until we know that we no longer hold it."""
         self._unanswered: int | None = None
-        """Where a move without an answer would have led."""
+        """The number to which a move without an answer would have led."""
         self._renewed_at = self._released_at = -math.inf
-        self._seen: Compare | None = None
-        self._seen_at = 0.0
+        self._last_state: Compare | None = None
+        self._unchanged_since = 0.0
 
     @property
     def held(self) -> bool:
@@ -187,25 +205,26 @@ class TicketLock:
         return self._held
 
     def suffice(self, found: Tickets) -> bool:
-        """Whether there are tickets to take over, take, renew once and release."""
+        """Return whether this client may spend five tickets: to take over, take, renew (two) and release."""
         return self._usable(found) >= 5
 
     def _usable(self, found: Tickets) -> int:
-        """Return how many this client may spend. Its moves neither record a hold nor erase one."""
+        """Return how many tickets this client may spend. Its moves must neither record a hold nor erase one."""
         if self.unattended:
             return found.count - HOLD_MARK - RESERVE
         return found.count - (1 if found.left_to_a_person else HOLD_MARK)
 
     async def read(self, client: MemberClient) -> Tickets:
         """Read the tickets, and note since when they have not changed."""
-        found = self.last_read = await read_tickets(client, timeout=self._timeout)
-        if found.unchanged != self._seen:
-            self._seen, self._seen_at = found.unchanged, self._clock.monotonic()
-        return found
+        tickets = self.last_read = await read_tickets(client, timeout=self._timeout)
+        if tickets.unchanged != self._last_state:
+            self._last_state = tickets.unchanged
+            self._unchanged_since = self._clock.monotonic()
+        return tickets
 
     def holder(self, found: Tickets) -> str:
         """Describe another client that holds the lock; "" if there is none, or its time has run out."""
-        if not found.held or self._clock.monotonic() - self._seen_at >= found.takeover:
+        if not found.held or self._clock.monotonic() - self._unchanged_since >= found.takeover:
             return ""
         who = "a rescue or defragmentation that began under NOSPACE"
         if found.lowest == self._unanswered:
@@ -214,17 +233,20 @@ class TicketLock:
         return f"{who} (a waiting client takes over after {takeover} without progress)"
 
     async def free(self, client: MemberClient, *, break_lock: bool = False) -> Tickets:
-        """Return tickets that no client holds, after ending a hold that has run out. Raises LockHeld."""
-        found = await self._retry(lambda: self.read(client))
-        if found.held and (break_lock or not self.holder(found)):
-            await self._retry(lambda: self._move(client, found, 1))
-            found = await self._retry(lambda: self.read(client))
-        if found.held:
-            raise LockHeld(f"the cluster is held by {self.holder(found)}")
-        return found
+        """Return the tickets once the lock is free, or raise LockHeld.
+
+        This releases another client's lock if its takeover time has passed, or with `break_lock`.
+        """
+        tickets = await self._retry(lambda: self.read(client))
+        if tickets.held and (break_lock or not self.holder(tickets)):
+            await self._retry(lambda: self._move(client, tickets, 1))
+            tickets = await self._retry(lambda: self.read(client))
+        if tickets.held:
+            raise LockHeld(f"the cluster is held by {self.holder(tickets)}")
+        return tickets
 
     async def take(self, client: MemberClient, found: Tickets) -> None:
-        """Take the lock, if these tickets are unchanged and there is no ordinary one. Raises LockHeld."""
+        """Take the lock, if the tickets are unchanged and the ordinary lock key is absent. Raises LockHeld."""
         self.abandon()
         if not await self._retry(lambda: self._advance(client, found, 1)):
             raise LockHeld(await self._why_not_ours(client, "has just taken"))
@@ -232,31 +254,34 @@ class TicketLock:
         self.taken += 1
 
     async def renew(self, client: MemberClient) -> None:
-        """Directly before an RPC that changes etcd: restart the takeover time. Raises LockLost.
+        """Renew the lock, which restarts the takeover time. Call it before each change. Raises LockLost.
 
-        It can be repeated after a lost request or a lost answer.
+        It can be repeated after a lost request or a lost answer. It then makes two answered moves, as the
+        module's docstring requires.
         """
         if not self.held:
             if self.automatic:
                 raise LockLost("etcd is full, and this client holds no ticket")
             return
-        found = await self.read(client)
-        if await self._renew_from(client, found):
+        tickets = await self.read(client)
+        if await self._renew_from(client, tickets):
             return
         if self._unanswered is not None:
             # Read again: the lost request may have arrived only just before its repetition.
-            found = await self.read(client)
+            tickets = await self.read(client)
             if (
-                self._may_adopt(found)
-                and self.suffice(found)
-                and await self._advance(client, found, 2)
+                self._is_after_lost_renewal(tickets)
+                and self.suffice(tickets)
+                and await self._advance(client, tickets, 2)
                 and await self._renew_from(client, await self.read(client))
             ):
                 return
         raise LockLost(await self._why_not_ours(client, "has taken"))
 
     async def _renew_from(self, client: MemberClient, found: Tickets) -> bool:
-        # One more is for the release. A person goes on without moves: no automation runs with so few.
+        """Renew the lock, and return True, if the tickets stand at this client's number."""
+        # A renewal takes two tickets, and the release one. With fewer, a person's run goes on without renewing,
+        # because no automation takes the lock then.
         enough = self._usable(found) >= 3
         if self.unattended and not enough:
             raise LockLost("the last tickets are left for `etcdmaint rescue`")
@@ -267,8 +292,8 @@ class TicketLock:
         self._renewed_at = self._clock.monotonic()
         return True
 
-    def _may_adopt(self, found: Tickets) -> bool:
-        """Whether the tickets stand where one unanswered renewal of our hold would have left them."""
+    def _is_after_lost_renewal(self, found: Tickets) -> bool:
+        """Return whether the tickets stand where one unanswered renewal of ours would have left them."""
         return (
             self._unanswered is not None
             and self._number == found.lowest - 2
@@ -281,43 +306,49 @@ class TicketLock:
         return f"another client {took} the lock of the cluster"
 
     def assert_fresh(self) -> None:
-        """Raise LockLost if the process has stood still since the last renewal."""
+        """Raise LockLost if the last renewal is over 30 s old by default, as after a suspended process."""
         if self.held and self._clock.monotonic() - self._renewed_at > self._validity:
             raise LockLost("this process stood still, and another client may have taken over")
 
     def abandon(self) -> None:
-        """Leave the lock to run out, because a member may still be defragmenting."""
+        """Forget the lock and leave it to expire, because a member may still be defragmenting."""
         self.abandoned = self._number or self.abandoned
-        self._held, self._number = False, None
+        self._held = False
+        self._number = None
 
     async def release(self, client: MemberClient) -> None:
-        """Give the lock back if it is ours. If etcd does not answer, a later call tries again."""
+        """Release the lock if it is ours. If etcd does not answer, a later call tries again."""
         with contextlib.suppress(EtcdError):
             await self._retry(lambda: self.release_once(client))
 
     async def release_once(self, client: MemberClient) -> None:
-        """Make one attempt to give the lock back. It sends nothing if no hold of ours is left."""
+        """Try once to release the lock. This sends nothing if the lock cannot be ours."""
         if self._held:
-            self._held, self._released_at = False, self._clock.monotonic()
+            self._held = False
+            self._released_at = self._clock.monotonic()
         while self._number is not None:
-            found = await self.read(client)
-            ours = found.lowest == self._number or self._may_adopt(found)
+            tickets = await self.read(client)
+            ours = tickets.lowest == self._number or self._is_after_lost_renewal(tickets)
             # After a restore, the same numbers come again.
-            recent = self._clock.monotonic() - self._released_at < found.takeover
-            if not (ours and recent) or await self._move(client, found, 1):
+            recent = self._clock.monotonic() - self._released_at < tickets.takeover
+            if not (ours and recent) or await self._move(client, tickets, 1):
                 self._number = None
 
     async def _advance(self, client: MemberClient, found: Tickets, step: int) -> bool:
-        """Move to a number that this client then holds; whether etcd has answered that it did."""
-        began, earlier = self._clock.monotonic(), self._unanswered
+        """Move `step` tickets on, to a number that this client then holds. Return whether etcd confirmed it."""
+        began = self._clock.monotonic()
+        earlier = self._unanswered
         self._unanswered = found.lowest + step
         if not await self._move(client, found, step, _NO_LOCK):
             self._unanswered = earlier
             return False
-        self._number, self._unanswered, self._renewed_at = found.lowest + step, None, began
+        self._number = found.lowest + step
+        self._unanswered = None
+        self._renewed_at = began
         return True
 
     async def _move(self, client: MemberClient, found: Tickets, step: int, *also: Compare) -> bool:
+        """Delete the lowest `step` tickets if no other move was made. Return whether this call did."""
         lowest = DeleteOp(_key(found.lowest), _key(found.lowest + step))
         return await delete_if(
             client, [found.unchanged, *also], lowest, timeout=self._timeout, count=step

@@ -1,1 +1,4 @@
-"""What a run follows of each member: its compactions, its leadership and its earlier turns."""
+"""Helpers for one member's defragmentation: waits before it, moving leadership, and its outcome and history.
+
+The checks in `_checks/` and `defragment.py` call them. Each file can be read alone.
+"""

@@ -1,4 +1,7 @@
-"""Finds out whether the controllers of a Kubernetes cluster depend on the etcd of a run."""
+"""Finds out from etcd's keys whether the controllers of a Kubernetes cluster depend on the etcd of a run.
+
+A run then warns that a long defragmentation can make them lose their leader election.
+"""
 
 from __future__ import annotations
 
@@ -16,7 +19,7 @@ GUIDE: Final = "docs/how-to/keep-controllers-running.md"
 
 
 class ControlPlaneFinder:
-    """What the keys in etcd show of a Kubernetes control plane."""
+    """Looks for a Kubernetes control plane in the keys of one run's etcd."""
 
     def __init__(self, lock: RunLock) -> None:
         self._lock = lock
@@ -38,7 +41,7 @@ class ControlPlaneFinder:
     async def is_stored(self) -> bool:
         """Whether a control plane keeps its objects in this etcd."""
         if self._is_stored is None:
-            # A search that only serves a warning must not hold up the run, so it is tried once.
+            # A search that only serves a warning must not delay the run, so it is tried once.
             self._is_stored = False
             keyspace = Keyspace(self._lock.view.target.kubernetes_prefix.encode())
             with suppress(EtcdError, TimeoutError):

@@ -1,6 +1,8 @@
-"""What an idle member's figures say of a Defragment that got no answer: did it run? (D33, D36).
+"""Works out from an idle member's metrics and sizes whether a Defragment without an answer ran (D33, D36).
 
-Pure. The order prefers etcd's own count over an inference from the size of the file.
+Before the call, a run writes a *mark* into its lock: the member, its count of defragmentations, and its
+process's start time. Comparing those is the best evidence, and the size of the file the second best. The
+functions are pure. `defragment.investigate` gathers their inputs.
 """
 
 from __future__ import annotations
@@ -18,14 +20,14 @@ from etcdmaint.etcd.metrics import MemberMetrics
 
 
 class StillAtWork(ClusterNotHealthy):
-    """The member in flight answers, and says that it is defragmenting."""
+    """The member answers, and its metrics show that it is still defragmenting."""
 
 
 class Resolution(Enum):
     """What became of a member that may have been asked."""
 
     DEFRAGMENTED = auto()
-    """By etcd's own count."""
+    """Defragmented, by etcd's own count."""
     INFERRED = auto()
     """Defragmented, by its size."""
     NOT_DONE = auto()
@@ -38,7 +40,7 @@ class Resolution(Enum):
 
 @dataclass(frozen=True, slots=True)
 class Conclusion:
-    """The resolution, why it is taken for that, and when the member restarted (Unix seconds)."""
+    """The resolution, the reason for it, and when the member restarted (Unix seconds)."""
 
     resolution: Resolution
     why: str = ""
@@ -55,13 +57,13 @@ def weigh(
     marked: bool,
     failure: EtcdError | None = None,
 ) -> Conclusion:
-    """What an idle member's figures say; `before` is what the lock had last, of whichever member.
+    """Return what became of the Defragment for the member in `row`, which is now idle.
 
-    `marked`: the lock would name the member, had it been asked. `failure` is what this process got for an
-    answer.
+    `before` is the lock's last value, which may mark another member. `marked` says that the lock would mark
+    this member if it had been asked. `failure` is the error that this process got for the call.
     """
     mark = before if before is not None and before.member == row.member_id else None
-    ran = _counted(mark, metrics)
+    ran = _ran_by_count(mark, metrics)
     if ran:
         return Conclusion(Resolution.DEFRAGMENTED)
     if ran is False:
@@ -72,22 +74,29 @@ def weigh(
     if marked and not shrunk and before is not None and mark is None:
         why = "the earlier process stopped before it had asked the member"
         return Conclusion(Resolution.NOT_DONE, why)
-    started = _restarted_at(row, mark, metrics)
-    blind = metrics is None or metrics.process_start is None
-    cut_off = blind and isinstance(failure, ConnectionLost)
-    by_size = (started is not None or cut_off) and row.db_size_before is not None
-    due = not shrunk and (by_size or still_due(rule, sizes))
-    if not due:
+    restart_time = _restarted_at(row, mark, metrics)
+    lacks_metrics = metrics is None or metrics.process_start is None
+    maybe_restarted = lacks_metrics and isinstance(failure, ConnectionLost)
+    # After a possible restart, only a smaller file shows success. Otherwise it is enough that the rule no
+    # longer selects the member.
+    only_size_counts = (
+        restart_time is not None or maybe_restarted
+    ) and row.db_size_before is not None
+    looks_undone = not shrunk and (only_size_counts or still_due(rule, sizes))
+    if not looks_undone:
         return Conclusion(Resolution.INFERRED)
-    if blind and (failure is None or isinstance(failure, ConnectionLost | RPCTimeout)):
+    if lacks_metrics and (failure is None or isinstance(failure, ConnectionLost | RPCTimeout)):
         return Conclusion(Resolution.PRESUMED_RESTARTED)
-    if started is None:
+    if restart_time is None:
         return Conclusion(Resolution.NOT_DONE, "it is still due by the rule")
-    return Conclusion(Resolution.RESTARTED, restarted_at=started)
+    return Conclusion(Resolution.RESTARTED, restarted_at=restart_time)
 
 
-def _counted(mark: LockValue | None, metrics: MemberMetrics | None) -> bool | None:
-    """Whether etcd's own count proves that it ran (True) or did not (False); None: no proof (D36 a)."""
+def _ran_by_count(mark: LockValue | None, metrics: MemberMetrics | None) -> bool | None:
+    """Return whether etcd's count of defragmentations has risen since the mark (D36).
+
+    Return None if a count is missing, or the member has restarted and counts from zero.
+    """
     if (
         mark is None
         or metrics is None
@@ -103,9 +112,9 @@ def _counted(mark: LockValue | None, metrics: MemberMetrics | None) -> bool | No
 def _restarted_at(
     row: MemberRow, mark: LockValue | None, metrics: MemberMetrics | None
 ) -> float | None:
-    """When the member's process started, if that was after its turn had begun; else None.
+    """Return when the member's process started, if that was after its turn had begun, else None.
 
-    By the process that the lock names, where it names one; else by the two clocks.
+    This compares with the start time in the mark. Without one, it compares the member's clock with the run's.
     """
     started = metrics.process_start if metrics else None
     if started is None:

@@ -1,4 +1,8 @@
-"""Moves leadership off a member before its defragmentation, and reads what that would cost (D31)."""
+"""Moves etcd's leadership away from a member before its defragmentation, and reads what that would cost (D31).
+
+The cost is in leases: a new leader gives each its whole TTL again, so expiring keys pile up. The checks call
+`observe` and decide. `Steps` then calls `move`, and `confirm` after the next health check.
+"""
 
 from __future__ import annotations
 
@@ -18,8 +22,8 @@ from etcdmaint.health._lease_sample import TRANSFER_KEY, LeaseSampler
 from etcdmaint.health._leases import LeaseSample
 from etcdmaint.health.observation import Observation
 
-_SAMPLE_KEEPS = 60.0  # seconds
-_ATTEMPTS = 3
+_SAMPLE_MAX_AGE = 60.0  # seconds
+_MAX_ATTEMPTS = 3
 
 
 @dataclass(slots=True)
@@ -36,7 +40,10 @@ class _Attempts:
 
 
 class Leadership:
-    """The transfers of one run. `outcomes` says what came of them, for each member that needs no other."""
+    """Carries out the leadership transfers of one run.
+
+    `outcomes` has a sentence for each member whose transfer has succeeded or was given up.
+    """
 
     def __init__(self, lock: RunLock) -> None:
         self.outcomes: dict[int, str] = {}
@@ -45,18 +52,20 @@ class Leadership:
         self._record = lock.record
         self._view = lock.view
         self._attempts: dict[int, _Attempts] = {}
-        self._marked_until = -math.inf
+        self._recorded_until = -math.inf
         self._sampler = LeaseSampler(lock.deps.clock, lock.deps.timing.rpc_timeout)
         self._leases: LeaseSample | None = None
-        self._term, self._sampled_at = 0, -math.inf
+        self._term = 0
+        self._sampled_at = -math.inf
 
     async def observe(self, observation: Observation, expected: float) -> TransferInputs:
-        """Describe a transfer before the leader's defragmentation of `expected` seconds."""
-        request, leader = self._deps.request, observation.leader
+        """Return the inputs for deciding on a transfer, before the leader is blocked for `expected` seconds."""
+        request = self._deps.request
+        leader = observation.leader
         await self._read_leases(observation)
         leases = self._leases
         if leases and leader in self._attempts:
-            # The recorded transfer is the one that is being tried.
+            # The recorded transfer is the one that is being tried, and must not count against itself.
             leases = replace(leases, moved_ago=None)
         return TransferInputs(
             leases=leases,
@@ -68,14 +77,18 @@ class Leadership:
         )
 
     async def _read_leases(self, observation: Observation) -> None:
-        now, leader = self._deps.clock.monotonic(), self._view.cluster.client(observation.leader)
+        """Sample the leader's leases. For a minute within one Raft term, only check them for renewals."""
+        now = self._deps.clock.monotonic()
+        leader = self._view.cluster.client(observation.leader)
         term = max(status.raft_term for _, status in observation.voices())
-        if term == self._term and now - self._sampled_at < _SAMPLE_KEEPS:
+        if term == self._term and now - self._sampled_at < _SAMPLE_MAX_AGE:
             if self._leases:
                 with contextlib.suppress(EtcdError):
                     self._leases = await self._sampler.check_renewals(leader)
             return
-        self._term, self._sampled_at, self._leases = term, now, None
+        self._term = term
+        self._sampled_at = now
+        self._leases = None
         try:
             self._leases = await self._sampler.sample(
                 leader, observation, self._view.target.kubernetes_prefix, self._lock.leases
@@ -84,15 +97,17 @@ class Leadership:
             self._record.note_once("Room for expiring keys is not checked", str(error))
 
     async def move(self, observation: Observation, row: MemberRow) -> None:
-        """Ask the leader to hand over, once. `confirm` sees what came of it."""
-        done = {r.member_id for r in self._record.state.with_outcome(Outcome.DEFRAGMENTED)}
+        """Ask the leader to hand over, once. An EtcdError is only recorded, and `confirm` judges the result."""
+        defragmented = {r.member_id for r in self._record.state.with_outcome(Outcome.DEFRAGMENTED)}
         attempts = self._attempts.get(row.member_id, _Attempts())
-        target = transferee(observation, done, failed=attempts.reached, earlier=self._view.first)
+        target = transferee(
+            observation, defragmented, failed=attempts.reached, earlier=self._view.first
+        )
         assert target is not None
         failure: EtcdError | None = None
         try:
             leader = self._view.cluster.client(row.member_id)
-            await self._mark(leader)
+            await self._record_transfer(leader)
             await self._lock.assert_ours(leader)
             await leader.move_leader(
                 target,
@@ -101,12 +116,12 @@ class Leadership:
             )
         except EtcdError as error:
             failure = error
-        broke = isinstance(failure, ConnectionLost | MemberUnreachable)
+        connection_broke = isinstance(failure, ConnectionLost | MemberUnreachable)
         self._attempts[row.member_id] = _Attempts(
             count=attempts.count + 1,
             target=target,
             error=str(failure or ""),
-            reached=attempts.reached if broke else [*attempts.reached, target],
+            reached=attempts.reached if connection_broke else [*attempts.reached, target],
         )
         if failure:
             # The transfer may still be under way, and one short fault must not use up all attempts.
@@ -114,24 +129,32 @@ class Leadership:
                 self._deps.clock, self._deps.timing.queue_interval, self._deps.stop
             )
 
-    async def _mark(self, leader: MemberClient) -> None:
-        """Tell later runs of the transfer. The key's lease begins anew with all others."""
-        now, timing = self._deps.clock.monotonic(), self._deps.timing
+    async def _record_transfer(self, leader: MemberClient) -> None:
+        """Write a key that shows later runs that this transfer still delays the expiry of keys.
+
+        The transfer restarts the key's lease with all others, so the key expires together with the delayed
+        ones.
+        """
+        now = self._deps.clock.monotonic()
+        timing = self._deps.timing
         if (
             self._leases
             and self._leases.seconds_until_prolonged_expire
             and self._lock.locked
-            and now > self._marked_until
+            and now > self._recorded_until
         ):
             with contextlib.suppress(EtcdError):
                 lease, _ = await leader.lease_grant(
                     self._leases.seconds_until_prolonged_expire, timeout=timing.rpc_timeout
                 )
                 await self._lock.put(TRANSFER_KEY, b"", lease)
-                self._marked_until = now + self._leases.seconds_until_prolonged_expire / 2
+                self._recorded_until = now + self._leases.seconds_until_prolonged_expire / 2
 
     def confirm(self, observation: Observation) -> None:
-        """Record what came of the transfers. What the members say now counts, not what the RPC said."""
+        """Record the result of the transfers, by who leads now and not by the RPC's answer.
+
+        If the member still leads after three attempts, it is defragmented in place.
+        """
         for row in self._record.state.waiting_members:
             attempts = self._attempts.get(row.member_id)
             if attempts is None or attempts.given_up:
@@ -140,7 +163,7 @@ class Leadership:
                 if not attempts.moved:
                     attempts.moved = True
                     self._report_moved(row, observation.name(observation.leader))
-            elif attempts.count < _ATTEMPTS:
+            elif attempts.count < _MAX_ATTEMPTS:
                 self.outcomes.pop(row.member_id, None)
             else:
                 attempts.given_up = True
@@ -150,14 +173,14 @@ class Leadership:
     def _report_moved(self, row: MemberRow, leader: str) -> None:
         self.outcomes[row.member_id] = f"leadership moved to {leader}"
         self._deps.instrumentation.leadership_transfer("moved")
-        told = f"leadership moved from {row.name} to {leader}"
-        self._record.event(Severity.NORMAL, "LeadershipTransferred", told)
+        message = f"leadership moved from {row.name} to {leader}"
+        self._record.event(Severity.NORMAL, "LeadershipTransferred", message)
 
     def _report_failed(self, row: MemberRow, target: str, why: str) -> None:
         self.outcomes[row.member_id] = f"leadership could not be moved to {target}: {why}"
         self._deps.instrumentation.leadership_transfer("failed")
-        told = (
+        message = (
             f"leadership could not be moved from {row.name} to {target}, so {row.name} is defragmented in "
             f"place: {why}"
         )
-        self._record.event(Severity.WARNING, "LeadershipTransferFailed", told)
+        self._record.event(Severity.WARNING, "LeadershipTransferFailed", message)

@@ -1,4 +1,4 @@
-"""Reads the recorded defragmentations for advice, which must not wait for them."""
+"""Reads the history of defragmentations for advice, with a short timeout, since advice must not wait."""
 
 from __future__ import annotations
 

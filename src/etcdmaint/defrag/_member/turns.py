@@ -1,7 +1,12 @@
-"""What is learned from each turn, and which time limit it has (D26, D34).
+"""Keeps the history of member defragmentations, to predict how long the next takes and to limit its time.
 
-Turns are kept in the etcd itself, since it is the one place that the operator and a person at a terminal both
-reach. The value is a protocol between versions of this program: docs/decisions/0102 has it.
+A *turn* is the defragmentation of one member. The member answers no liveness probe meanwhile, so the kubelet
+can restart a member whose turn takes too long. A turn's *budget* is the time that it may take. A run asks
+`Turns` for the history and the budget before each member, and reports the outcome afterwards. The rules are
+in `_duration/turn_limit.py` (D26, D34).
+
+The history is one JSON value in the etcd itself, the only place that both the operator and the command line
+reach. Other releases read that value too: docs/decisions/0102 has its format.
 """
 
 from __future__ import annotations
@@ -40,21 +45,25 @@ from etcdmaint.moved import with_moved_methods
 TURNS_KEY = b"etcdmaint.io/turns"
 VERSION = 1
 MOST_RESTARTS = 10
-"""So many members with a restart are remembered: with the other turns, less than 3 KB."""
+"""How many members' restarts the history keeps. The whole value then stays below 3 KB."""
 
 _MALFORMED = (ArithmeticError, AttributeError, KeyError, RecursionError, TypeError, ValueError)
 
 
 def with_turn(kept: Sequence[Turn], turn: Turn) -> tuple[Turn, ...]:
-    """The turns to keep once this one is over: the last that tell the rate, and one restart a member."""
-    own = [t for t in kept if not (t.restarted and t.member_id == turn.member_id)] + [turn]
-    restarts = [t for t in own if t.restarted][-MOST_RESTARTS:]
-    telling = [t for t in own if not t.restarted and t.size >= TELLING_SIZE][-TELLING_TURNS:]
-    return tuple(sorted(restarts + telling, key=lambda t: t.finished_at))
+    """Return the history `kept` with `turn` added and old entries dropped, the oldest first.
+
+    The new turn replaces any restart of the same member. Of the turns without a restart, only the last five
+    with at least 100 MB in use stay: smaller ones do not show the disk's speed.
+    """
+    turns = [t for t in kept if not (t.restarted and t.member_id == turn.member_id)] + [turn]
+    restarts = [t for t in turns if t.restarted][-MOST_RESTARTS:]
+    large_turns = [t for t in turns if not t.restarted and t.size >= TELLING_SIZE][-TELLING_TURNS:]
+    return tuple(sorted(restarts + large_turns, key=lambda t: t.finished_at))
 
 
 def encode(turns: Sequence[Turn]) -> bytes:
-    """As JSON."""
+    """Return the history as the JSON value that is stored in etcd."""
     rows = [
         {
             "member": f"{turn.member_id:016x}",
@@ -75,15 +84,16 @@ def encode(turns: Sequence[Turn]) -> bytes:
 
 
 def decode(data: bytes) -> tuple[Turn, ...]:
-    """Read a value; what cannot be understood tells nothing."""
+    """Parse the stored history. Malformed entries are skipped, and a malformed value gives no turns."""
     try:
         rows = json.loads(data)["turns"]
-        return tuple(turn for row in rows if (turn := _read(row)) is not None)
+        return tuple(turn for row in rows if (turn := _parse_turn(row)) is not None)
     except _MALFORMED:
         return ()
 
 
-def _read(row: Any) -> Turn | None:
+def _parse_turn(row: Any) -> Turn | None:
+    """Parse one entry of the history, or return None if the entry is malformed."""
     try:
         budget = row.get("budget")
         turn = Turn(
@@ -100,19 +110,20 @@ def _read(row: Any) -> Turn | None:
         )
     except _MALFORMED:
         return None
+    # Rejects negative, infinite and NaN values.
     plausible = 0 <= turn.size < 2**63 and 0 <= turn.seconds <= turn.seconds + turn.read < math.inf
     return turn if plausible and turn.finished_at.tzinfo else None
 
 
 async def read_turns(client: MemberClient, *, timeout: float) -> tuple[Turn, ...]:
-    """The turns that are kept on this etcd (RPC Range). Raises EtcdError."""
-    found = await client.range(TURNS_KEY, timeout=timeout)
-    return decode(found.kvs[0].value) if found.kvs else ()
+    """Read the whole history from etcd, with one Range request. Raises EtcdError."""
+    response = await client.range(TURNS_KEY, timeout=timeout)
+    return decode(response.kvs[0].value) if response.kvs else ()
 
 
 @with_moved_methods
 class Turns:
-    """The turns of one run, and those of earlier ones on the same etcd."""
+    """Gives one run the history of its etcd and each member's budget, and records the run's own turns."""
 
     def __init__(self, lock: RunLock) -> None:
         self._lock = lock
@@ -120,15 +131,20 @@ class Turns:
         self._record = lock.record
         self._view = lock.view
         self.own: list[Turn] = []
+        """The turns of this run that ended without a restart."""
         self.reads: dict[int, float] = {}
-        """For how many seconds each member was seen to read its file."""
+        """By member ID: the seconds spent on warming the page cache with its file, before its turn."""
         self.last_probes: dict[int, Probes] = {}
-        """What `probes` has last found for each member."""
+        """By member ID: the last result of `probes`."""
         self.full = False
         """Whether NOSPACE was armed at the last `prepare`. No controller can renew a Lease then."""
 
     def relevant(self, kept: Sequence[Turn], probes: Probes) -> list[Turn]:
-        """Return the earlier turns that count for a member with these probes."""
+        """Return the turns of the history `kept` that count for a member with these liveness probes.
+
+        A restart that counts can make the run skip its member. So a restart that no time limit explains
+        counts only in some cases, and never under NOSPACE, where a skip would keep etcd read-only.
+        """
         if self.full:
             return [t for t in kept if counts_when_full(t, probes, self._view.target.controllers)]
         limit = self._restart_limit(probes)
@@ -223,12 +239,12 @@ class Turns:
             await self._lock.put(TURNS_KEY, encode(with_turn(history, turn)))
 
     async def read_kept(self) -> tuple[Turn, ...]:
-        """Read the recent turns on this etcd."""
+        """Read the history from etcd, and return the turns of the last 30 days."""
         turns = await read_turns(self._lock.client(), timeout=self._deps.timing.rpc_timeout)
         return still_valid(turns, self._deps.clock.now())
 
     async def probes(self, member_id: int) -> Probes:
-        """Find the liveness probes that fail while the member is blocked."""
+        """Look up the liveness probes that fail while this member defragments."""
         cluster = self._view.cluster
         member = next((m for m in cluster.members if m.id == member_id), None)
         if member is None:
@@ -239,8 +255,9 @@ class Turns:
 
     @property
     def _max_turn(self) -> float | None:
-        wanted = self._deps.request.max_turn
-        return self._view.target.max_turn if wanted is None else wanted
+        """The time limit that the user has set: that of the run, else that of the cluster, else None."""
+        requested = self._deps.request.max_turn
+        return self._view.target.max_turn if requested is None else requested
 
     def _restart_limit(self, probes: Probes) -> float | None:
         return restart_limit(probes, self._view.target.controllers, self._max_turn)

@@ -1,4 +1,4 @@
-"""Marks a run that a share has triggered, and that found no member due (P25)."""
+"""Recognizes an *empty* run: a policy's threshold triggered it, but it found no member to defragment (P25)."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ THRESHOLD_CAUSES: Final = (Cause.QUOTA_USAGE, Cause.FRAGMENTATION)
 NOTHING_TO_DO: Final = "NothingToDo"
 """The `lastRun.reason` of such a run. `failures` then counts these runs."""
 RECHECKING: Final = "Rechecking"
-"""That of the next run, until it ends."""
+"""The `lastRun.reason` of the run after an empty one, until it ends."""
 
 
 def is_empty(run: EtcdDefragStatus) -> bool:

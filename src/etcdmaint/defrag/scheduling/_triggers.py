@@ -1,4 +1,9 @@
-"""Which condition of its cluster makes an EtcdDefragPolicy create a run, and with which rule (P21 to P24)."""
+"""Decides whether a condition in an EtcdDefragPolicy's `spec.when` triggers a run (P21 to P24).
+
+NOSPACE triggers at once. A *threshold*, for quota usage or for fragmentation, triggers when the same member
+exceeds it in two measurements in a row. That threshold is then added to the run's rule. `policy.decide` calls
+`trigger`. A `Withheld` is a reason why no run is created.
+"""
 
 from __future__ import annotations
 
@@ -20,51 +25,55 @@ from etcdmaint.defrag.scheduling.policy_record import Sample, Situation, exceeds
 from etcdmaint.health.quota import HEADROOM_LIMIT
 
 
-def trigger(it: Situation, status: EtcdDefragPolicyStatus) -> Cause | Withheld | None:
-    """Why a run is to be made now, or why none is. None if no condition holds."""
-    when = it.policy.spec.when
+def trigger(situation: Situation, status: EtcdDefragPolicyStatus) -> Cause | Withheld | None:
+    """Return the cause of a run to create now, or why none is created, or None if no condition is met."""
+    when = situation.policy.spec.when
     if when is None:
         return None
-    if not it.samples:
-        return withheld.UNMEASURED if it.unmeasured else withheld.UNDECIDED
-    if not it.samples[-1].healthy:
-        lasts = len(it.samples) > 1 and not it.samples[-2].healthy
-        return withheld.UNHEALTHY if lasts else withheld.UNDECIDED
-    unfinished = it.busy or any(not own.phase.terminal for own in it.runs)
-    last = status.last_run.completed_at if status.last_run else None
+    if not situation.samples:
+        return withheld.UNMEASURED if situation.unmeasured else withheld.UNDECIDED
+    if not situation.samples[-1].healthy:
+        is_lasting = len(situation.samples) > 1 and not situation.samples[-2].healthy
+        return withheld.UNHEALTHY if is_lasting else withheld.UNDECIDED
+    unfinished = situation.busy or any(not run.phase.terminal for run in situation.runs)
+    last_end = status.last_run.completed_at if status.last_run else None
     samples = [
         sample
-        for sample in it.samples
-        if not (was_before(sample, last) or was_before(sample, it.outdated_at))
+        for sample in situation.samples
+        if not (was_before(sample, last_end) or was_before(sample, situation.outdated_at))
     ]
     if when.no_space and samples and samples[-1].no_space:
-        is_free = not unfinished or _passes_paused_runs(it, status)
-        return Cause.NO_SPACE if is_free else withheld.OTHER_RUN
+        may_begin = not unfinished or _passes_paused_runs(situation, status)
+        return Cause.NO_SPACE if may_begin else withheld.OTHER_RUN
     if len(samples) < 2:
         return withheld.UNDECIDED
-    found = _by_shares(it, status, when, samples)
-    # A new run for a share would undo a pause at once.
-    return withheld.OTHER_RUN if unfinished and isinstance(found, Cause) else found
+    outcome = _trigger_by_threshold(situation, status, when, samples)
+    # Paused runs count here: a new run for a threshold would undo the pause at once.
+    return withheld.OTHER_RUN if unfinished and isinstance(outcome, Cause) else outcome
 
 
-def _by_shares(
-    it: Situation, status: EtcdDefragPolicyStatus, when: WhenSpec, samples: Sequence[Sample]
+def _trigger_by_threshold(
+    situation: Situation, status: EtcdDefragPolicyStatus, when: WhenSpec, samples: Sequence[Sample]
 ) -> Cause | Withheld | None:
-    """The share that a member exceeds in all samples. If each such member must wait, the first wait to end."""
+    """Return the threshold that one member exceeds in all samples, if that member may trigger a run now.
+
+    If each such member must wait, return the wait that ends first.
+    """
     waits: list[list[Withheld]] = []
     for cause in THRESHOLD_CAUSES:
-        rule = _rule(it, cause)
-        over = [
+        rule = _rule_for(situation, cause)
+        exceeding_ids = [
             {member.member_id for member in sample.members if _exceeds(when, cause, rule, member)}
             for sample in samples
         ]
         for member in samples[-1].members:
-            if all(member.member_id in each for each in over):
-                if not (own := member_waits(it, status, member)):
+            if all(member.member_id in each for each in exceeding_ids):
+                if not (waits_of_member := member_waits(situation, status, member)):
                     return cause
-                waits.append(own)
+                waits.append(waits_of_member)
     if waits:
         return _first_to_end(waits)
+    # Report a threshold that is exceeded, although a run would skip the member for `minReclaim`.
     for cause in THRESHOLD_CAUSES:
         if all(
             any(_exceeds(when, cause, Rule(all=True), each) for each in sample.members)
@@ -75,71 +84,93 @@ def _by_shares(
 
 
 def member_waits(
-    it: Situation, status: EtcdDefragPolicyStatus, member: ConnectionMember
+    situation: Situation, status: EtcdDefragPolicyStatus, member: ConnectionMember
 ) -> list[Withheld]:
-    """What keeps a member from triggering a run by its shares (P24)."""
-    when = it.policy.spec.when
+    """Return the waits that keep a member from triggering a run by a threshold.
+
+    They follow its last defragmentation (P24), a skip as the leader, or runs that found nothing to do.
+    """
+    when = situation.policy.spec.when
     interval = timedelta(seconds=when.min_interval_seconds if when else 0)
     waits = [
         withheld.resting(each.defragmented_at + interval)
         for each in status.members
-        if each.member_id == member.member_id and abs(it.now - each.defragmented_at) < interval
+        if each.member_id == member.member_id
+        and abs(situation.now - each.defragmented_at) < interval
     ]
-    if until := skipped_until(status, member, it.now):
+    if until := skipped_until(status, member, situation.now):
         waits.append(withheld.leader_skipped(until))
-    if wait := after_empty_runs(it, status, member):
+    if wait := after_empty_runs(situation, status, member):
         waits.append(wait)
     return waits
 
 
-def earliest_member_wait(it: Situation, status: EtcdDefragPolicyStatus) -> Withheld | None:
-    """The first wait to end, if the policy has a share and no member could trigger a run by it."""
-    when = it.policy.spec.when
-    if when is None or not it.samples:
+def earliest_member_wait(situation: Situation, status: EtcdDefragPolicyStatus) -> Withheld | None:
+    """Return the wait that ends first if the policy has a threshold and every voter must wait, else None."""
+    when = situation.policy.spec.when
+    if when is None or not situation.samples:
         return None
     if when.quota_usage_above is None and when.fragmentation_above is None:
         return None
-    voters = [each for each in it.samples[-1].members if each.role is not Role.LEARNER]
-    waits = [member_waits(it, status, each) for each in voters]
+    voters = [each for each in situation.samples[-1].members if each.role is not Role.LEARNER]
+    waits = [member_waits(situation, status, each) for each in voters]
     return _first_to_end(waits) if all(waits) else None
 
 
 def _first_to_end(waits: Sequence[Sequence[Withheld]]) -> Withheld | None:
-    """The wait that frees a member first. `waits` has those of each member, of which the longest counts."""
-    longest = [max(own, key=withheld.end_of) for own in waits]
+    """Return the wait that frees a member first. Of each member's list of waits, the longest counts."""
+    longest = [max(waits_of_member, key=withheld.end_of) for waits_of_member in waits]
     return min(longest, key=withheld.end_of, default=None)
 
 
-def _passes_paused_runs(it: Situation, status: EtcdDefragPolicyStatus) -> bool:
-    """Whether only paused runs are unfinished. One that was made for NOSPACE is not replaced."""
-    last = status.last_run
-    made = last is not None and (last.cause, last.phase) == (Cause.NO_SPACE, Phase.PENDING)
-    return it.only_paused and not made
+def _passes_paused_runs(situation: Situation, status: EtcdDefragPolicyStatus) -> bool:
+    """Return whether a run for NOSPACE may overtake the unfinished runs, because all are paused.
+
+    A paused run that was itself created for NOSPACE is not replaced.
+    """
+    last_run = status.last_run
+    is_for_no_space = last_run is not None and (last_run.cause, last_run.phase) == (
+        Cause.NO_SPACE,
+        Phase.PENDING,
+    )
+    return situation.only_paused and not is_for_no_space
 
 
-def awaits_free_space(it: Situation) -> bool:
-    """Whether etcd was seen too full for a run to disarm NOSPACE, and no run has tried with more room."""
-    before = bool(it.status.awaits_free_space)
-    if it.policy.spec.when is None or not it.samples or not it.samples[-1].healthy:
-        return before
-    if not it.samples[-1].no_space:
+def awaits_free_space(situation: Situation) -> bool:
+    """Return the next `status.awaitsFreeSpace`: etcd had too much data for a run to disarm NOSPACE.
+
+    It stays true after space was freed, until a run for NOSPACE is created or the alarm is gone.
+    """
+    stored = bool(situation.status.awaits_free_space)
+    if (
+        situation.policy.spec.when is None
+        or not situation.samples
+        or not situation.samples[-1].healthy
+    ):
+        return stored
+    if not situation.samples[-1].no_space:
         return False
-    last = it.attempt and (it.attempt.run.cause, it.attempt.result)
-    return not _would_disarm(it) or (before and last != (Cause.NO_SPACE, PolicyResult.CREATED))
-
-
-def is_space_freed(it: Situation, status: EtcdDefragPolicyStatus) -> bool:
-    """Whether the last run lacked nothing but free space, which there is now."""
-    complete = status.last_run is not None and status.last_run.phase is Phase.COMPLETE
-    return (
-        bool(status.awaits_free_space) and complete and not it.policy.dry_run and _would_disarm(it)
+    last_attempt = situation.attempt and (situation.attempt.run.cause, situation.attempt.result)
+    return not _would_disarm(situation) or (
+        stored and last_attempt != (Cause.NO_SPACE, PolicyResult.CREATED)
     )
 
 
-def _would_disarm(it: Situation) -> bool:
-    """Whether a run would leave every file as small as `alarms.why_kept` asks, by the last measurement."""
-    rule = _rule(it, Cause.NO_SPACE)
-    members = [each for each in it.samples[-1].members if each.db_size]
+def is_space_freed(situation: Situation, status: EtcdDefragPolicyStatus) -> bool:
+    """Return whether the last run lacked only free space, and a new run would now disarm NOSPACE."""
+    complete = status.last_run is not None and status.last_run.phase is Phase.COMPLETE
+    return (
+        bool(status.awaits_free_space)
+        and complete
+        and not situation.policy.dry_run
+        and _would_disarm(situation)
+    )
+
+
+def _would_disarm(situation: Situation) -> bool:
+    """Return whether a run would leave each file as small as `alarms.why_kept` asks, by the last sample."""
+    rule = _rule_for(situation, Cause.NO_SPACE)
+    members = [each for each in situation.samples[-1].members if each.db_size]
     full_size = max((_sizes(each).db_size for each in members), default=0)
     for member in members:
         sizes = _sizes(member)
@@ -157,16 +188,20 @@ def _sizes(member: ConnectionMember) -> MemberSizes:
 
 
 def _exceeds(when: WhenSpec, cause: Cause, rule: Rule, member: ConnectionMember) -> bool:
-    """Whether the run would defragment the member too: no run is made that skips every member (P21)."""
+    """Return whether a voter exceeds the threshold, and `rule` selects it, so that a run would help (P21)."""
     if member.role in (None, Role.LEARNER) or member.db_size is None:
         return False
     sizes = _sizes(member)
     return exceeds_share(when, cause, sizes) and evaluate(rule, sizes)[0]
 
 
-def _rule(it: Situation, cause: Cause) -> Rule:
-    """The rule that a run for this cause has: of two shares the lower counts (P22)."""
-    when, rule = it.policy.spec.when, Rule(**dict(it.policy.spec.rule))
+def _rule_for(situation: Situation, cause: Cause) -> Rule:
+    """Return the rule of a run for this cause: the policy's, with the lower of the two thresholds (P22).
+
+    A run for NOSPACE selects files above 90 % of the quota, which would keep the alarm armed.
+    """
+    when = situation.policy.spec.when
+    rule = Rule(**dict(situation.policy.spec.rule))
     if when is None or rule.all:
         return rule
     if cause is Cause.FRAGMENTATION:
@@ -177,14 +212,16 @@ def _rule(it: Situation, cause: Cause) -> Rule:
     return replace(rule, quota_usage_above=_lower(rule.quota_usage_above, share))
 
 
-def thresholds_of(it: Situation, cause: Cause) -> dict[str, str]:
-    """The shares that the rule of such a run has, as they are written."""
-    rule = _rule(it, cause)
-    found = {
+def thresholds_of(situation: Situation, cause: Cause) -> dict[str, str]:
+    """Return the thresholds in the rule of a run for this cause, as fields of an EtcdDefrag's spec."""
+    rule = _rule_for(situation, cause)
+    thresholds = {
         "quotaUsageAbove": rule.quota_usage_above,
         "fragmentationAbove": rule.fragmentation_above,
     }
-    return {field: f"{int(share * 100)}%" for field, share in found.items() if share is not None}
+    return {
+        field: f"{int(share * 100)}%" for field, share in thresholds.items() if share is not None
+    }
 
 
 def _lower(*shares: Fraction | None) -> Fraction | None:

@@ -1,7 +1,7 @@
-"""Why an EtcdDefragPolicy creates no run, and when that ends, in the words of its condition Active.
+"""Words the reasons why an EtcdDefragPolicy creates no run, for the message of its condition Active.
 
-The rule that withholds a run returns one of these. Each change of the message is a write to etcd, so a text
-has absolute times, and no figure that a measurement changes.
+A rule that prevents a run returns a `Withheld`, and `_explanation.py` chooses one for the message. Each change
+of the message is a write to etcd, so a text has absolute times, and no figure that a measurement changes.
 """
 
 from __future__ import annotations
@@ -23,7 +23,10 @@ from etcdmaint.defrag.scheduling.policy_record import OwnRun
 
 @dataclass(frozen=True, slots=True)
 class Withheld:
-    """One reason. `until` is its end, if a time ends it. With `binds_schedule`, it holds for ticks too."""
+    """One reason why no run is created.
+
+    `until` is its end, if a time ends it. With `binds_schedule`, it prevents scheduled runs too.
+    """
 
     text: str
     until: datetime | None = None
@@ -61,21 +64,21 @@ _LASTING_WAITS: Final = {
     HOLD_REASON: "waits until a person stops the writer and runs `etcdmaint rescue`: etcd is left full",
     PAUSED: "waits until its pause is lifted",
 }
-"""The waits of a run that its policy repeats. The others are short, or change often."""
+"""The waits of a run that the policy's message names, by reason. The others are short, or change often."""
 
 
 def end_of(reason: Withheld) -> datetime:
-    """Order reasons by their ends. One that no time ends comes last."""
+    """Return the sort key that orders reasons by their ends. One without an end comes last."""
     return reason.until or datetime.max.replace(tzinfo=UTC)
 
 
 def moment(time: datetime) -> str:
-    """Return a time as these messages have it."""
+    """Format a time for these messages."""
     return f"{time.astimezone(UTC):%Y-%m-%d %H:%M:%S} UTC"
 
 
 def suspension(policy: EtcdDefragPolicy) -> str:
-    """Say what ends the suspension of a policy."""
+    """Return the message of a suspended policy, which says how to resume it."""
     steps = []
     if policy.spec.suspend:
         steps.append("set spec.suspend to false")
@@ -85,7 +88,7 @@ def suspension(policy: EtcdDefragPolicy) -> str:
 
 
 def under_way(run: OwnRun) -> Withheld:
-    """A run of the policy is not over."""
+    """Return the reason for a run of the policy that has not ended."""
     conditions = EtcdDefragStatus.of(run.obj).conditions
     progress = find_condition(conditions, DefragCondition.PROGRESSING) or {}
     otherwise = "has not ended. Its status says what it does or waits for"
@@ -94,7 +97,7 @@ def under_way(run: OwnRun) -> Withheld:
 
 
 def resting(until: datetime) -> Withheld:
-    """The policy has defragmented a member a short time ago (P24)."""
+    """Return the reason for a member that the policy has defragmented a short time ago (P24)."""
     text = (
         f"The policy rests until {moment(until)} (spec.when.minIntervalSeconds). Before that, a member that "
         "it has just defragmented triggers no run, unless etcd is full."
@@ -103,7 +106,7 @@ def resting(until: datetime) -> Withheld:
 
 
 def leader_skipped(until: datetime) -> Withheld:
-    """The last run has left the leader out."""
+    """Return the reason for a leader that the last run has skipped."""
     text = (
         f"The leader triggers no run until {moment(until)}, unless its size changes much. The last run "
         "skipped it, because moving the leadership would delay the expiry of keys."
@@ -112,7 +115,7 @@ def leader_skipped(until: datetime) -> Withheld:
 
 
 def found_nothing(until: datetime) -> Withheld:
-    """Several runs in a row have contradicted the measurements that triggered them (P25)."""
+    """Return the reason after several runs in a row have found nothing to defragment (P25)."""
     text = (
         f"The last runs found nothing to do. spec.when triggers no other until {moment(until)}, unless a "
         "file grows much or etcd is full."
@@ -121,7 +124,7 @@ def found_nothing(until: datetime) -> Withheld:
 
 
 def backing_off(status: EtcdDefragPolicyStatus, until: datetime) -> Withheld:
-    """The last runs were in vain (P25)."""
+    """Return the reason after runs that failed or did not help (P25)."""
     runs = "run" if status.failures == 1 else f"{status.failures} runs"
     text = (
         f"No run is made until {moment(until)}, because the last {runs} failed or did not help. "
@@ -131,7 +134,7 @@ def backing_off(status: EtcdDefragPolicyStatus, until: datetime) -> Withheld:
 
 
 def missed(tick: datetime) -> Withheld:
-    """A tick was over before its run could be made (P5)."""
+    """Return the reason for a scheduled run that has missed its starting deadline (P5)."""
     return Withheld(
         f"The run of {moment(tick)} was missed: it could not be made within spec.startingDeadlineSeconds."
     )
@@ -140,7 +143,7 @@ def missed(tick: datetime) -> Withheld:
 def message(
     policy: EtcdDefragPolicy, status: EtcdDefragPolicyStatus, reason: Withheld | None
 ) -> str:
-    """Say why there is no run now, and what brings the next one. Without a `reason`, none is due."""
+    """Return why there is no run now, and what triggers the next one. Without a `reason`, none is due."""
     due = status.next_schedule_time
     sentences = [DRY_RUNS] if policy.dry_run else []
     if reason is None or reason is UNDECIDED:

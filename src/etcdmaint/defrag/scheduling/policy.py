@@ -1,8 +1,9 @@
-"""What an EtcdDefragPolicy does next: one pure function of its status, its runs, its cluster and the time.
+"""Decides what an EtcdDefragPolicy does next, from its status, its runs, its cluster and the time.
 
-It is asked again whenever one of them has changed, and says at most one thing to do. So a run that has just
-been made, and one that a killed process made, are the same case. This module must not know how an
-EtcdDefrag is made.
+A policy creates *runs* (EtcdDefrag objects), as a CronJob creates Jobs: at a *tick* of its schedule, or when a
+condition in `spec.when` is met. `handlers/policy.py` calls the pure function `decide` whenever an input has
+changed, and carries the decision out. A decision asks for at most one run, under a name that follows from its
+time. So a run that was just created, and one that a killed process created, are the same case.
 """
 
 from __future__ import annotations
@@ -50,111 +51,132 @@ from etcdmaint.errors import InvalidInput
 
 SUSPENDED: Final = "Suspended"
 LONGEST_PAUSE: Final = 60.0
-"""Seconds: a clock that is set right is noticed (P7)."""
+"""The most seconds between two decisions, so that a corrected clock is noticed (P7)."""
 
 START: Final = datetime(1970, 1, 1, tzinfo=UTC)
 
-_NOT_HELD = ("Scheduled", PolicyResult.STAMP_FAILED)
+_SCHEDULING_REASONS = ("Scheduled", PolicyResult.STAMP_FAILED)
+"""The reasons of the condition Active while the schedule runs. After any other, no tick is caught up."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Decision:
-    """First `status` and `conditions` are written, then `run` is made and `expired` are deleted."""
+    """What the controller must do: write `status` and `conditions`, then create `run` and delete `expired`."""
 
     status: EtcdDefragPolicyStatus
     conditions: Mapping[PolicyCondition, Condition]
     run: NewRun | None = None
     told: Attempt | None = None
-    """What is to be counted, and told as an event."""
+    """The attempt to report, as a metric and an event."""
     expired: Sequence[OwnRun] = ()
     withdrawn: Sequence[OwnRun] = ()
     """Real runs that have not begun, while the policy allows none. They are deleted too."""
     waits: datetime | None = None
-    """Since when a run has waited for a place among those of this operator."""
+    """Since when a due run has waited for a slot of --max-concurrent-runs."""
     pause: float = LONGEST_PAUSE
+    """The seconds until the next decision, unless an input changes first."""
 
 
 def decide(it: Situation) -> Decision:
-    """Decide the next status, and at most one run to create."""
-    before = find_condition(it.status.conditions, PolicyCondition.ACTIVE)
-    edited = before is not None and before.get("observedGeneration") != it.generation
+    """Return the policy's next status, and at most one run to create. `it` has all inputs.
+
+    A due tick comes first, then a condition in `spec.when`, and then the first run of a dry-run policy.
+    """
+    active_before = find_condition(it.status.conditions, PolicyCondition.ACTIVE)
+    edited = active_before is not None and active_before.get("observedGeneration") != it.generation
     status = with_results(it, edited=edited)
     status = status.model_copy(update={"awaits_free_space": awaits_free_space(it) or None})
     ticks: _Ticks | None = None
     refusal = it.refusal
     if refusal is None and it.policy.suspended:
         refusal = Condition(False, SUSPENDED, withheld.suspension(it.policy))
-    if refusal is None and (given := it.policy.spec.schedule) is not None:
+    if refusal is None and (schedule_spec := it.policy.spec.schedule) is not None:
         try:
-            schedule = parse_schedule(given.cron, given.timezone)
-            ticks = _Ticks(it, schedule, jitter(it.policy.metadata.uid, given.jitter_seconds))
+            schedule = parse_schedule(schedule_spec.cron, schedule_spec.timezone)
+            ticks = _Ticks(
+                it, schedule, jitter(it.policy.metadata.uid, schedule_spec.jitter_seconds)
+            )
         except InvalidInput as error:
             refusal = Condition(False, "InvalidSchedule", f"spec.schedule.{error}")
     if refusal is not None:
         status = status.model_copy(update={"next_schedule_time": None})
-        return _decision(it, status, refusal, _Step())
-    resumed = edited or (before is not None and before.get("reason") not in _NOT_HELD)
+        return _build_decision(it, status, refusal, _Choice())
+    # After an edit or a suspension, the schedule starts from now, and missed ticks are dropped (P4).
+    resumed = edited or (
+        active_before is not None and active_before.get("reason") not in _SCHEDULING_REASONS
+    )
     due = ticks.due(status, from_now=resumed) if ticks is not None else None
     status = status.model_copy(update={"next_schedule_time": due})
-    step = _Step(told=it.attempt)
-    if step.is_open and ticks is not None and due is not None and due <= it.now:
-        step = _at_tick(it, status, ticks, due)
-    if step.is_open:
-        step = _on_condition(it, status)
-    if step.is_open:
-        step = _preview(it, status) or step
-    run = step.run
-    told = step.told
-    if told is not None and told.run.tick is not None and ticks is not None:
-        following = ticks.following(told.run.tick)
-        last = status.last_run
-        succeeded = last is not None and (last.name, last.phase) == (told.run.name, Phase.COMPLETE)
+    choice = _Choice(told=it.attempt)
+    if choice.is_open and ticks is not None and due is not None and due <= it.now:
+        choice = _at_tick(it, status, ticks, due)
+    if choice.is_open:
+        choice = _on_condition(it, status)
+    if choice.is_open:
+        choice = _first_dry_run(it, status) or choice
+    run = choice.run
+    attempt = choice.told
+    # A tick has had its attempt, with whatever result, so the schedule moves on.
+    if attempt is not None and attempt.run.tick is not None and ticks is not None:
+        following = ticks.following(attempt.run.tick)
+        last_run = status.last_run
+        succeeded = last_run is not None and (last_run.name, last_run.phase) == (
+            attempt.run.name,
+            Phase.COMPLETE,
+        )
         status = status.model_copy(
             update={
-                "last_schedule_time": told.run.tick,
+                "last_schedule_time": attempt.run.tick,
                 "next_schedule_time": following,
                 "unsuccessful_ticks": None if succeeded else (status.unsuccessful_ticks or 0) + 1,
             }
         )
-    decision = _decision(it, status, None, step)
-    # One that a killed process made may be over; deleted before it is known, it would be made again.
-    expired = [own for own in decision.expired if run is None or own.name != run.name]
-    return replace(decision, run=run, told=told, waits=step.waits, expired=expired)
+    decision = _build_decision(it, status, None, choice)
+    # A killed process may have created this very run, which has finished since. If it were deleted before the
+    # status records it, it would be created again.
+    expired = [old_run for old_run in decision.expired if run is None or old_run.name != run.name]
+    return replace(decision, run=run, told=attempt, waits=choice.waits, expired=expired)
 
 
 @dataclass(frozen=True, slots=True)
 class _Ticks:
-    """The schedule of one policy; what is due is later than its tick by the policy's jitter (P6)."""
+    """The schedule of one policy. Each run is due at its tick plus the policy's jitter (P6)."""
 
-    it: Situation
+    situation: Situation
     schedule: Schedule
     jitter: timedelta
 
     def due(self, status: EtcdDefragPolicyStatus, *, from_now: bool) -> datetime:
-        """When the next run is due; the past if it is due now (P4)."""
+        """Return when the next run is due, which may be past. `from_now` ignores the stored time (P4)."""
         # With more jitter than before, the last tick would be due once more.
-        start = max(self.it.now - self.jitter, min(status.last_schedule_time or START, self.it.now))
+        start = max(
+            self.situation.now - self.jitter,
+            min(status.last_schedule_time or START, self.situation.now),
+        )
         soonest, second = (tick + self.jitter for tick in islice(self.schedule.after(start), 2))
         due = status.next_schedule_time
         if due is None:
             due = self.following(
-                status.last_schedule_time or self.it.policy.metadata.creation_timestamp
+                status.last_schedule_time or self.situation.policy.metadata.creation_timestamp
             )
-        # What is later was reckoned by a wrong clock.
+        # A stored time beyond the next two ticks was computed by a wrong clock.
         return soonest if from_now or due > second else due
 
     def following(self, tick: datetime) -> datetime:
-        """When the run after that of a tick is due."""
+        """Return when the run after that of `tick` is due."""
         return next(self.schedule.after(tick)) + self.jitter
 
     def newest(self, due: datetime) -> datetime:
-        """The tick that counts, however many were missed since (P5)."""
-        return self.schedule.newest(due - self.jitter, self.it.now - self.jitter)
+        """Return the newest tick that is due. Earlier ones that were missed get no run (P5)."""
+        return self.schedule.newest(due - self.jitter, self.situation.now - self.jitter)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class _Step:
-    """A run to be made, or what comes of it instead, or since when it has waited for a place."""
+class _Choice:
+    """What follows from one trigger: a `run` to create, an attempt to report, or a wait for a slot.
+
+    `told` and `waits` are as in `Decision`.
+    """
 
     run: NewRun | None = None
     told: Attempt | None = None
@@ -164,90 +186,108 @@ class _Step:
 
     @property
     def is_open(self) -> bool:
-        """Whether something else may still bring a run."""
+        """Whether nothing follows from this trigger, so that the next one is considered."""
         return self.run is None and self.told is None and self.waits is None
 
 
-def _refused(run: NewRun, result: PolicyResult, reason: Withheld) -> _Step:
-    """The Event and the condition have the same words."""
-    return _Step(told=Attempt(run, result, reason.text), reason=reason)
+def _refused(run: NewRun, result: PolicyResult, reason: Withheld) -> _Choice:
+    """Return the choice not to create `run`. The Event and the condition get the same words."""
+    return _Choice(told=Attempt(run, result, reason.text), reason=reason)
 
 
-def _at_tick(it: Situation, status: EtcdDefragPolicyStatus, ticks: _Ticks, due: datetime) -> _Step:
-    """What comes of a tick that is due."""
-    spec = it.policy.spec
+def _at_tick(
+    situation: Situation, status: EtcdDefragPolicyStatus, ticks: _Ticks, due: datetime
+) -> _Choice:
+    """Decide about a tick that is due: create its run, wait for a slot, or skip the tick."""
+    spec = situation.policy.spec
     tick = ticks.newest(due)
-    name = f"{it.policy.metadata.name}-{_minutes(tick)}"
+    name = f"{situation.policy.metadata.name}-{_epoch_minutes(tick)}"
     run = NewRun(name=name, cause=Cause.SCHEDULE, tick=tick, shares={})
-    if any(own.name == name for own in it.runs):
-        return _Step(run=run)  # made before this process began; whether it is ours is seen then
-    late = timedelta(seconds=int((it.now - tick - ticks.jitter).total_seconds()))
+    if any(own.name == name for own in situation.runs):
+        return _Choice(run=run)  # It exists already. Creating it again checks that it is the same.
+    late = timedelta(seconds=int((situation.now - tick - ticks.jitter).total_seconds()))
     deadline = spec.starting_deadline_seconds
     if deadline is not None and late > timedelta(seconds=deadline):
         return _refused(run, PolicyResult.MISSED, withheld.missed(tick))
-    if wait := back_off(it, status):
+    if wait := back_off(situation, status):
         return _refused(run, PolicyResult.BACKING_OFF, wait)
-    unfinished = [own.name for own in it.runs if not own.phase.terminal]
+    unfinished = [own.name for own in situation.runs if not own.phase.terminal]
+    # `Forbid` permits no unfinished run, and `Allow` one (P12).
     if len(unfinished) > (spec.concurrency_policy is ConcurrencyPolicy.ALLOW):
-        told = f"No run is made, since {unfinished[0]} is not over."
-        return _Step(told=Attempt(run, PolicyResult.FORBIDDEN, told))
-    return _Step(run=run) if it.room else _Step(waits=due, reason=withheld.NO_SLOT)
+        message = f"No run is made, since {unfinished[0]} is not over."
+        return _Choice(told=Attempt(run, PolicyResult.FORBIDDEN, message))
+    return _Choice(run=run) if situation.room else _Choice(waits=due, reason=withheld.NO_SLOT)
 
 
-def _on_condition(it: Situation, status: EtcdDefragPolicyStatus) -> _Step:
-    """What comes of a condition of the cluster that holds (P21 to P25)."""
-    cause = trigger(it, status)
+def _on_condition(situation: Situation, status: EtcdDefragPolicyStatus) -> _Choice:
+    """Decide whether a condition in `spec.when` creates a run now (P21 to P25)."""
+    cause = trigger(situation, status)
     if not isinstance(cause, Cause):
-        return _Step(reason=cause)
-    name = f"{triggered_run_prefix(it.policy)}{_minutes(it.now)}"
-    run = NewRun(name=name, cause=cause, shares=thresholds_of(it, cause))
-    freed = cause is Cause.NO_SPACE and is_space_freed(it, status)
-    if not freed and (wait := back_off(it, status)):
+        return _Choice(reason=cause)
+    name = f"{triggered_run_prefix(situation.policy)}{_epoch_minutes(situation.now)}"
+    run = NewRun(name=name, cause=cause, shares=thresholds_of(situation, cause))
+    # The last run lacked free space, and there is some now. A back-off would only prolong the outage.
+    freed = cause is Cause.NO_SPACE and is_space_freed(situation, status)
+    if not freed and (wait := back_off(situation, status)):
         return _refused(run, PolicyResult.BACKING_OFF, wait)
     if status.last_run is not None and status.last_run.name == name:
-        return _Step(reason=withheld.UNDECIDED)  # this minute's name is taken
-    return _Step(run=run) if it.room else _Step(waits=it.now, reason=withheld.NO_SLOT)
+        return _Choice(reason=withheld.UNDECIDED)  # this minute's name is taken
+    return (
+        _Choice(run=run)
+        if situation.room
+        else _Choice(waits=situation.now, reason=withheld.NO_SLOT)
+    )
 
 
-def _preview(it: Situation, status: EtcdDefragPolicyStatus) -> _Step | None:
-    """A dry run ahead of the schedule: one for each spec, until the policy has made another run."""
-    spec, metadata = it.policy.spec, it.policy.metadata
-    # The annotation can go without a new generation. A repeated create would then make a real run.
+def _first_dry_run(situation: Situation, status: EtcdDefragPolicyStatus) -> _Choice | None:
+    """Give a dry-run policy a run ahead of its schedule: one for each spec, until it has created another."""
+    spec = situation.policy.spec
+    metadata = situation.policy.metadata
+    # Only spec.dryRun counts. The dry-run annotation can be removed without a new generation.
+    # A repeated create would then make a real run.
     if not spec.dry_run or spec.schedule is None:
         return None
     prefix = f"{metadata.name}-dry-"
     # An earlier policy of this name may have left its runs.
-    name = prefix + sha256(f"{metadata.uid}/{it.generation}".encode()).hexdigest()[:6]
-    last = status.last_run
-    if last is not None and (last.name == name or not last.name.startswith(prefix)):
+    name = prefix + sha256(f"{metadata.uid}/{situation.generation}".encode()).hexdigest()[:6]
+    last_run = status.last_run
+    if last_run is not None and (last_run.name == name or not last_run.name.startswith(prefix)):
         return None
-    if not it.connection_healthy or it.cluster_fault:
+    if not situation.connection_healthy or situation.cluster_fault:
         is_connection = spec.cluster_ref.kind is ClusterKind.ETCD_CONNECTION
-        return _Step(reason=withheld.FIRST_DRY_RUN) if is_connection else None
-    if it.busy:
-        return _Step(reason=withheld.OTHER_RUN)
-    if not it.room:
-        return _Step(reason=withheld.NO_SLOT)
-    return _Step(run=NewRun(name=name, cause=Cause.SCHEDULE, shares={}))
+        return _Choice(reason=withheld.FIRST_DRY_RUN) if is_connection else None
+    if situation.busy:
+        return _Choice(reason=withheld.OTHER_RUN)
+    if not situation.room:
+        return _Choice(reason=withheld.NO_SLOT)
+    return _Choice(run=NewRun(name=name, cause=Cause.SCHEDULE, shares={}))
 
 
-def _decision(
-    it: Situation, status: EtcdDefragPolicyStatus, refusal: Condition | None, step: _Step
+def _build_decision(
+    situation: Situation, status: EtcdDefragPolicyStatus, refusal: Condition | None, choice: _Choice
 ) -> Decision:
-    """The conditions, which runs are to go, and when to look again."""
-    healthy = healthy_condition(it, status, step.told)
-    active = refusal or active_condition(it, status, step.told)
+    """Build the conditions, the runs to delete, and the time until the next decision.
+
+    `refusal` is the condition Active of a policy that may not create runs.
+    """
+    healthy = healthy_condition(situation, status, choice.told)
+    active = refusal or active_condition(situation, status, choice.told)
     if active.status:
-        # With another reason, an earlier release would take the policy for resumed, and drop a tick.
-        message = active_message(it, status, healthy, step.reason, makes_run=step.run is not None)
+        # Only the message changes. With another reason, an earlier release
+        # would take the policy for resumed, and drop a tick.
+        message = active_message(
+            situation, status, healthy, choice.reason, makes_run=choice.run is not None
+        )
         active = replace(active, message=message)
     elif refusal is None:
         active = replace(active, message=with_retry(status, active.message))
     fault = not active.status and active.reason != SUSPENDED
     due = status.next_schedule_time
-    seconds = LONGEST_PAUSE if due is None else (due - it.now).total_seconds()
-    stopped = it.refusal is None and (it.policy.suspended or it.policy.dry_run)
-    waiting = (run for run in it.runs if run.phase in (Phase.NEW, Phase.PENDING) and not run.dry)
+    seconds = LONGEST_PAUSE if due is None else (due - situation.now).total_seconds()
+    stopped = situation.refusal is None and (situation.policy.suspended or situation.policy.dry_run)
+    waiting = (
+        run for run in situation.runs if run.phase in (Phase.NEW, Phase.PENDING) and not run.dry
+    )
     return Decision(
         status=status,
         conditions={
@@ -256,11 +296,11 @@ def _decision(
             PolicyCondition.HEALTHY: healthy,
         },
         # Of a policy that another operator acts on, nothing is deleted.
-        expired=expired_runs(it) if it.refusal is None else (),
+        expired=expired_runs(situation) if situation.refusal is None else (),
         withdrawn=tuple(waiting) if stopped else (),
         pause=min(LONGEST_PAUSE, seconds) if seconds > 0 else 5.0,
     )
 
 
-def _minutes(moment: datetime) -> int:
+def _epoch_minutes(moment: datetime) -> int:
     return int(moment.timestamp()) // 60

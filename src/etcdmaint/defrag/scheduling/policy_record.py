@@ -1,4 +1,11 @@
-"""What an EtcdDefragPolicy knows of its runs and its cluster, and what it says of them in its status."""
+"""Defines the inputs of an EtcdDefragPolicy's decision, and builds its conditions Active and Healthy.
+
+A policy creates *runs* (EtcdDefrag objects), as a CronJob creates Jobs. The *cause* of a run is a tick of
+the schedule, the NOSPACE alarm, or a threshold for quota usage or fragmentation in `spec.when` (a `share`).
+
+The controller collects all inputs in a `Situation`, which public functions call `it`. `policy.decide` calls the
+functions here.
+"""
 
 from __future__ import annotations
 
@@ -28,7 +35,8 @@ from etcdmaint.moved import moved_names
 __getattr__ = moved_names(__name__)
 
 _CLUSTER_FAULTS = (PolicyResult.CLUSTER_NOT_FOUND, PolicyResult.CLUSTER_PAUSED)
-_KEPT: Final = 20
+_DEFAULT_HISTORY_LIMIT: Final = 20
+"""How many finished runs are kept if the policy sets neither a history limit nor a TTL."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -38,18 +46,18 @@ class OwnRun:
     name: str
     phase: Phase
     ended: str
-    """When it was completed, as the API has it; "" before."""
+    """The completion time as the API formats it, or "" while the run is unfinished."""
     obj: Mapping[str, Any]
 
     @property
     def dry(self) -> bool:
-        """Whether it touches nothing."""
+        """Whether this is a dry run, which changes nothing in etcd."""
         return asks_for_dry_run(self.obj)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Sample:
-    """One measurement of the cluster; `healthy` also where the NOSPACE alarm is all that is wrong."""
+    """One measurement of the cluster. A cluster whose only fault is NOSPACE counts as `healthy`."""
 
     taken_at: datetime
     healthy: bool
@@ -59,7 +67,11 @@ class Sample:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class NewRun:
-    """A run to be made. `shares`: fields of the rule that are laid over those of the policy (P22)."""
+    """A run that the policy wants to create.
+
+    `tick` is its scheduled time, if any. `shares` are thresholds that override those in the policy's rule,
+    so that the run selects the member that triggered it (P22).
+    """
 
     name: str
     cause: Cause
@@ -69,7 +81,10 @@ class NewRun:
 
 @dataclass(frozen=True, slots=True)
 class Attempt:
-    """What came of a tick or of a condition, and the run in question."""
+    """The outcome of a trigger: `run` was created, or `result` and `message` say why it was not.
+
+    The result `STAMP_FAILED` means that the EtcdDefrag could not be created.
+    """
 
     run: NewRun
     result: PolicyResult
@@ -78,7 +93,7 @@ class Attempt:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Situation:
-    """All that a decision depends on. `now` is the API server's time."""
+    """All inputs of one decision about a policy. `now` is the API server's time."""
 
     policy: EtcdDefragPolicy
     generation: int
@@ -86,27 +101,27 @@ class Situation:
     now: datetime
     runs: Sequence[OwnRun] = ()
     samples: Sequence[Sample] = ()
-    """The last two, the newest at the end; none where the cluster is not measured."""
+    """The last two measurements, the newest last. Empty if the cluster is not measured."""
     busy: bool = False
-    """Whether any EtcdDefrag for the cluster is not over (P23)."""
+    """Whether the cluster has an unfinished EtcdDefrag, of this policy or not (P23)."""
     only_paused: bool = False
-    """Whether all of those are paused. They then have no lock, and no member in flight."""
+    """Whether all those unfinished runs are paused. They then hold no lock, and defragment no member."""
     room: bool = True
-    """Whether a run would begin at once, and no other policy has waited for longer (P13)."""
+    """Whether --max-concurrent-runs lets a run begin now, and no other policy has waited longer (P13)."""
     refusal: Condition | None = None
     """Why this operator must not act on the policy."""
     attempt: Attempt | None = None
-    """What came of the run that the last decision asked for."""
+    """The outcome of creating the run that the last decision asked for."""
     cluster_fault: tuple[PolicyResult, str] | None = None
-    """Why no run would be made for the cluster, as far as that is known."""
+    """The reason and message if the cluster is known to be missing or paused."""
     hint: str = ""
-    """A sentence on the cluster that belongs into the condition Active."""
+    """A sentence about the cluster, to append to the message of the condition Active."""
     connection_healthy: bool = False
     """Whether the cluster is an EtcdConnection whose present spec was found Healthy."""
     unmeasured: bool = False
-    """Whether a measurement is overdue. Without samples and without this, the first is awaited."""
+    """Whether a measurement is overdue. If not, and `samples` is empty, the first is still to come."""
     outdated_at: datetime | None = None
-    """Earlier samples trigger nothing: any run has defragmented the cluster then, or a pause has ended."""
+    """When any run last defragmented the cluster, or a pause ended. Earlier samples trigger no run."""
 
 
 def triggered_run_prefix(policy: EtcdDefragPolicy) -> str:
@@ -117,11 +132,14 @@ def triggered_run_prefix(policy: EtcdDefragPolicy) -> str:
 def active_condition(
     it: Situation, status: EtcdDefragPolicyStatus, told: Attempt | None
 ) -> Condition:
-    """The condition Active of a policy that may act."""
-    last = status.last_run
-    if last is not None and last.reason == PolicyResult.STAMP_FAILED and status.failures:
+    """Return the condition Active of a policy that may act. It is false after a run could not be created.
+
+    `told` is the attempt of this decision, if any.
+    """
+    last_run = status.last_run
+    if last_run is not None and last_run.reason == PolicyResult.STAMP_FAILED and status.failures:
         before = find_condition(status.conditions, PolicyCondition.ACTIVE) or {}
-        message = f"EtcdDefrag {last.name} could not be created."
+        message = f"EtcdDefrag {last_run.name} could not be created."
         if told is not None and told.result is PolicyResult.STAMP_FAILED:
             message = told.message
         elif before.get("reason") == PolicyResult.STAMP_FAILED:
@@ -135,60 +153,66 @@ def active_condition(
 def healthy_condition(
     it: Situation, status: EtcdDefragPolicyStatus, told: Attempt | None
 ) -> Condition:
-    """The condition Healthy: how the last run ended, why there can be none, or that etcd is full."""
+    """Return the condition Healthy: why there can be no run, how the last one ended, or that etcd is full.
+
+    `told` is the attempt of this decision, if any.
+    """
     if told is not None and told.result in _CLUSTER_FAULTS:
         return Condition(False, told.result, told.message)
     if it.cluster_fault is not None:
         return Condition(False, *it.cluster_fault)
     before = find_condition(status.conditions, PolicyCondition.HEALTHY)
-    last = status.last_run
-    if last is not None and last.phase is Phase.FAILED:
-        return Condition(False, "LastRunFailed", _failure(it, last, before or {}))
+    last_run = status.last_run
+    if last_run is not None and last_run.phase is Phase.FAILED:
+        return Condition(False, "LastRunFailed", _failure_message(it, last_run, before or {}))
     if _is_full(it, before or {}):
-        full = "NOSPACE was armed at the last measurement. `etcdmaint diagnose` says why."
-        return Condition(False, SpaceExceeded.reason, full)
-    if last is not None and last.phase is Phase.COMPLETE:
-        return Condition(True, "LastRunSucceeded", f"{last.name} is Complete.")
+        message = "NOSPACE was armed at the last measurement. `etcdmaint diagnose` says why."
+        return Condition(False, SpaceExceeded.reason, message)
+    if last_run is not None and last_run.phase is Phase.COMPLETE:
+        return Condition(True, "LastRunSucceeded", f"{last_run.name} is Complete.")
+    # The last run has no result. Keep the earlier verdict, unless its cause has gone.
     if before is not None and before.get("reason") not in (*_CLUSTER_FAULTS, SpaceExceeded.reason):
-        return _again(before)
+        return _parse_condition(before)
     return Condition(None, "NoRunYet", "No run is over yet.")
 
 
-def _failure(it: Situation, last: LastRun, healthy: Mapping[str, Any]) -> str:
-    """Say that the last run has failed. Every run fails on an unsafe release, so its advice is repeated."""
-    told = f"{last.name} has failed: {last.reason}."
-    if last.reason != UnsafeEtcdVersion.reason:
-        return told
-    for run in (each for each in it.runs if each.name == last.name):
+def _failure_message(situation: Situation, last_run: LastRun, healthy: Mapping[str, Any]) -> str:
+    """Return the message for a failed run. Every run fails on an unsafe release, so its advice is repeated."""
+    message = f"{last_run.name} has failed: {last_run.reason}."
+    if last_run.reason != UnsafeEtcdVersion.reason:
+        return message
+    for run in (each for each in situation.runs if each.name == last_run.name):
         end = find_condition(EtcdDefragStatus.of(run.obj).conditions, Phase.FAILED) or {}
         if advice := end.get("message"):
-            return f"{told} {cause_of_refusal(str(advice))}."
-    said = str(healthy.get("message"))
-    return said if said.startswith(told) else told
+            return f"{message} {cause_of_refusal(str(advice))}."
+    # The run may have been deleted. The stored condition can still have its advice.
+    stored_message = str(healthy.get("message"))
+    return stored_message if stored_message.startswith(message) else message
 
 
-def _is_full(it: Situation, healthy: Mapping[str, Any]) -> bool:
-    """Whether NOSPACE is armed. Where the measurement does not tell, what was said of this spec holds."""
-    if it.samples and (it.samples[-1].healthy or it.samples[-1].no_space):
-        return it.samples[-1].no_space
-    said = healthy.get("reason"), healthy.get("observedGeneration")
-    return said == (SpaceExceeded.reason, it.generation)
+def _is_full(situation: Situation, healthy: Mapping[str, Any]) -> bool:
+    """Return whether NOSPACE is armed. Without a usable measurement, the stored condition `healthy` decides."""
+    if situation.samples and (situation.samples[-1].healthy or situation.samples[-1].no_space):
+        return situation.samples[-1].no_space
+    stored = healthy.get("reason"), healthy.get("observedGeneration")
+    return stored == (SpaceExceeded.reason, situation.generation)
 
 
-def _again(condition: Mapping[str, Any]) -> Condition:
+def _parse_condition(condition: Mapping[str, Any]) -> Condition:
     status = {"True": True, "False": False}.get(str(condition.get("status")))
     return Condition(status, str(condition.get("reason")), str(condition.get("message")))
 
 
 def was_before(sample: Sample, run_end: datetime | None) -> bool:
-    """Whether the sample is older than the run's end; ten minutes or more mean that a clock was wrong."""
+    """Return whether the sample was taken before `run_end`. A gap of ten minutes is taken for a wrong clock."""
     # The end has whole seconds, rounded down.
-    earliest, latest = timedelta(seconds=-1), timedelta(minutes=10)
+    earliest = timedelta(seconds=-1)
+    latest = timedelta(minutes=10)
     return run_end is not None and earliest < run_end - sample.taken_at < latest
 
 
 def exceeds_share(when: WhenSpec, cause: Cause, sizes: MemberSizes) -> bool:
-    """Whether a member exceeds the share of that cause."""
+    """Return whether a member with these sizes exceeds the threshold in `when` that belongs to `cause`."""
     if cause is Cause.QUOTA_USAGE and when.quota_usage_above is not None:
         return is_over_quota_share(when.quota_usage_above, sizes)
     if cause is Cause.FRAGMENTATION and when.fragmentation_above is not None:
@@ -197,21 +221,21 @@ def exceeds_share(when: WhenSpec, cause: Cause, sizes: MemberSizes) -> bool:
 
 
 def expired_runs(it: Situation) -> list[OwnRun]:
-    """The finished runs beyond the limit, the oldest first (P15)."""
+    """Return the finished runs beyond the history limit, the oldest first, for deletion (P15)."""
     spec = it.policy.spec
     limit = spec.history_limit
     if limit is None:
         if spec.ttl_seconds_after_finished is not None:
             return []
-        limit = _KEPT
-    if (last := it.status.last_run) and last.reason in (NOTHING_TO_DO, RECHECKING):
-        limit = max(limit, 1)  # Its sizes show whether a file has grown since.
-    latest = format_time(it.now + timedelta(minutes=1))
+        limit = _DEFAULT_HISTORY_LIMIT
+    if (last_run := it.status.last_run) and last_run.reason in (NOTHING_TO_DO, RECHECKING):
+        limit = max(limit, 1)  # That run's sizes show whether a file has grown since.
+    latest_plausible = format_time(it.now + timedelta(minutes=1))
 
-    def ended(run: OwnRun) -> str:
-        """A time in the future comes from a clock that was ahead, and must not outlast every later run."""
+    def sort_time(run: OwnRun) -> str:
+        """Return the run's end, else its creation, else "". A future time would outlast every later run."""
         created = str(run.obj.get("metadata", {}).get("creationTimestamp") or "")
-        return next((each for each in (run.ended, created) if each <= latest), "")
+        return next((each for each in (run.ended, created) if each <= latest_plausible), "")
 
-    over = sorted((run for run in it.runs if run.phase.terminal), key=ended)
-    return over[: max(0, len(over) - limit)]
+    finished = sorted((run for run in it.runs if run.phase.terminal), key=sort_time)
+    return finished[: max(0, len(finished) - limit)]

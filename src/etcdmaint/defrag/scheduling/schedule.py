@@ -2,7 +2,7 @@
 
 The grammar is that of robfig/cron, which Kubernetes and the other etcd operator parse with. Each field is
 expanded into its values here, because cronsim reads a few forms differently; cronsim then does the
-calendar and daylight saving. This module must not know what happens at a tick.
+calendar and daylight saving. A *tick* is a time that the schedule names. `policy.py` decides what happens then.
 """
 
 from __future__ import annotations
@@ -51,25 +51,27 @@ class _Field:
     words: Mapping[str, int]
 
     def values(self, text: str) -> tuple[list[int], bool]:
-        """The values of a field, and whether all are meant: then the other day field decides alone."""
-        found: set[int] = set()
+        """Return the field's values, and whether it has a `*` or `?` that stands for all of them."""
+        numbers: set[int] = set()
         star = False
         for term in filter(None, text.split(",")):
             match = _TERM.fullmatch(term)
             if match is None:
                 raise InvalidInput("", f"{quoted(term)} is no {self.name}")
-            first, last, step = match[1], match[2], int(match[3] or 1)
+            first = match[1]
+            last = match[2]
+            step = int(match[3] or 1)
             low = self.lowest if first is None else self._number(first)
             high = low if last is None else self._number(last)
             if first is None or (match[3] and last is None):
                 high = self.highest
             if low > high or step == 0:
                 raise InvalidInput("", f"{quoted(term)} is no range of the {self.name}")
-            found.update(range(low, high + 1, step))
+            numbers.update(range(low, high + 1, step))
             star = star or (first is None and step == 1)
-        if not found:
+        if not numbers:
             raise InvalidInput("", f"{quoted(text)} is no {self.name}")
-        return sorted(found), star
+        return sorted(numbers), star
 
     def _number(self, text: str) -> int:
         number = self.words.get(text, -1) if text.isalpha() else int(text)
@@ -97,7 +99,7 @@ class Schedule:
     zone: tzinfo
 
     def after(self, moment: datetime) -> Iterator[datetime]:
-        """The ticks later than a moment, in their order, without end."""
+        """Yield the ticks later than `moment`, in their order, without end."""
         for tick in CronSim(self.expression, moment.astimezone(self.zone)):
             # In the second pass of a doubled hour cronsim begins with the first.
             if (utc := tick.astimezone(UTC)) > moment:
@@ -105,16 +107,17 @@ class Schedule:
 
     def newest(self, since: datetime, until: datetime) -> datetime:
         """Return the newest tick from `since`, which is a tick itself, to `until`."""
+        # Search backwards in growing windows, so that a long gap does not mean a walk through all its ticks.
         window = _FIRST_WINDOW
         while True:
             start = max(since, until - window)
-            found = since if start == since else None
+            newest_tick = since if start == since else None
             for tick in self.after(start):
                 if tick > until:
                     break
-                found = tick
-            if found is not None:
-                return found
+                newest_tick = tick
+            if newest_tick is not None:
+                return newest_tick
             window *= 8
 
 
@@ -153,19 +156,19 @@ def parse_schedule(cron: str, timezone: str = "") -> Schedule:
 
 
 def jitter(uid: str, most: int) -> timedelta:
-    """By how much the ticks of this object are late: always the same, from 0 to `most` seconds (P6)."""
+    """Return the delay of this object's ticks: always the same, from 0 to `most` seconds (P6)."""
     return timedelta(seconds=int.from_bytes(sha256(uid.encode()).digest()) % (most + 1))
 
 
 def _clock_field(field: _Field, text: str) -> str:
-    """Minute or hour: a star at its beginning makes cronsim count real time (P3)."""
+    """Expand the minute or hour for cronsim. A leading star is kept, so that it counts real time (P3)."""
     values = ",".join(map(str, field.values(text)[0]))
     # */60 is 0 alone, which such a field has anyway.
     return f"*/60,{values}" if text[0] in "*?" else values
 
 
 def _calendar_field(field: _Field, text: str) -> str:
-    """A star that stands for every day leaves the choice to the other field of days."""
+    """Expand a day, month or weekday for cronsim. A plain star is kept, so the other day field decides."""
     values, star = field.values(text)
     if star:
         return "*"
@@ -176,7 +179,7 @@ def _calendar_field(field: _Field, text: str) -> str:
 
 @lru_cache(maxsize=64)
 def _zone(name: str) -> tzinfo:
-    """A zone of the package tzdata, whatever the machine has (P2)."""
+    """Load a time zone from the package tzdata, and not from the host (P2)."""
     if not name:
         return UTC
     data = resources.files("tzdata")
