@@ -77,7 +77,8 @@ class PortionedPurge(Portions[PendingDeletion]):
     clock: Clock
     round_patience: float
     patience: float
-    _next_index: int = 0
+    # The index of the next object to delete.
+    _next: int = 0
     _neighbors: Neighbors | None = None
     # Deleted in this batch, and not yet seen to be removed. A compaction may copy their new revisions.
     _terminating: deque[PendingDeletion] = field(default_factory=deque)
@@ -118,7 +119,7 @@ class PortionedPurge(Portions[PendingDeletion]):
         self._terminating.clear()
         self._terminating_bytes = 0
         self._round = PurgeRound(self._usage, reserve)
-        self._rest_fits = self._has_room_for(self.objects[self._next_index :])
+        self._rest_fits = self._has_room_for(self.objects[self._next :])
 
     async def _compact(self) -> None:
         await self.deleter.compact()
@@ -141,7 +142,7 @@ class PortionedPurge(Portions[PendingDeletion]):
 
     async def _send(self, portion: Sequence[PendingDeletion]) -> None:
         await self.deleter.write(portion)
-        self._next_index += len(portion)
+        self._next += len(portion)
         self._terminating += portion
 
     def _room(self, size: int, items: int) -> float:
@@ -149,8 +150,8 @@ class PortionedPurge(Portions[PendingDeletion]):
 
         That leaves room for what the batch's compaction will copy.
         """
-        first = self._next_index - self._written
-        end = self._next_index + items
+        first = self._next - self._written
+        end = self._next + items
         # A batch leaves room for later ones, unless it is the last, or has only one object.
         if not (self._rest_fits or end == first + 1 or self._round.leaves_room(self._usage, size)):
             return 0
@@ -173,9 +174,7 @@ class PortionedPurge(Portions[PendingDeletion]):
             before = self._round.reserve
             self._plan_round(self._next_reserve(deleted))
             return self._round.reserve < before
-        size = sum(
-            each.size for each in self.objects[self._next_index - deleted : self._next_index]
-        )
+        size = sum(each.size for each in self.objects[self._next - deleted : self._next])
         # If the file grew by less than half of what was written, etcd has reused freed pages.
         self._uses_free_pages = self._round.start.spare - self._usage.spare < size / 2
         await self._compact()
