@@ -1,4 +1,4 @@
-"""The one answer to "is a backup being read?": yes, no or unknown (docs/decisions/0106).
+"""Finds out whether a backup is being read from a member: yes, no or unknown (docs/decisions/0106).
 
 A backup is one long read of a member's file. Until it ends, a compaction frees no page, and a defragmentation
 blocks the member. A snapshot on its way between two members counts too. Each caller chooses what it does on
@@ -17,11 +17,11 @@ from etcdmaint.etcd.metrics import MemberMetrics
 
 # A range request can be open at a commit by chance. Where fsync is instant, etcd's previous read often is.
 _COMMITS_TO_TRY: Final = 10
-# Commits that take longer than this may be holding up writes.
+# Commits that take longer than this may be delaying writes.
 _TRYING_SECONDS: Final = 1.0
 
 HELD_SHARE: Final = 0.01
-"""Compactions that leave this share of the quota more in use show that something holds the pages."""
+"""If compactions leave this share of the quota more in use, something keeps their pages from being freed."""
 
 Commit = Callable[[int], Awaitable[None]]
 """Returns once the member with this ID has committed to its file."""
@@ -35,23 +35,24 @@ class BackupState(Enum):
     UNKNOWN = auto()
 
 
-def backup_of(page: MemberMetrics | None, *, after_commit: bool = False) -> BackupState:
-    """Return what a member's /metrics tell. `after_commit`: the member has just committed to its file.
+def backup_of(metrics: MemberMetrics | None, *, after_commit: bool = False) -> BackupState:
+    """Return whether a member's /metrics show a backup.
 
-    A release that misses calls still shows the reads that were open at its last commit. If that was only
-    etcd's own, no backup ran then. A backup begins after a commit of its own, so an older one proves nothing.
+    Some releases do not count every call (`misses_calls`), but still show the reads that were open at the last
+    commit. If that was only etcd's own read, no backup ran then. A backup begins after a commit of its own, so
+    an older commit proves nothing. `after_commit` says that the member has just committed to its file.
     """
-    if page is None:
+    if metrics is None:
         return BackupState.UNKNOWN
-    if page.has_snapshot:
+    if metrics.has_snapshot:
         return BackupState.YES
-    if not page.misses_calls or (after_commit and page.open_reads in (0, 1)):
+    if not metrics.misses_calls or (after_commit and metrics.open_reads in (0, 1)):
         return BackupState.NO
     return BackupState.UNKNOWN
 
 
 def backup_of_any(answers: Iterable[BackupState]) -> BackupState:
-    """Return the answer for several members. It is no only if every one's is, and there is one."""
+    """Combine the answers of several members: YES if any is, NO if all are (at least one), else UNKNOWN."""
     distinct = set(answers)
     if BackupState.YES in distinct:
         return BackupState.YES
@@ -61,22 +62,23 @@ def backup_of_any(answers: Iterable[BackupState]) -> BackupState:
 async def ask_for_backups(
     cluster: ClusterClient, member_ids: Collection[int], commit: Commit | None = None
 ) -> dict[int, BackupState]:
-    """Return the answer of each member whose /metrics can be read.
+    """Return the backup state of each member whose /metrics can be read.
 
-    `commit` is called only where it can settle one. Raises as that does.
+    `commit` is called only for a member whose state is unknown without it. Its errors are passed on.
     """
-    pages = await asyncio.gather(*(cluster.metrics(each) for each in member_ids))
+    scrapes = await asyncio.gather(*(cluster.metrics(each) for each in member_ids))
     answers = {}
-    for member_id, page in zip(member_ids, pages, strict=True):
-        if page is None:
+    for member_id, metrics in zip(member_ids, scrapes, strict=True):
+        if metrics is None:
             continue
-        answers[member_id] = backup_of(page)
+        answers[member_id] = backup_of(metrics)
         if commit and answers[member_id] is BackupState.UNKNOWN:
             answers[member_id] = await _ask_after_commits(cluster, member_id, commit)
     return answers
 
 
 async def _ask_after_commits(cluster: ClusterClient, member_id: int, commit: Commit) -> BackupState:
+    """Have the member commit and read its /metrics, until the state is known or the attempts are used up."""
     loop = asyncio.get_running_loop()
     deadline = loop.time() + _TRYING_SECONDS
     for _ in range(_COMMITS_TO_TRY):

@@ -1,10 +1,11 @@
-"""Answers whether etcd is compacted, from what etcd says. Settings and compact_rev_key only tell intentions.
+"""Finds out from etcd itself whether its history is being compacted.
 
-The condition Compacting, its metrics, the policy, the check Compaction and `diagnose` all ask here.
+Settings and compact_rev_key show only what is intended. The condition Compacting, its metrics, the policy, the
+check Compaction and `diagnose` all use this module. The *head* is the store's newest revision.
 
-/metrics have the compacted revision, also after a restart. Without them, a read at a revision that was last
-seen kept tells whether a compaction has passed it. etcd counts a refused read as a failed request, so each
-refusal moves that revision to the newest one: no compaction causes two.
+/metrics have the compacted revision, also after a restart. Without them, we read at a revision that was last
+seen to exist: etcd refuses the read if a compaction has passed it. etcd counts that as a failed request, so
+after a refusal we continue from the head. No compaction then causes two refusals.
 """
 
 from __future__ import annotations
@@ -45,40 +46,40 @@ NOT_COMPACTING: Final = (
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class CompactionEvidence:
-    """What etcd has shown of its compaction. Times are Unix seconds."""
+    """What is known of an etcd's compaction. Times are Unix seconds."""
 
     revision: int
     """History is compacted at least this far; 0 if it never was."""
     kept: int
-    """The oldest revision that was last seen kept."""
+    """The oldest revision that is known to have been readable."""
     since: float
     """When `kept` was first seen."""
     head: int
     """The store's revision at that time."""
     advanced: bool = False
-    """Whether a compaction was noticed at that time. Otherwise it was the first look."""
+    """Whether a compaction was noticed at that time. Otherwise it was the first poll."""
     overdue: float = 0.0
-    """For how many seconds a read has shown `kept` to stay, with many revisions after it."""
+    """Seconds for which `kept` has stayed readable with many revisions after it; 0 below STALLED_SECONDS."""
 
 
-def compacted_revision_in(pages: Iterable[MemberMetrics | None]) -> int | None:
-    """Return the compacted revision by these /metrics, of which some may lag; None if none has it."""
-    told = [each.compacted_revision for each in pages if each]
-    return max((max(each, 0) for each in told if each is not None), default=None)
+def compacted_revision_in(scrapes: Iterable[MemberMetrics | None]) -> int | None:
+    """Return the highest compacted revision in these /metrics (members may lag); None if none reports it."""
+    revisions = [each.compacted_revision for each in scrapes if each]
+    return max((max(each, 0) for each in revisions if each is not None), default=None)
 
 
 class CompactionObserver:
-    """Keeps what one etcd has shown of its compaction, in `seen`; None while that is not known."""
+    """Follows the compaction of one etcd. `seen` is the evidence so far, or None before there is any."""
 
     def __init__(self) -> None:
         self.seen: CompactionEvidence | None = None
 
     def forget(self) -> None:
-        """The store is another one, or was restored."""
+        """Drop the evidence, because the store is another one or was restored."""
         self.seen = None
 
     def record(self, revision: int, head: int, now: float) -> None:
-        """Take in the compacted revision, from /metrics or from a compaction that etcd has accepted."""
+        """Record the compacted revision, from /metrics or from a compaction that etcd has accepted."""
         if self.seen is None or revision > self.seen.revision:
             self.seen = CompactionEvidence(
                 revision=revision,
@@ -89,23 +90,26 @@ class CompactionObserver:
             )
 
     async def poll(self, member: MemberClient, key: bytes, head: int, now: float) -> None:
-        """Do without /metrics: read `key`, but only if the check depends on it. Raises EtcdError."""
-        seen = self.seen
-        if seen is None:
-            self.seen = await _first_look(member, key, head, now)
+        """Update the evidence without /metrics, by reading `key` at an old revision. Raises EtcdError.
+
+        After the first poll it reads only if the answer matters: no compaction is known, or one is overdue.
+        """
+        evidence = self.seen
+        if evidence is None:
+            self.seen = await _first_poll(member, key, head, now)
             return
-        waited = now - seen.since
-        is_due = head - seen.kept > MANY_REVISIONS and waited > STALLED_SECONDS
-        if not is_due and seen.revision:
+        waited = now - evidence.since
+        is_due = head - evidence.kept > MANY_REVISIONS and waited > STALLED_SECONDS
+        if not is_due and evidence.revision:
             return
-        if not await self.is_compacted(member, key, seen.kept, now) and is_due:
-            self.seen = replace(seen, overdue=waited)
+        if not await self.is_compacted(member, key, evidence.kept, now) and is_due:
+            self.seen = replace(evidence, overdue=waited)
 
     async def is_compacted(
         self, member: MemberClient, key: bytes, revision: int, now: float
     ) -> bool:
-        """Return whether a revision that was seen kept is compacted now. Raises EtcdError."""
-        if await _is_kept(member, key, revision):
+        """Return whether a once readable revision is compacted now, and record it if so. Raises EtcdError."""
+        if await _is_readable(member, key, revision):
             return False
         head = await _head(member, key)
         self.seen = CompactionEvidence(
@@ -114,19 +118,19 @@ class CompactionObserver:
         return True
 
 
-async def _first_look(
+async def _first_poll(
     member: MemberClient, key: bytes, head: int, now: float
 ) -> CompactionEvidence:
-    """Find out whether many revisions are kept, and whether all are. At most one read is refused."""
+    """Find out whether etcd keeps many revisions, and whether it keeps all. At most one read is refused."""
     kept = head
     for revision in sorted({max(head - MANY_REVISIONS - 1, 1), 1}, reverse=True):
-        if not await _is_kept(member, key, revision):
+        if not await _is_readable(member, key, revision):
             return CompactionEvidence(revision=revision + 1, kept=kept, since=now, head=head)
         kept = revision
     return CompactionEvidence(revision=0, kept=1, since=now, head=head)
 
 
-async def _is_kept(member: MemberClient, key: bytes, revision: int) -> bool:
+async def _is_readable(member: MemberClient, key: bytes, revision: int) -> bool:
     # Linearizable, so that a member that lags does not answer for the cluster.
     try:
         await member.range(key, revision=revision, count_only=True, timeout=_TIMEOUT)
@@ -142,9 +146,10 @@ async def _head(member: MemberClient, key: bytes) -> int:
 def judge_history(
     kept: int, idle: float | None, *, never_compacted: bool, keys: int = 0, gap: float = 0.0
 ) -> Check:
-    """Judge `kept` revisions after at least `idle` seconds without a compaction.
+    """Return the check Compaction for `kept` revisions, after at least `idle` seconds without a compaction.
 
-    The revisions that have created the `keys` are no history. `gap` is as `Survey.compaction_gap`.
+    If etcd was never compacted, the revisions that created its `keys` do not count as history. `gap` is the
+    seconds that the requested interval allows between two compactions; 0 if none was requested.
     """
     check = CheckName.COMPACTION
     stalled = (idle or 0) > max(STALLED_SECONDS, gap)
@@ -166,43 +171,59 @@ def judge_history(
 
 
 def judge_by_metrics(
-    seen: CompactionEvidence, head: int, now: float, last: float, keys: int, gap: float
+    evidence: CompactionEvidence, head: int, now: float, last: float, keys: int, gap: float
 ) -> Check:
-    """Judge by /metrics that were read over time. By them, nothing was compacted after `last`; 0 if unknown."""
-    watched = now - seen.since
-    if seen.advanced or (not last and watched > STALLED_SECONDS):
-        last = max(last, seen.since)
-    kept = max(head - seen.revision, 0)
+    """Return the check Compaction from /metrics that were read over time.
+
+    By the /metrics, nothing was compacted after the time `last`; 0 if that is unknown. `keys` and `gap` are
+    passed to `judge_history`.
+    """
+    watched_seconds = now - evidence.since
+    if evidence.advanced or (not last and watched_seconds > STALLED_SECONDS):
+        last = max(last, evidence.since)
+    kept = max(head - evidence.revision, 0)
     check = judge_history(
-        kept, now - last if last else None, never_compacted=not seen.revision, keys=keys, gap=gap
+        kept,
+        now - last if last else None,
+        never_compacted=not evidence.revision,
+        keys=keys,
+        gap=gap,
     )
-    if not (check.has_failed and seen.revision and head == seen.head):
+    if not (check.has_failed and evidence.revision and head == evidence.head):
         return check
-    # etcd's own compactor leaves out its rounds while nothing is written.
-    if seen.advanced:
+    # The head has not moved, and etcd's own compactor does not compact while nothing is written.
+    if evidence.advanced:
         return check.name.passed(f"{kept} revisions are kept, and nothing is written")
     return replace(check, urgent=False)
 
 
 def before_any_seen(check: Check, kept: int) -> Check:
-    """Return the check while no compaction was seen, as after a restart: a long history does not pass."""
+    """Return the check as "not checked" if it has passed with a long history.
+
+    Callers use this while no compaction was seen yet, as after a restart.
+    """
     if check.result is CheckResult.PASSED and kept > MANY_REVISIONS:
         return check.name.not_checked(f"{kept} old revisions are kept; no compaction was seen yet")
     return check
 
 
-def judge_by_reads(seen: CompactionEvidence, head: int) -> Check:
-    """Judge by reads alone. They cannot tell a long retention from a compactor that has stopped."""
+def judge_by_reads(evidence: CompactionEvidence, head: int) -> Check:
+    """Return the check Compaction without /metrics.
+
+    Reads cannot distinguish a long retention from a compactor that has stopped, so no failure is urgent.
+    """
     check = CheckName.COMPACTION
-    if not seen.revision:
+    if not evidence.revision:
         return replace(judge_history(head, None, never_compacted=True), urgent=False)
-    kept = head - seen.kept
-    if seen.overdue:
-        text = f"at least {kept} revisions and {rough_duration(seen.overdue)} of history are kept"
-        if seen.overdue > _LONGEST_RETENTION and head != seen.head:
+    kept = head - evidence.kept
+    if evidence.overdue:
+        text = (
+            f"at least {kept} revisions and {rough_duration(evidence.overdue)} of history are kept"
+        )
+        if evidence.overdue > _LONGEST_RETENTION and head != evidence.head:
             return check.failed(text, urgent=False)
         return check.not_checked(f"{text}; only /metrics tell whether that is etcd's retention")
-    if seen.advanced:
+    if evidence.advanced:
         return check.passed("a compaction was seen")
     if kept > MANY_REVISIONS:
         return check.not_checked(f"at least {kept} revisions are kept; no compaction was seen yet")
@@ -210,7 +231,10 @@ def judge_by_reads(seen: CompactionEvidence, head: int) -> Check:
 
 
 def with_stall(checks: Iterable[Check]) -> tuple[Check, ...]:
-    """Return the checks of an etcd that is not compacted at the interval that was asked for."""
+    """Return the checks with Compaction failed, for an etcd that is not compacted at the requested interval.
+
+    If Compaction had failed already, it becomes urgent.
+    """
 
     def stalled(check: Check) -> Check:
         if check.has_failed:
@@ -225,8 +249,9 @@ def needs_compactor(
 ) -> bool:
     """Return whether etcd shows that nothing compacts it, and that this matters.
 
-    A few large revisions pass the check Compaction, and can fill etcd. An API server gets time for its first
-    round.
+    A few large revisions pass the check Compaction but can fill etcd, so a failed check Space counts too if
+    etcd was never compacted. That does not apply with an `api_server`, which gets time for its first
+    compaction.
     """
     if seen is None:
         return False

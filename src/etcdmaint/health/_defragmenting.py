@@ -1,6 +1,6 @@
-"""Tells a member that is being defragmented from one that is down.
+"""Distinguishes a member that is being defragmented from one that is down.
 
-It keeps its connections and may answer no Status, but it serves /metrics.
+A defragmenting member keeps its connections and may answer no Status, but it serves /metrics.
 """
 
 from __future__ import annotations
@@ -27,7 +27,10 @@ _METRICS_SECONDS = 2.0
 
 
 def may_be_blocked(answer: MemberStatus | EtcdError | None) -> bool:
-    """Whether a call timed out. With a password that is the login, so the member counts as not reached."""
+    """Return whether a call timed out, as it does during a defragmentation.
+
+    With a password it is the login that times out, so the timeout can be the cause of another error.
+    """
     return isinstance(answer, EtcdError) and any(
         isinstance(each, RPCTimeout) for each in (answer, answer.__cause__)
     )
@@ -40,13 +43,13 @@ async def find_defragmenting(
 ) -> dict[int, MemberMetrics]:
     """Return the metrics of the members that gave no status because they are being defragmented."""
     blocked = [each for each, answer in statuses.items() if may_be_blocked(answer)]
-    asked = (cluster.metrics(each, timeout=timeout or _METRICS_SECONDS) for each in blocked)
-    pages = zip(blocked, await asyncio.gather(*asked), strict=True)
-    return {each: page for each, page in pages if page and page.defrag_inflight}
+    requests = (cluster.metrics(each, timeout=timeout or _METRICS_SECONDS) for each in blocked)
+    scrapes = zip(blocked, await asyncio.gather(*requests), strict=True)
+    return {each: metrics for each, metrics in scrapes if metrics and metrics.defrag_inflight}
 
 
 def with_backup(sentence: str, metrics: MemberMetrics | None) -> str:
-    """Add to a sentence on a defragmentation that a backup may hold it up."""
+    """Append to a message about a defragmentation that a backup delays it, or may, if `metrics` suggest so."""
     if metrics and metrics.snapshot_streams:
         return f"{sentence}. {BEHIND_BACKUP}"
     if metrics and backup_of(metrics) is BackupState.UNKNOWN:

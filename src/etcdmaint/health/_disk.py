@@ -1,7 +1,8 @@
-"""How much room a member's disk has: one answer for checks, forecasts, advice, runs and protection.
+"""Works out how much room a member's disk has, for checks, forecasts, advice, runs and protection.
 
-A stated size comes first, and what is free of it is an estimate. Without one, a command on the member's host
-measures. All sizes are in bytes.
+A volume size that the user has stated comes first, and its free space is then an estimate. Without one, a
+command on the member's host measures the disk. The *log* is etcd's write-ahead log (WAL), which consists of
+files called *segments*. All sizes are in bytes.
 """
 
 from __future__ import annotations
@@ -28,16 +29,20 @@ class Volumes(Protocol):
 
     @property
     def volume_size(self) -> int | None:
-        """The stated size of each."""
+        """The size of each member's volume, if the user has stated it."""
 
     @property
     def measure_disk(self) -> Callable[[MemberStatus], MeasuredDisk | None] | None:
-        """Measures that of a member on this host."""
+        """A function that measures the volume of a member on this host, if there is one."""
 
 
 @dataclass(frozen=True, slots=True)
 class Disk:
-    """A member's volume. `wal` and `leftovers` are as in `MeasuredDisk`."""
+    """A member's volume.
+
+    `wal` is what the log takes of it; 0 if the log is elsewhere. `measured` is False if `free` and `wal` are
+    estimates. `leftovers` has the path and size of each copy that a failed defragmentation has left.
+    """
 
     status: MemberStatus
     metrics: MemberMetrics | None
@@ -65,10 +70,12 @@ class Disk:
         return bool(self.metrics and self.metrics.log and self.metrics.log.piled_up)
 
     def free_after(self, growth: int, writes: int) -> int:
-        """Return what is free once so many bytes of `writes` have enlarged the file by `growth`."""
-        now, then = (wal_size(self.status, self.metrics, more) for more in (0, max(0, writes)))
+        """Return the free bytes after the file has grown by `growth`, and `writes` more bytes were logged."""
+        wal_now, wal_then = (
+            wal_size(self.status, self.metrics, more) for more in (0, max(0, writes))
+        )
         # After a restart, a measured log can be larger than any estimate.
-        logged = max(0, then - max(now, self.wal)) if self.wal else 0
+        logged = max(0, wal_then - max(wal_now, self.wal)) if self.wal else 0
         return self.free - max(0, growth) - logged
 
     def taken_when_full(self, quota: int, writes: int) -> int:
@@ -84,14 +91,14 @@ class Disk:
         return self.status.db_size + room
 
     def ends_before(self, quota: int | None) -> bool:
-        """Whether the volume is full before NOSPACE stops the writes, or may be. A negative quota is none."""
+        """Return whether the volume fills before NOSPACE stops the writes. True for an unknown or no quota."""
         if not quota or quota < 0:
             return True
-        left = quota - self.status.db_size
-        return self.free_after(max(left, OVERRUN), left) < 0
+        below_quota = quota - self.status.db_size
+        return self.free_after(max(below_quota, OVERRUN), below_quota) < 0
 
     def limit(self, quota: int | None) -> int | None:
-        """Return `largest_file` if the volume is known to end before the quota."""
+        """Return `largest_file` if the volume is known to fill before the quota is reached, else None."""
         return self.largest_file if quota and self.ends_before(quota) else None
 
     @property
@@ -102,11 +109,11 @@ class Disk:
         return self.measured and self.wal > 0 and self.free < SEGMENT and not has_spare
 
     def is_nearly_full(self, quota: int | None) -> bool:
-        """Whether a person should make room."""
+        """Return whether a person should free space on the volume, or enlarge it."""
         return self.lacks_segment or (self.usage > NEARLY_FULL and self.ends_before(quota))
 
     def copy_of(self, in_use: int) -> int:
-        """Return what a defragmentation writes for so many bytes in use."""
+        """Return the size of the copy that a defragmentation writes for `in_use` bytes of data."""
         return disk_need(self.status.db_size, in_use, self.size).copy
 
     @property
@@ -116,7 +123,7 @@ class Disk:
 
     @property
     def shortage(self) -> str:
-        """What is free, and whether the log needs more than that."""
+        """A phrase that gives the free space, and the size of a segment if the log has no room for one."""
         segment = f", and a new segment of its log needs {format_size(SEGMENT)}"
         return f"{self}{segment if self.lacks_segment else ''}"
 
@@ -129,20 +136,20 @@ class Disk:
 
 
 def with_sizes(files: tuple[tuple[str, int], ...]) -> str:
-    """Name these files, each with its size."""
+    """Return the paths of these files as a phrase, each with its size."""
     return " and ".join(f"{path} ({format_size(size)})" for path, size in files)
 
 
 def disk_of(
     volumes: Volumes, status: MemberStatus | None, metrics: MemberMetrics | None = None
 ) -> Disk | None:
-    """Return a member's disk as it is now; None if that is not known, or the file exceeds the stated size."""
+    """Return a member's disk as it is now; None if it is unknown, or if the file exceeds the stated size."""
     if status is None:
         return None
     if size := volumes.volume_size:
         wal = disk_need(status.db_size, 0, size, wal_size(status, metrics)).wal
         free = size - status.db_size - wal
         return Disk(status, metrics, free, wal) if free >= 0 else None
-    if volumes.measure_disk and (found := volumes.measure_disk(status)):
-        return Disk(status, metrics, found.free, found.wal, True, found.leftovers)
+    if volumes.measure_disk and (measured := volumes.measure_disk(status)):
+        return Disk(status, metrics, measured.free, measured.wal, True, measured.leftovers)
     return None

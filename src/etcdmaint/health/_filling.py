@@ -1,7 +1,8 @@
-"""When etcd is full, given the compaction that runs: one rule for `diagnose` and quota protection. Pure.
+"""Predicts when etcd is full, given how much history is kept. `diagnose` and quota protection use it. Pure.
 
 Live data grows without end. History levels off at its rate times the seconds that are kept just before a
-compaction frees its pages. Sizes are bytes of the file, and rates are bytes a second.
+compaction frees its pages: 1 MiB/s, kept for 600 s, levels off at 600 MiB. Sizes are bytes of the file, and
+rates are bytes a second.
 """
 
 from __future__ import annotations
@@ -17,19 +18,23 @@ def seconds_until_full(
     history: float = 0.0,
     kept: float = math.inf,
 ) -> float:
-    """Return when `room` is used up; infinity if never.
+    """Return the seconds until `room` is used up; infinity if never.
 
-    `history` is there already, and is no part of `room`. `kept` is infinite where nothing compacts.
+    `history` is in the file already, and is no part of `room`. `kept` is the seconds of history that are kept;
+    infinite where nothing compacts.
     """
-    room, live_rate, history_rate = max(room, 0), max(live_rate, 0), max(history_rate, 0)
+    room = max(room, 0)
+    live_rate = max(live_rate, 0)
+    history_rate = max(history_rate, 0)
     if not live_rate + history_rate:
         return math.inf
-    rising = max(kept - history / history_rate, 0) if history_rate else math.inf
-    if (seconds := room / (live_rate + history_rate)) <= rising:
+    until_history_is_level = max(kept - history / history_rate, 0) if history_rate else math.inf
+    if (seconds := room / (live_rate + history_rate)) <= until_history_is_level:
         return seconds
-    return (room - rising * history_rate) / live_rate if live_rate else math.inf
+    # From then on, only live data grows.
+    return (room - until_history_is_level * history_rate) / live_rate if live_rate else math.inf
 
 
 def seconds_that_fit(space: float, history_rate: float) -> float:
-    """Return how many seconds of history `space` holds: the most that may be `kept`."""
+    """Return how many seconds of history fit into `space` bytes."""
     return space / history_rate if history_rate > 0 else math.inf

@@ -1,4 +1,4 @@
-"""Whether a kubeconfig leads to the Kubernetes cluster that stores its objects in an etcd."""
+"""Names the answers to: does a kubeconfig lead to the Kubernetes cluster that uses this etcd?"""
 
 from __future__ import annotations
 
@@ -6,7 +6,7 @@ from enum import StrEnum
 
 
 class ClusterIdentity(StrEnum):
-    """Whose cluster a kubeconfig leads to. `kube/cluster_identity.py` has the proof."""
+    """Whether a kubeconfig's cluster is the etcd's own. `kube/cluster_identity.py` finds that out."""
 
     OWN = "own"
     ANOTHER = "another"
@@ -19,5 +19,5 @@ ANOTHER_UID = "Namespace kube-system has another UID there: it is another API se
 
 def identity_of(unproven_reason: str) -> ClusterIdentity:
     """Turn the answer of `kube.cluster_identity.unproven_reason` into a value."""
-    known = {"": ClusterIdentity.OWN, ANOTHER_UID: ClusterIdentity.ANOTHER}
-    return known.get(unproven_reason, ClusterIdentity.UNKNOWN)
+    by_reason = {"": ClusterIdentity.OWN, ANOTHER_UID: ClusterIdentity.ANOTHER}
+    return by_reason.get(unproven_reason, ClusterIdentity.UNKNOWN)

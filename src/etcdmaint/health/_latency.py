@@ -1,7 +1,8 @@
-"""Judges the histograms of a member's disk and network. What is recent decides where there is enough of it.
+"""Judges a member's latency histograms of disk and network, for the checks in `performance`. Pure.
 
-Limits come from etcd's FAQ (a 99th percentile of 10 ms for fsync, 25 ms for a commit), from its default
-heartbeat, and from the alerts in its contrib/mixin. Pure.
+*Recent* operations are those between two scrapes. They decide if there are enough of them; otherwise all
+operations since the member's start do. Limits come from etcd's FAQ (a 99th percentile of 10 ms for fsync, 25 ms
+for a commit), from its default heartbeat, and from the alerts in its contrib/mixin.
 """
 
 from __future__ import annotations
@@ -23,7 +24,11 @@ _RECOVERED = 240.0
 
 @dataclass(frozen=True, slots=True)
 class Slowness:
-    """The `figure` by which a member is slow, or was. Its mean is the limit times `excess`."""
+    """How slow a member is, or was if `is_over`.
+
+    `figure` describes the measurement. `excess` is its mean divided by the limit. `others` names further
+    members that are slow.
+    """
 
     member: str
     figure: str
@@ -39,7 +44,7 @@ class Slowness:
 
 @dataclass(frozen=True, slots=True)
 class Latency:
-    """One kind of operation, and its limits in seconds."""
+    """One kind of operation, and its limits in seconds. `what` names the operations in messages."""
 
     name: CheckName
     histogram: Callable[[MemberMetrics], Durations | None]
@@ -48,11 +53,11 @@ class Latency:
     urgent_limit: float
 
     def check(self, survey: Survey) -> Check:
-        """Judge every member."""
+        """Return the result of this kind's check for all members."""
         return of_each(self.name, survey, self._judge)
 
     def slowness(self, member: Readings) -> Slowness | None:
-        """Return how slow a member is, or None if it is not."""
+        """Return how slow a member is or was; None if it is not slow, or has recovered long enough ago."""
         total, recent = self._measured(member)
         if total is None:
             return None
@@ -60,30 +65,39 @@ class Latency:
             return self._slow(member, recent, member.recently)
         if not _exceeds(total, self.limit) or (recent and member.seconds >= _RECOVERED):
             return None
-        found = self._slow(member, total, member.since_start)
+        # Only the operations since the start are slow. It remains to decide whether that is over.
+        slowness_since_start = self._slow(member, total, member.since_start)
         if recent:
+            # It is over if at most 1 % of the recent ones were slow. If they are few, their mean must be low
+            # too.
             is_quick = recent.count >= _ENOUGH or recent.seconds <= self.limit * recent.count
             is_over = is_quick and 100 * recent.slower_than(self.limit) <= recent.count
         else:
             # An idle disk, or peers between two probes, show only what is usual for them.
-            is_over = bool(member.seconds) and not _mostly(total, self.limit)
-        return replace(found, urgent=False, is_over=True) if is_over else found
+            is_over = bool(member.seconds) and not _is_mostly_slow(total, self.limit)
+        return (
+            replace(slowness_since_start, urgent=False, is_over=True)
+            if is_over
+            else slowness_since_start
+        )
 
-    def _slow(self, member: Readings, found: Durations, when: str) -> Slowness:
-        urgent = _mostly(found, self.limit) or _exceeds(found, self.urgent_limit)
-        excess = found.seconds / found.count / self.limit
-        return Slowness(member.name, self._describe(found, when), excess, urgent)
+    def _slow(self, member: Readings, durations: Durations, when: str) -> Slowness:
+        urgent = _is_mostly_slow(durations, self.limit) or _exceeds(durations, self.urgent_limit)
+        excess = durations.seconds / durations.count / self.limit
+        return Slowness(member.name, self._describe(durations, when), excess, urgent)
 
     def _measured(self, member: Readings) -> tuple[Durations | None, Durations | None]:
-        """All operations and the recent ones; None where there are none."""
-        total, before = self.histogram(member.now), self.histogram(member.before)
+        """Return the histograms of all operations and of the recent ones; None for an empty one."""
+        total = self.histogram(member.now)
+        before = self.histogram(member.before)
         if total is None or total.count <= 0:
             return None, None
         return total, total.since(before) if before and total.count > before.count else None
 
-    def _describe(self, found: Durations, when: str) -> str:
-        mean, slow = 1000 * found.seconds / found.count, found.slower_than(self.limit)
-        text = f"{when}, {found.count} {self.what} took {mean:.1f} ms on average"
+    def _describe(self, durations: Durations, when: str) -> str:
+        mean = 1000 * durations.seconds / durations.count
+        slow = durations.slower_than(self.limit)
+        text = f"{when}, {durations.count} {self.what} took {mean:.1f} ms on average"
         return f"{text}, at least {slow} of them over {1000 * self.limit:g} ms" if slow else text
 
     def _judge(self, member: Readings) -> Check | None:
@@ -109,20 +123,25 @@ PEERS = Latency(
 
 def slowest_disk(survey: Survey) -> Slowness | None:
     """Return the worst figure of any member's disk. One that is slow now goes before one that was."""
-    every = (kind.slowness(each) for each in readings(survey) for kind in (FSYNC, COMMIT))
-    if not (found := [each for each in every if each]):
+    candidates = (kind.slowness(each) for each in readings(survey) for kind in (FSYNC, COMMIT))
+    if not (slow_disks := [each for each in candidates if each]):
         return None
-    worst = max(found, key=lambda each: (not each.is_over, each.urgent, each.excess))
-    others = {each.member for each in found if not each.is_over} - {worst.member}
+    worst = max(slow_disks, key=lambda each: (not each.is_over, each.urgent, each.excess))
+    others = {each.member for each in slow_disks if not each.is_over} - {worst.member}
     return replace(worst, others=tuple(sorted(others)))
 
 
-def _exceeds(found: Durations, limit: float) -> bool:
-    """Whether the 99th percentile is above the limit. Buckets double, so the mean counts too."""
-    slow = found.slower_than(limit)
-    return (slow >= _ENOUGH and 100 * slow > found.count) or _mostly(found, limit)
+def _exceeds(durations: Durations, limit: float) -> bool:
+    """Return whether the 99th percentile is above the limit. Buckets are coarse, so the mean counts too."""
+    slow = durations.slower_than(limit)
+    return (slow >= _ENOUGH and 100 * slow > durations.count) or _is_mostly_slow(durations, limit)
 
 
-def _mostly(found: Durations, limit: float) -> bool:
-    slow = found.slower_than(limit / 2)
-    return slow >= _ENOUGH and 2 * slow > found.count and found.seconds > limit * found.count
+def _is_mostly_slow(durations: Durations, limit: float) -> bool:
+    """Return whether the mean is above the limit, and most operations took over half of the limit."""
+    slow = durations.slower_than(limit / 2)
+    return (
+        slow >= _ENOUGH
+        and 2 * slow > durations.count
+        and durations.seconds > limit * durations.count
+    )

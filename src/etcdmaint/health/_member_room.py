@@ -1,4 +1,7 @@
-"""The one reading of a member's quota and disk. All sizes are in bytes."""
+"""Finds a member's quota and disk, in the same way for all callers. All sizes are in bytes.
+
+A *stated* quota is one that the user has given. It applies only if the member reports none.
+"""
 
 from __future__ import annotations
 
@@ -18,17 +21,19 @@ class StatedQuotas(Protocol):
 
     @property
     def quota_bytes(self) -> int | None:
-        """That of each member."""
+        """The quota that is stated for all members."""
 
     @property
     def desired(self) -> tuple[DesiredMember, ...] | None:
-        """Members that may have their own."""
+        """The expected members, each of which may have a stated quota of its own."""
 
 
 def stated_quota(stated: StatedQuotas, member_id: int, name: str) -> int | None:
     """Return the quota that is stated for this member, or else for all."""
-    own = (each.quota_bytes for each in stated.desired or () if each.means(member_id, name))
-    return next(own, None) or stated.quota_bytes
+    member_quotas = (
+        each.quota_bytes for each in stated.desired or () if each.means(member_id, name)
+    )
+    return next(member_quotas, None) or stated.quota_bytes
 
 
 def quota_of(status: MemberStatus | None, metrics: MemberMetrics | None, stated: int | None) -> int:
@@ -46,7 +51,7 @@ async def read_quota(
     stated: int | None,
     timeout: float | None = None,
 ) -> int:
-    """As `quota_of`. It reads /metrics only if the status has no quota, as before etcd 3.6.6."""
+    """Return `quota_of` the member. Reads /metrics only if the status has no quota, as before etcd 3.6.6."""
     metrics = None if status.db_size_quota else await cluster.metrics(member_id, timeout=timeout)
     return quota_of(status, metrics, stated)
 
@@ -59,18 +64,21 @@ class MemberDisk:
     disk: Disk
 
 
-def known_disks(volumes: Volumes, seen: Observation) -> tuple[MemberDisk, ...]:
+def known_disks(volumes: Volumes, observation: Observation) -> tuple[MemberDisk, ...]:
     """Return the disks of the members that have answered, where they are known."""
-    found = ((m, disk_of(volumes, seen.status(m.id), seen.metrics.get(m.id))) for m in seen.members)
-    return tuple(MemberDisk(member, disk) for member, disk in found if disk)
+    disks = (
+        (m, disk_of(volumes, observation.status(m.id), observation.metrics.get(m.id)))
+        for m in observation.members
+    )
+    return tuple(MemberDisk(member, disk) for member, disk in disks if disk)
 
 
 async def read_members(cluster: ClusterClient, timeout: float) -> Observation:
-    """Ask all members at once for their status and /metrics. Raises nothing for one that is silent."""
+    """Ask all members at once for their status and /metrics. Raises nothing for one that does not answer."""
     ids = [member.id for member in cluster.members]
-    statuses, pages = await asyncio.gather(
+    statuses, scrapes = await asyncio.gather(
         cluster.statuses(timeout),
         asyncio.gather(*(cluster.metrics(each, timeout=timeout) for each in ids)),
     )
-    metrics = dict(zip(ids, pages, strict=True))
+    metrics = dict(zip(ids, scrapes, strict=True))
     return Observation(members=cluster.members, statuses=statuses, metrics=metrics)

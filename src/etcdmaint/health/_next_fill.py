@@ -1,7 +1,8 @@
-"""The one rule for whether a member can bear one more fill of its quota. Pure.
+"""Decides whether each member has the disk and memory for one more fill of its quota. Pure.
 
-NOSPACE stops a writer before the raft log fills the disk or the memory, and no compaction shortens that log.
-So whatever lets the writer go on asks here first. All sizes are in bytes.
+A *fill* is the writes that etcd accepts until NOSPACE. That alarm stops a writer before the raft log fills the
+disk or the memory, and no compaction shortens that log: only a raft snapshot does. So whatever lets the writer
+go on (a rescue, an early compaction) asks here first. All sizes are in bytes.
 """
 
 from __future__ import annotations
@@ -26,13 +27,18 @@ from etcdmaint.health.room import disk_need
 from etcdmaint.health.versions import parse_version
 from etcdmaint.quantities import format_size
 
-# A host's memory is not known. One that bears a full etcd is taken to bear so much more of its log.
-_QUOTAS_IN_MEMORY, _LEAST_IN_MEMORY = 2, 4 << 30
+# A host's memory is not known. One that has enough for a full etcd is assumed to have enough for
+# this much more of its log: two quotas, and at least 4 GiB.
+_QUOTAS_IN_MEMORY = 2
+_LEAST_IN_MEMORY = 4 << 30
 
 
 @dataclass(frozen=True, slots=True)
 class Overload:
-    """What a member cannot bear. `why` begins with a verb, and has the member for its subject."""
+    """A member whose raft log could exhaust its disk, or its memory if `of_memory`.
+
+    `why` begins with a verb, and has the member for its subject.
+    """
 
     why: str
     of_memory: bool = False
@@ -40,15 +46,15 @@ class Overload:
 
 
 ANY_OVERLOAD = Overload("could fill its disk or memory with its raft log")
-"""Stands for one that another process has found."""
+"""Represents an overload that another process has found."""
 ANY_WRITER = "the client that fills etcd"
 
 
 @dataclass(frozen=True, slots=True)
 class NextFill:
-    """The `writes` that an action lets in until NOSPACE, of which `anyway` would come without it.
+    """The bytes of `writes` that an action admits until NOSPACE, of which `anyway` would come without it.
 
-    `copy` is what a rescue then writes beside the file. `goes_on`: the writer is known to be still at work.
+    `copy` is the second file that a rescue then writes. `goes_on`: the writer is known to be still writing.
     """
 
     writes: int
@@ -60,26 +66,34 @@ class NextFill:
 
     @classmethod
     def after_rescue(cls, quota: int, live: int = 0, *, goes_on: bool = False) -> NextFill:
-        """Without a size of the `live` data, writes and copy are together as large as they can be."""
+        """Return the fill that follows a rescue.
+
+        Without a size of the `live` data, writes and copy are together as large as they can be.
+        """
         copy = copy_of(live) if live else copy_of(quota) - quota
         return cls(max(0, quota - live), copy=copy, goes_on=goes_on)
 
 
 def copy_of(live: int) -> int:
-    """Return what a rescue writes for so much live data."""
+    """Return the size of the copy that a rescue's defragmentation writes for so much live data."""
     return disk_need(0, live, 0).copy
 
 
-def describe_overload(found: Overload, writer: str = ANY_WRITER, *, is_full: bool = True) -> str:
+def describe_overload(overload: Overload, writer: str = ANY_WRITER, *, is_full: bool = True) -> str:
     """Say why the writer may not go on, and what a person does. It continues a sentence."""
-    then = ". Then run `etcdmaint compact --interval=5s`, or `etcdmaint rescue` if etcd is full"
+    next_step = (
+        ". Then run `etcdmaint compact --interval=5s`, or `etcdmaint rescue` if etcd is full"
+    )
     if is_full:
-        then = ", and run `etcdmaint rescue`"
-    return f"with further writes, {found.member} {found.why}. Stop {writer}{then}"
+        next_step = ", and run `etcdmaint rescue`"
+    return f"with further writes, {overload.member} {overload.why}. Stop {writer}{next_step}"
 
 
 def keeps_log_in_memory(version: str) -> bool:
-    """Whether all entries since the last raft snapshot are in memory. From 3.6 on, only 5,000 are."""
+    """Return whether this release keeps all entries since the last raft snapshot in memory.
+
+    From 3.6 on, it keeps only 5,000. An unknown release counts as a new one.
+    """
     return (parse_version(version) or (3, 6)) < (3, 6)
 
 
@@ -88,54 +102,63 @@ def smallest_quota(quotas: Iterable[int | None]) -> int:
     return min((each for each in quotas if each and each > 0), default=0)
 
 
-def disks_of(volumes: Volumes, seen: Observation) -> dict[int, Disk]:
+def disks_of(volumes: Volumes, observation: Observation) -> dict[int, Disk]:
     """Return the members' disks that are known."""
-    ids = (each.id for each in seen.members)
-    return {i: disk for i in ids if (disk := disk_of(volumes, seen.status(i), seen.metrics.get(i)))}
+    ids = (each.id for each in observation.members)
+    return {
+        i: disk
+        for i in ids
+        if (disk := disk_of(volumes, observation.status(i), observation.metrics.get(i)))
+    }
 
 
 def first_overload(
-    volumes: Volumes, seen: Observation, quota: int, fill: NextFill
+    volumes: Volumes, observation: Observation, quota: int, fill: NextFill
 ) -> Overload | None:
-    """Return why any member cannot bear a fill. `quota` is the `smallest_quota`."""
-    return _first(seen, disks_of(volumes, seen), quota, fill)
+    """Return the overload of the first member, by name, that lacks disk or memory for the fill; or None.
+
+    `quota` is the `smallest_quota`.
+    """
+    return _first_overload(observation, disks_of(volumes, observation), quota, fill)
 
 
 def overload_by_one_reading(
-    seen: Observation, disks: Mapping[int, Disk], quota: int, *, whole_log: bool = False
+    observation: Observation, disks: Mapping[int, Disk], quota: int, *, whole_log: bool = False
 ) -> Overload | None:
-    """As `first_overload`, for a command that has not watched the members. NOSPACE alone lets in one quota.
+    """Return the first overload by a whole quota of writes, for a command that has not watched the members.
 
-    `whole_log`: as if each member still held all that it has logged.
+    NOSPACE alone admits one quota, so what is logged beyond that counts as admitted by protection. `whole_log`
+    assumes that each member still has all that it has logged.
     """
 
     def assume(log: RaftLog) -> RaftLog:
         log = RaftLog(log.logged, counted=log.logged) if whole_log else log
         return replace(log, let_in=max(0, log.counted - quota))
 
-    return _first(seen, disks, quota, NextFill(quota), assume)
+    return _first_overload(observation, disks, quota, NextFill(quota), assume)
 
 
-def _first(
-    seen: Observation,
+def _first_overload(
+    observation: Observation,
     disks: Mapping[int, Disk],
     quota: int,
     fill: NextFill,
     assume: Callable[[RaftLog], RaftLog] = lambda log: log,
 ) -> Overload | None:
-    for member in sorted(seen.members, key=str) if quota else ():
-        if status := seen.status(member.id):
-            metrics = seen.metrics.get(member.id)
+    """Return the first member's overload, with each log adjusted by `assume`. Without a quota, return None."""
+    for member in sorted(observation.members, key=str) if quota else ():
+        if status := observation.status(member.id):
+            metrics = observation.metrics.get(member.id)
             log = assume((metrics.log if metrics else None) or RaftLog())
-            if found := _overload(status, disks.get(member.id), log, quota, fill):
-                return replace(found, member=f"member {seen.name(member.id)}")
+            if overload := _overload(status, disks.get(member.id), log, quota, fill):
+                return replace(overload, member=f"member {observation.name(member.id)}")
     return None
 
 
 def overload_of(
     status: MemberStatus, disk: Disk, quota: int, writes: int, *, goes_on: bool = False
 ) -> Overload | None:
-    """Return why a member cannot bear the `writes` that fill its quota once more, or None."""
+    """Return the overload that one member gets from the `writes` that fill its quota once more, or None."""
     log = (disk.metrics.log if disk.metrics else None) or RaftLog()
     return _overload(
         status, disk, log, quota, NextFill(writes, goes_on=goes_on, is_early=not status.errors)
@@ -145,14 +168,15 @@ def overload_of(
 def _overload(
     status: MemberStatus, disk: Disk | None, log: RaftLog, quota: int, fill: NextFill
 ) -> Overload | None:
+    """Check one member's disk, if it is known, and then its memory."""
     if disk and _fills_volume(disk, _as_measured(disk, log), quota, fill):
         return Overload(
             f"could fill its volume of {format_size(disk.size)} with its write-ahead log"
         )
     limit = max(_QUOTAS_IN_MEMORY * quota, _LEAST_IN_MEMORY)
     # A snapshot frees the memory at once.
-    kept = min((log.let_in or 0) + fill.writes, _until_snapshot(log, fill))
-    if keeps_log_in_memory(status.version) and kept > limit:
+    in_memory = min((log.let_in or 0) + fill.writes, _until_snapshot(log, fill))
+    if keeps_log_in_memory(status.version) and in_memory > limit:
         why = (
             f"could keep over {format_size(limit)} more of its log in memory. "
             "Before 3.6, etcd frees that only after --snapshot-count requests"
@@ -161,57 +185,69 @@ def _overload(
     return None
 
 
-def _longest(log: RaftLog, fill: NextFill) -> float:
-    """An early compaction lets in little, and the next one asks again. A rescue needs more certainty."""
+def _longest_log(log: RaftLog, fill: NextFill) -> float:
+    """Return how long the log is predicted to get; infinity if that is unknown.
+
+    An early compaction admits little, and the next one asks again, so it may assume a default --snapshot-count.
+    A rescue relies only on the snapshots that were seen.
+    """
     return log.forecast.assumed if fill.is_early else log.forecast.seen
 
 
 def _until_snapshot(log: RaftLog, fill: NextFill) -> float:
-    longest = _longest(log, fill)
+    """Return the predicted size of the log at the next raft snapshot; infinity if that is unknown."""
+    longest = _longest_log(log, fill)
     return longest - log.forecast.until_purged if longest < math.inf else longest
 
 
 def _as_measured(disk: Disk, log: RaftLog) -> RaftLog:
-    """Correct a count by the segments that lie on the disk."""
+    """Return the log's count, corrected by the segments that were measured on the disk."""
     if not disk.measured:
         return log
     if not disk.wal:
         return RaftLog()  # It is on another volume.
     on_disk = disk.wal - OPEN_SEGMENTS * SEGMENT
     if disk.piles_up and on_disk > log.at_most + log.released + SEGMENT:
-        is_foreseen = on_disk <= log.forecast.assumed + SEGMENT
-        return RaftLog(counted=on_disk, forecast=log.forecast if is_foreseen else LogForecast())
+        # The disk has more than was counted. Keep the forecast only if it covers that much.
+        is_predicted = on_disk <= log.forecast.assumed + SEGMENT
+        return RaftLog(counted=on_disk, forecast=log.forecast if is_predicted else LogForecast())
     counted = min(log.at_most, on_disk + SEGMENT)
     return replace(log, counted=counted, unplaced=0, released=min(log.released, on_disk))
 
 
 def _fills_volume(disk: Disk, log: RaftLog, quota: int, fill: NextFill) -> bool:
-    assumed, longest = log.forecast.assumed, _longest(log, fill)
+    """Return whether the file and the log could fill the volume during this fill."""
+    assumed = log.forecast.assumed
+    longest = _longest_log(log, fill)
     expected = log.at_most if assumed == math.inf else min(assumed, log.at_most + fill.writes)
     if not (log.piled_up or expected > STEADY_LOG):
-        # Most bursts end. If the member seems not to fit as it is, the size is wrong or the log is elsewhere.
+        # The log stays within the segments that etcd keeps anyway. Most bursts end, so only a writer that
+        # goes on counts. If the member seems not to fit as it is, the size is wrong or the log is elsewhere.
         now, then = (disk.taken_when_full(quota, writes) for writes in (0, fill.writes))
         return fill.goes_on and now <= disk.size < then
 
-    def taken(writes: float) -> float:
+    def disk_needed(writes: float) -> float:
+        """Return the bytes of a full file and the log, after so many bytes of further writes."""
         now = log.counted + log.released
         grown = max(log.at_most + writes, now + min(writes, log.forecast.until_purged))
-        kept = max(now, min(grown, longest))
-        return max(quota, disk.status.db_size) + OPEN_SEGMENTS * SEGMENT + kept
+        log_size = max(now, min(grown, longest))
+        return max(quota, disk.status.db_size) + OPEN_SEGMENTS * SEGMENT + log_size
 
     # A file system keeps some of a volume.
     room = disk.size - disk_need(0, 0, disk.size).reserve
-    if taken(math.inf) <= room:
+    if disk_needed(math.inf) <= room:
         return False
     if fill.is_early:
-        # Where NOSPACE does not come in time, a hold only lets the file grow too.
-        least = min(log.counted + fill.anyway, _until_snapshot(log, fill)) - SEGMENT
-        wal = max(OPEN_SEGMENTS * SEGMENT + least, min(disk.wal, STEADY_SEGMENTS * SEGMENT))
+        # An overload puts protection on hold. If the volume fills before NOSPACE comes, that stops no
+        # writer, and only lets the file grow too.
+        log_anyway = min(log.counted + fill.anyway, _until_snapshot(log, fill)) - SEGMENT
+        wal = max(OPEN_SEGMENTS * SEGMENT + log_anyway, min(disk.wal, STEADY_SEGMENTS * SEGMENT))
         ends_before_quota = quota + wal > disk.size
         # Early compaction keeps the file nearly full. Half of the reserve has to do then.
         file = max(disk.status.db_size, int(NEARLY_FULL * quota))
         fits_as_it_is = file + OPEN_SEGMENTS * SEGMENT + longest <= (room + disk.size) / 2
-        if ends_before_quota or (fits_as_it_is and taken(fill.anyway) > room):
+        if ends_before_quota or (fits_as_it_is and disk_needed(fill.anyway) > room):
             return False
-    can_be_rescued = taken(fill.anyway) + fill.copy <= disk.size
-    return taken(fill.writes) + fill.copy * can_be_rescued > room
+    # Room for the rescue's copy is required only if there would be such room without the action.
+    can_be_rescued = disk_needed(fill.anyway) + fill.copy <= disk.size
+    return disk_needed(fill.writes) + fill.copy * can_be_rescued > room

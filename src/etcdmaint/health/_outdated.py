@@ -1,4 +1,4 @@
-"""Tells from the members' statuses whether an earlier reading of their /metrics is outdated. Pure."""
+"""Decides from the members' statuses whether the last scrape of their /metrics is outdated. Pure."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from etcdmaint.health._compacted import compacted_revision_in, needs_compactor
 from etcdmaint.health.result import Check, CheckName, CheckResult
 from etcdmaint.health.survey import Survey
 
-# The size in use also falls by a few pages between two commits.
+# A fall below this share counts as a compaction. The size in use also falls by a few pages between two commits.
 _IN_USE_AFTER_COMPACTION: Final = 0.95
 
 
@@ -24,7 +24,7 @@ def may_have_restarted(before: MemberStatus | None, status: MemberStatus) -> boo
 def is_scrape_outdated(
     before: Survey, checks: Sequence[Check], survey: Survey, *, was_compacted: bool
 ) -> bool:
-    """Whether a restart, a defragmentation or a compaction has overtaken the scrape of `before`.
+    """Return whether a restart, a defragmentation or a compaction has outdated the scrape of `before`.
 
     `checks` are those of `before`. `was_compacted`: the caller knows of a compaction since.
     """
@@ -38,7 +38,10 @@ def is_scrape_outdated(
 
 
 def _awaits_compaction(survey: Survey, checks: Sequence[Check]) -> bool:
-    """Whether a compaction changes what is said. One of many does not, so a burst costs no scrapes."""
+    """Return whether a compaction could change what is reported.
+
+    On an etcd that is compacted regularly it cannot, so a burst of compactions costs no scrapes.
+    """
     if needs_compactor(survey.compacted, checks, api_server=False):
         return True
     has_passed = any(

@@ -1,4 +1,4 @@
-"""How many pages of etcd's file some values take. Pure."""
+"""Estimates how many bytes of etcd's file a sequence of values takes, by packing them into pages. Pure."""
 
 from __future__ import annotations
 
@@ -30,39 +30,45 @@ class Packer:
         self._items = 0
 
     def add(self, size: int) -> None:
-        """A revision whose key and value have so many bytes together."""
+        """Add a revision whose key and value have `size` bytes together."""
         item = size + _ITEM
         if self._items >= _LEAST_ITEMS and self._size + item > _FILLED:
             self._pages += -(-self._size // PAGE)
-            self._size, self._items = _PAGE_HEADER + item, 1
+            self._size = _PAGE_HEADER + item
+            self._items = 1
         else:
             self._size += item
             self._items += 1
 
     def add_all(self, sizes: Iterable[int]) -> None:
         """Do what `add` does for each size, in half the time."""
-        filled, items = self._size, self._items
+        filled = self._size
+        items = self._items
         for size in sizes:
             item = size + _ITEM
             if filled + item > _FILLED and items >= _LEAST_ITEMS:
                 self._pages += -(-filled // PAGE)
-                filled, items = _PAGE_HEADER + item, 1
+                filled = _PAGE_HEADER + item
+                items = 1
             else:
                 filled += item
                 items += 1
-        self._size, self._items = filled, items
+        self._size = filled
+        self._items = items
 
     @staticmethod
     def bytes_of(size: int, count: int) -> int:
         """Return the `bytes` of so many revisions of one size, without adding each."""
         item = size + _ITEM
         in_leaf = max((_FILLED - _PAGE_HEADER) // item, _LEAST_ITEMS)
-        leaves, rest = divmod(count, in_leaf)
-        full, last = (-(-(_PAGE_HEADER + items * item) // PAGE) for items in (in_leaf, rest))
-        return (leaves * full + (last if rest else 0)) * PAGE
+        leaves, in_last_leaf = divmod(count, in_leaf)
+        full, last = (
+            -(-(_PAGE_HEADER + items * item) // PAGE) for items in (in_leaf, in_last_leaf)
+        )
+        return (leaves * full + (last if in_last_leaf else 0)) * PAGE
 
     @property
     def bytes(self) -> int:
-        """Of the file, so far."""
+        """The size of the pages that the added revisions take."""
         last = -(-self._size // PAGE) if self._items else 0
         return (self._pages + last) * PAGE

@@ -1,7 +1,8 @@
-"""Keeps the counts of the raft logs in etcd, so that they outlast a process.
+"""Stores the counts of the members' raft logs in a key of etcd, so that another process can continue them.
 
-The members' own counters tell what was logged after a count, so one write serves until the next raft snapshot.
-The key has a lease, and goes by itself once nothing protects the cluster.
+A *count* is a `LogCheckpoint`: how much a member has logged since its last raft snapshot. The members' own
+counters show what was logged after a count, so one write serves until the next raft snapshot. The key has a
+lease, and expires once nothing protects the cluster.
 """
 
 from __future__ import annotations
@@ -22,7 +23,7 @@ from etcdmaint.health.observation import Observation
 
 LOG_KEY: Final = b"etcdmaint.io/raft-log"
 TTL: Final = 3600
-"""Seconds."""
+"""Seconds of the key's lease."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -35,7 +36,7 @@ class StoredCounts:
 
 
 async def load_counts(client: MemberClient, counters: LogCounters, timeout: float) -> StoredCounts:
-    """Have the counters go on from the stored counts. Raises EtcdError."""
+    """Read the stored counts, offer each to its member's counter, and return them. Raises EtcdError."""
     for key in (await client.range(LOG_KEY, serializable=True, timeout=timeout)).kvs:
         counts = _decode(key.value)
         for member_id in counts.keys() & counters.keys():
@@ -44,24 +45,24 @@ async def load_counts(client: MemberClient, counters: LogCounters, timeout: floa
     return StoredCounts()
 
 
-def with_counts(seen: Observation, counters: LogCounters) -> Observation:
+def with_counts(observation: Observation, counters: LogCounters) -> Observation:
     """Return the observation with the logs as they are counted now."""
-    pages = {
-        member_id: replace(page, log=counters[member_id].log)
-        for member_id, page in seen.metrics.items()
-        if page and member_id in counters
+    updated = {
+        member_id: replace(metrics, log=counters[member_id].log)
+        for member_id, metrics in observation.metrics.items()
+        if metrics and member_id in counters
     }
-    return replace(seen, metrics={**seen.metrics, **pages})
+    return replace(observation, metrics={**observation.metrics, **updated})
 
 
 async def with_stored_counts(
-    seen: Observation, client: MemberClient, counters: LogCounters, timeout: float
+    observation: Observation, client: MemberClient, counters: LogCounters, timeout: float
 ) -> Observation:
-    """As `with_counts`, after loading the stored ones if they can be read."""
+    """Load the stored counts if they can be read, and return the observation with the resulting logs."""
     if counters:
         with suppress(EtcdError):
             await load_counts(client, counters, timeout)
-    return with_counts(seen, counters)
+    return with_counts(observation, counters)
 
 
 async def store_counts(
@@ -71,18 +72,21 @@ async def store_counts(
     stored: StoredCounts,
     timeout: float,
 ) -> None:
-    """Write our counts if the `stored` ones would mislead a successor. Raises EtcdError."""
-    # 0.7.0 would take a size of 0 for entries of one byte.
+    """Write our counts if the `stored` ones would mislead a successor. Raises EtcdError.
+
+    Nothing is written if the key has changed since it was read.
+    """
+    # etcdmaint 0.7.0 would take a size of 0 for entries of one byte.
     ours = {i: count for i, count in ours.items() if count.pace.size}
     if not any(_is_news(count, stored.counts.get(i)) for i, count in ours.items()):
         return
     # Another process may have a later reading.
-    kept = {
+    theirs = {
         i: count
         for i, count in stored.counts.items()
         if i in members and (i not in ours or _is_later(count, ours[i]))
     }
-    by_name = {format_id(i): asdict(count) for i, count in (ours | kept).items()}
+    by_name = {format_id(i): asdict(count) for i, count in (ours | theirs).items()}
     value = json.dumps({"v": 1, "members": by_name}, separators=(",", ":")).encode()
     lease = stored.lease or (await client.lease_grant(TTL, timeout=timeout))[0]
     unchanged = Compare.mod_revision(LOG_KEY, stored.revision)
@@ -90,10 +94,12 @@ async def store_counts(
 
 
 def _is_later(count: LogCheckpoint, other: LogCheckpoint) -> bool:
+    """Return whether `count` is a later reading of the same etcd process than `other`."""
     return count.is_of(other.reading) and count.reading.logged > other.reading.logged
 
 
 def _is_news(count: LogCheckpoint, stored: LogCheckpoint | None) -> bool:
+    """Return whether `count` has something that a successor cannot derive from the `stored` one."""
     if stored is None or not stored.is_of(count.reading):
         return max(count.reading.logged, count.counted) >= SEGMENT
     if _is_later(stored, count):
@@ -106,16 +112,16 @@ def _is_news(count: LogCheckpoint, stored: LogCheckpoint | None) -> bool:
 
 
 def _decode(value: bytes) -> dict[int, LogCheckpoint]:
-    """Return no counts for another format, or a damaged value."""
+    """Parse the key's value. Return no counts for another format, or a damaged value."""
     with suppress(
         ArithmeticError, AttributeError, LookupError, RecursionError, TypeError, ValueError
     ):
-        if (found := json.loads(value))["v"] == 1:
-            return {int(name, 16): _count(each) for name, each in found["members"].items()}
+        if (document := json.loads(value))["v"] == 1:
+            return {int(name, 16): _parse_count(each) for name, each in document["members"].items()}
     return {}
 
 
-def _count(fields: dict[str, Any]) -> LogCheckpoint:
+def _parse_count(fields: dict[str, Any]) -> LogCheckpoint:
     interval = fields.pop("interval")
     return LogCheckpoint(
         LogReading(**_numbers(fields.pop("reading"))),
@@ -126,6 +132,7 @@ def _count(fields: dict[str, Any]) -> LogCheckpoint:
 
 
 def _numbers(fields: dict[str, Any]) -> dict[str, int]:
+    """Convert the fields to integers, without those that are None. Raises ValueError if one is out of range."""
     numbers = {name: int(value) for name, value in fields.items() if value is not None}
     if not all(0 <= each < 2**63 for each in numbers.values()):
         raise ValueError

@@ -1,4 +1,7 @@
-"""Checks whether the cluster serves reads and writes, with the same data on every member. Pure."""
+"""Checks whether the cluster serves reads and writes, with the same data on every member. Pure.
+
+`checks.run_checks` calls each function that takes a `Survey`.
+"""
 
 from __future__ import annotations
 
@@ -27,7 +30,7 @@ class ArmedAlarm:
 
     @property
     def owner(self) -> str:
-        """For whom it is armed."""
+        """The name of the member for which the alarm is armed, as a phrase for messages."""
         if not self.member_id:
             return "the cluster"
         return self.member or f"{self.member_id:016x}, which is not in the member list"
@@ -36,46 +39,47 @@ class ArmedAlarm:
 def armed_alarms(seen: Observation) -> tuple[ArmedAlarm, ...]:
     """Return every alarm. One that outlives its member still stops all writes."""
     names = {member.id: seen.name(member.id) for member in seen.members}
-    found = (ArmedAlarm(a.kind, a.member_id, names.get(a.member_id)) for a in seen.alarms)
-    return tuple(sorted(found, key=lambda each: (each.alarm, each.owner)))
+    armed = (ArmedAlarm(a.kind, a.member_id, names.get(a.member_id)) for a in seen.alarms)
+    return tuple(sorted(armed, key=lambda each: (each.alarm, each.owner)))
 
 
 def same_data(survey: Survey) -> Check:
-    """All members and all given endpoints are one cluster at one revision."""
+    """Check that all members and all given endpoints are one cluster at one revision."""
     return _compared(
         CheckName.SAME_DATA, survey.data, "all endpoints are one cluster at one revision"
     )
 
 
 def same_hashes(survey: Survey) -> Check:
-    """All members have the same HashKV at one revision."""
+    """Check that all members have the same HashKV at one revision."""
     return _compared(
         CheckName.SAME_HASHES, survey.hashes, "no member's hash differs from another's"
     )
 
 
 def api_server_cache(survey: Survey) -> Check:
-    """The API server has cached nothing that etcd does not have."""
+    """Check that the API server has cached nothing that etcd does not have."""
     passed = "the API server's cache is not ahead of etcd"
     check = _compared(CheckName.API_SERVER_CACHE, survey.cache, passed)
     return replace(check, identity=survey.cache.identity)
 
 
-def _compared(check: CheckName, found: Comparison, passed: str) -> Check:
-    if found.differences:
-        return check.failed("; ".join(each.message for each in found.differences))
-    return check.not_checked(found.unchecked) if found.unchecked else check.passed(passed)
+def _compared(check: CheckName, comparison: Comparison, passed: str) -> Check:
+    """Turn a comparison into a check's result. `passed` is the message if it has passed."""
+    if comparison.differences:
+        return check.failed("; ".join(each.message for each in comparison.differences))
+    return check.not_checked(comparison.unchecked) if comparison.unchecked else check.passed(passed)
 
 
 def quorum(survey: Survey) -> Check:
-    """A linearizable read is answered."""
+    """Check that a linearizable read is answered."""
     if survey.has_quorum:
         return CheckName.QUORUM.passed("a linearizable read is answered")
     return CheckName.QUORUM.failed(f"no linearizable read is answered: {survey.read_error}")
 
 
 def alarms(survey: Survey) -> Check:
-    """No alarm is armed. Any member that has a leader knows them all."""
+    """Check that no alarm is armed. Any member that has a leader knows them all."""
     check = CheckName.ALARMS
     if armed := armed_alarms(survey.observation):
         return check.failed("; ".join(f"{each.alarm} is armed for {each.owner}" for each in armed))
@@ -85,14 +89,16 @@ def alarms(survey: Survey) -> Check:
 
 
 def members(survey: Survey) -> Check:
-    """Every member answers."""
-    seen, faults, urgent = survey.observation, [], False
+    """Check that every member answers. A member that is being defragmented is no urgent failure."""
+    observation = survey.observation
+    faults = []
+    urgent = False
     for member in survey.silent:
-        metrics = seen.metrics.get(member.id)
+        metrics = observation.metrics.get(member.id)
         if metrics and metrics.defrag_inflight:
             faults.append(f"{member} is being defragmented")
         else:
-            error = seen.statuses.get(member.id)
+            error = observation.statuses.get(member.id)
             faults.append(f"{member} gives no status: {error}")
             if metrics is None and may_be_blocked(error):
                 faults[-1] += " (without its /metrics, a defragmentation looks the same)"
@@ -100,21 +106,23 @@ def members(survey: Survey) -> Check:
     if faults:
         return CheckName.MEMBERS.failed("; ".join(faults), urgent=urgent)
     return CheckName.MEMBERS.passed(
-        format_count(len(seen.members), "member answers", "members answer")
+        format_count(len(observation.members), "member answers", "members answer")
     )
 
 
 def leader(survey: Survey) -> Check:
-    """The voters agree on one leader in one term."""
-    seen = survey.observation
-    if any(seen.voices()):
-        for _, why in leadership_objections(seen):
+    """Check that the voters agree on one leader in one term."""
+    observation = survey.observation
+    if any(observation.voices()):
+        for _, why in leadership_objections(observation):
             return CheckName.LEADER.failed(why)
-    return CheckName.LEADER.unless_missing(survey.unmeasured, f"{seen.name(seen.leader)} leads")
+    return CheckName.LEADER.unless_missing(
+        survey.unmeasured, f"{observation.name(observation.leader)} leads"
+    )
 
 
 def raft_lag(survey: Survey) -> Check:
-    """No member has applied much less than is committed."""
+    """Check that no member has applied much less than is committed, or has stopped applying."""
     committed = max((status.raft_index for _, _, status in survey.answers()), default=0)
     behind = [
         f"{name} is {lag} raft entries behind"
@@ -128,7 +136,10 @@ def raft_lag(survey: Survey) -> Check:
 
 
 def _stuck(survey: Survey) -> Iterator[str]:
-    """With few writes, a member that has stopped is few entries behind: time shows it."""
+    """Yield a message for each member that has not yet applied what another had at the earlier scrape.
+
+    With few writes, a member that has stopped is only a few entries behind, so the lag does not show it.
+    """
     seconds = survey.latest.at - survey.earlier.at
     earlier = (each.proposals_applied or 0 for each in survey.earlier.members.values() if each)
     reached = max(earlier, default=0) if seconds >= _STUCK_SECONDS else 0
@@ -139,8 +150,10 @@ def _stuck(survey: Survey) -> Iterator[str]:
 
 
 def space(survey: Survey) -> Check:
-    """No member's file is near its quota, and no volume that ends before the quota is nearly full."""
-    check, full, unknown = CheckName.SPACE, [], []
+    """Check that no member's file is near its quota, and that no volume is about to fill first."""
+    check = CheckName.SPACE
+    full = []
+    unknown = []
     for member_id, name, status in survey.answers():
         if (quota := survey.quota(member_id)) is None:
             unknown.append(name)

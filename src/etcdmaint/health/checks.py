@@ -43,9 +43,10 @@ _CHECKS = (
 def run_checks(survey: Survey, *, of_same_metrics: Sequence[Check] = ()) -> tuple[Check, ...]:
     """Return the result of every check, the gravest first.
 
-    `of_same_metrics` is the result for a survey with the same scrapes and members, which are not judged again.
+    `of_same_metrics` is an earlier result for a survey with the same scrapes and members. The checks that
+    read nothing else are copied from it.
     """
     return tuple(
-        of_same_metrics[at] if of_same_metrics and check in _OF_METRICS else check(survey)
-        for at, check in enumerate(_CHECKS)
+        of_same_metrics[position] if of_same_metrics and check in _OF_METRICS else check(survey)
+        for position, check in enumerate(_CHECKS)
     )

@@ -19,53 +19,53 @@ from etcdmaint.quantities import format_part, format_size
 
 
 def same_quota(survey: Survey) -> Check:
-    """All members have the same quota: the smallest one stops the writes of all."""
+    """Check that all members have the same quota: the smallest one stops the writes of all."""
     check = CheckName.SAME_QUOTA
     if len(survey.measurable) > 1:
         # One quota that the user gave for all does not show that they are the same.
         survey = replace(survey, quota_bytes=None)
     quotas = {name: survey.quota(member_id) for member_id, name, _ in survey.answers()}
-    known = {name: max(quota, 0) for name, quota in quotas.items() if quota}
-    told = ", ".join(
-        f"{name} has {format_size(size) if size else 'none'}" for name, size in known.items()
+    known_quotas = {name: max(quota, 0) for name, quota in quotas.items() if quota}
+    listing = ", ".join(
+        f"{name} has {format_size(size) if size else 'none'}" for name, size in known_quotas.items()
     )
-    if len(set(known.values())) > 1:
-        return check.failed(f"the quotas differ: {told}")
-    if unknown := [name for name in quotas if name not in known]:
+    if len(set(known_quotas.values())) > 1:
+        return check.failed(f"the quotas differ: {listing}")
+    if unknown := [name for name in quotas if name not in known_quotas]:
         return check.not_checked(f"the quota of {', '.join(unknown)} is not known")
-    return check.unless_missing(survey.unmeasured, told)
+    return check.unless_missing(survey.unmeasured, listing)
 
 
 def same_release(survey: Survey) -> Check:
-    """All members run the same release. Different patch releases are not urgent."""
+    """Check that all members run the same release. Different patch releases are not urgent."""
     check = CheckName.SAME_RELEASE
     releases = {name: status.version for _, name, status in survey.answers()}
-    told = ", ".join(f"{name} runs {release}" for name, release in releases.items())
+    listing = ", ".join(f"{name} runs {release}" for name, release in releases.items())
     if len(set(releases.values())) > 1:
-        lines = {tuple(release.split(".")[:2]) for release in releases.values()}
-        return check.failed(f"the releases differ: {told}", urgent=len(lines) > 1)
+        minor_releases = {tuple(release.split(".")[:2]) for release in releases.values()}
+        return check.failed(f"the releases differ: {listing}", urgent=len(minor_releases) > 1)
     if any(status.downgrade_enabled for _, _, status in survey.answers()):
-        return check.failed(f"a downgrade was enabled and has not ended: {told}", urgent=False)
-    return check.unless_missing(survey.unmeasured, told)
+        return check.failed(f"a downgrade was enabled and has not ended: {listing}", urgent=False)
+    return check.unless_missing(survey.unmeasured, listing)
 
 
 def known_defects(survey: Survey) -> Check:
-    """No member runs a release with a defect that `versions` lists."""
+    """Check that no member runs a release with a defect that `versions` lists."""
     check = CheckName.KNOWN_DEFECTS
     releases = sorted({status.version for _, _, status in survey.answers()})
-    found = [hazard for each in releases if parse_version(each) for hazard in find_hazards(each)]
-    number = len(survey.observation.voters)
-    losses = [text for each in releases for text in find_data_defects(each, voters=number)]
-    if found or losses:
-        urgent = bool(losses) or any(action is Action.REFUSE for action, _ in found)
-        return check.failed(". ".join(losses + [text for _, text in found]), urgent=urgent)
+    hazards = [hazard for each in releases if parse_version(each) for hazard in find_hazards(each)]
+    voter_count = len(survey.observation.voters)
+    losses = [text for each in releases for text in find_data_defects(each, voters=voter_count)]
+    if hazards or losses:
+        urgent = bool(losses) or any(action is Action.REFUSE for action, _ in hazards)
+        return check.failed(". ".join(losses + [text for _, text in hazards]), urgent=urgent)
     if not all(map(parse_version, releases)):
         return check.not_checked("a member's release has no version number")
     return check.unless_missing(survey.unmeasured, f"none is listed for {', '.join(releases)}")
 
 
 def compaction(survey: Survey) -> Check:
-    """Something compacts the history."""
+    """Check that something compacts the history, by /metrics if possible and else by reads."""
     metrics = [each for each in survey.latest.members.values() if each]
     compacted = survey.compacted_revision
     if compacted is None:
@@ -75,19 +75,21 @@ def compaction(survey: Survey) -> Check:
         return judge_by_reads(survey.compacted, revision)
     if compacted is None or revision is None:
         return CheckName.COMPACTION.not_checked("no member told how far history is compacted")
-    seen_at = max((each.last_compaction or 0 for each in metrics), default=0)
-    seen_at = seen_at or _compacted_after(survey, compacted)
-    last = seen_at or _uncompacted_since(survey, compacted)
+    compacted_at = max((each.last_compaction or 0 for each in metrics), default=0)
+    compacted_at = compacted_at or _compacted_after(survey, compacted)
+    idle_since = compacted_at or _uncompacted_since(survey, compacted)
     keys = max((each.keys or 0 for each in metrics), default=0)
     if survey.compacted:
         gap = survey.compaction_gap
-        check = judge_by_metrics(survey.compacted, revision, survey.latest.at, last, keys, gap)
+        check = judge_by_metrics(
+            survey.compacted, revision, survey.latest.at, idle_since, keys, gap
+        )
     else:
-        idle = survey.latest.at - last if last else None
+        idle = survey.latest.at - idle_since if idle_since else None
         check = judge_history(
             revision - max(compacted, 0), idle, never_compacted=compacted <= 0, keys=keys
         )
-    if compacted <= 0 or seen_at or (survey.compacted and survey.compacted.advanced):
+    if compacted <= 0 or compacted_at or (survey.compacted and survey.compacted.advanced):
         return check
     return before_any_seen(check, revision - compacted)
 
@@ -99,32 +101,35 @@ def _compacted_after(survey: Survey, compacted: int) -> float:
 
 
 def _uncompacted_since(survey: Survey, compacted: int) -> float:
-    """Stand in for the time of the last compaction where no member tells it; 0 if nothing can."""
-    # A restart forgets the time: then there was none since the oldest start. etcd 3.4 never tells it.
-    telling = (
+    """Return a time since which nothing was compacted, for members that report no such time; 0 if unknown."""
+    # A restart forgets the time: then there was none since the oldest start. etcd 3.4 never reports it.
+    usable_metrics = (
         survey.latest.members.get(member_id)
         for member_id, _, status in survey.answers()
         if compacted <= 0 or (parse_version(status.version) or ()) >= (3, 5)
     )
-    return min((each.process_start for each in telling if each and each.process_start), default=0)
+    return min(
+        (each.process_start for each in usable_metrics if each and each.process_start), default=0
+    )
 
 
 def judge_compaction(kept: int, idle: float | None, *, never: bool, keys: int = 0) -> Check:
-    """Judge `kept` revisions after at least `idle` seconds without a compaction.
+    """Return the check Compaction for `kept` revisions, after at least `idle` seconds without a compaction.
 
-    The revisions that have created the `keys` are no history.
+    If etcd was `never` compacted, the revisions that created its `keys` do not count as history.
     """
     return judge_history(kept, idle, never_compacted=never, keys=keys)
 
 
 def voters(survey: Survey) -> Check:
-    """Every member adds to the failures that the cluster survives."""
-    check, seen = CheckName.VOTERS, survey.observation
-    number = len(seen.voters)
-    vote = format_part(number, len(seen.members), "member", "votes", "vote")
-    text = f"{vote}, and {(number - 1) // 2 or 'none'} may fail"
-    if learners := sorted(str(member) for member in seen.members if member.is_learner):
+    """Check that every member adds to the failures that the cluster survives: no learner, no even number."""
+    check = CheckName.VOTERS
+    observation = survey.observation
+    voter_count = len(observation.voters)
+    vote = format_part(voter_count, len(observation.members), "member", "votes", "vote")
+    text = f"{vote}, and {(voter_count - 1) // 2 or 'none'} may fail"
+    if learners := sorted(str(member) for member in observation.members if member.is_learner):
         return check.failed(f"{text}: learner {', '.join(learners)} is not promoted", urgent=False)
-    if number % 2 == 0:
+    if voter_count % 2 == 0:
         return check.failed(f"{text}: no more than with one voter less", urgent=False)
     return check.passed(text)

@@ -1,4 +1,4 @@
-"""Checks that the members are one cluster and hold the same data.
+"""Checks that the members are one cluster and store the same data.
 
 Status is not atomic, and a healthy member may lag, so only what raft rules out counts as a difference:
 a linearizable read that is behind one that was answered before it began, or two answers for one revision.
@@ -83,7 +83,7 @@ class MembersDiffer(ClusterNotHealthy):
 
 @dataclass(slots=True, eq=False)
 class Replica:
-    """A voter, or with `member_id` 0 a given endpoint that is no member's own address."""
+    """One party of a comparison: a voter, or (`member_id` 0) a given endpoint that is no member's address."""
 
     name: str
     client: MemberClient
@@ -101,9 +101,9 @@ async def compare_members(
 ) -> Comparison:
     """Compare the voters and all given endpoints, except the members in `skip`. Raises no EtcdError.
 
-    `leaderless` are those of `skip` that answer, but see no leader.
-    A member that is silent for `timeout` seconds is not asked again. Revisions cost two reads of one key.
-    `thorough` also compares member lists and the number of keys, for which each member walks its index.
+    `leaderless` are those of `skip` that answer, but see no leader. A member that does not answer within
+    `timeout` seconds is not asked again. Revisions cost two reads of one key. `thorough` also compares member
+    lists and the number of keys, for which each member walks its index.
     """
     voters = [member for member in cluster.members if not member.is_learner]
     others = [Replica(str(each.endpoint), each) for each in cluster.other_endpoints(skip)]
@@ -122,6 +122,7 @@ async def compare_members(
             reads.unchecked.append(str(error))
     reads.replicas += others
     if first := await reads.compare(thorough=thorough):
+        # The difference must show again in one of two further comparisons.
         for _ in range(2):
             if again := await reads.compare(thorough=True):
                 return Comparison((again,), "; ".join(reads.unchecked))
@@ -137,13 +138,13 @@ async def require_same_data(
     names: Mapping[int, str] | None = None,
     thorough: bool = True,
 ) -> Comparison:
-    """Compare as `compare_members` before a change, and raise MembersDiffer. "Not checked" passes."""
-    found = await compare_members(
+    """Call `compare_members` before a change, and raise MembersDiffer on a difference. "Not checked" passes."""
+    comparison = await compare_members(
         cluster, timeout=timeout, skip=skip, names=names, thorough=thorough
     )
-    if found.differences:
-        raise MembersDiffer(found.differences[0])
-    return found
+    if comparison.differences:
+        raise MembersDiffer(comparison.differences[0])
+    return comparison
 
 
 def difference_of(
@@ -154,7 +155,10 @@ def difference_of(
     show: Callable[[T], object] = str,
     agree: Callable[[T, T], bool] = operator.eq,
 ) -> Difference | None:
-    """Describe the answers if any two of them disagree; `voters` is how many the cluster has."""
+    """Return a Difference if any two answers disagree, else None. It names the minority, if there is one.
+
+    `what` names the compared thing in the message. `voters` is how many the cluster has.
+    """
     if all(agree(one, other) for one in answers.values() for other in answers.values()):
         return None
     members = {replica: answer for replica, answer in answers.items() if replica.member_id}
@@ -163,12 +167,14 @@ def difference_of(
         for replica, answer in members.items()
         if 2 * sum(agree(answer, other) for other in members.values()) <= voters
     ]
-    told = ", ".join(sorted(f"{each.name} has {show(answer)}" for each, answer in answers.items()))
+    listing = ", ".join(
+        sorted(f"{each.name} has {show(answer)}" for each, answer in answers.items())
+    )
     if not 0 < 2 * len(minority) < len(members):
-        return Difference(MEMBERS_DIFFER, f"the members differ in {what}: {told}")
+        return Difference(MEMBERS_DIFFER, f"the members differ in {what}: {listing}")
     who = " and ".join(sorted(replica.name for replica in minority))
     verb = "differs" if len(minority) == 1 else "differ"
-    message = f"{who} {verb} from the other members in {what}: {told}"
+    message = f"{who} {verb} from the other members in {what}: {listing}"
     return Difference(MEMBERS_DIFFER, message, tuple(sorted(r.member_id for r in minority)))
 
 
@@ -186,22 +192,27 @@ class _Reads:
         first = await self._ask(self._read)
         if len(first) < 2:
             return None
-        clusters = {replica: format_id(found.header.cluster_id) for replica, found in first.items()}
+        clusters = {
+            replica: format_id(result.header.cluster_id) for replica, result in first.items()
+        }
         if mixed := difference_of(clusters, "their cluster ID", voters=self._voters):
             return replace(mixed, reason=MIXED_CLUSTERS)
-        revisions = {replica: found.header.revision for replica, found in first.items()}
+        revisions = {replica: result.header.revision for replica, result in first.items()}
         behind = await self._revisions(revisions)
         if not thorough:
             return behind
         return await self._member_lists() or behind or await self._keys(min(revisions.values()))
 
     async def _revisions(self, first: Mapping[Replica, int]) -> Difference | None:
-        """Every second read begins after all first ones have ended, so it cannot be behind any."""
+        """Read again if the `first` revisions differ, and return a difference if a replica is still behind.
+
+        Every second read begins after all first ones have ended, so in one cluster it cannot be behind any.
+        """
         if len(set(first.values())) == 1:
             return None
         second = await self._ask(self._read)
         return difference_of(
-            {each: (first[each], found.header.revision) for each, found in second.items()},
+            {each: (first[each], result.header.revision) for each, result in second.items()},
             "the revision of a linearizable read",
             voters=self._voters,
             show=lambda span: span[1],
@@ -212,8 +223,8 @@ class _Reads:
         """Find parts that each have a quorum of their own, as after --force-new-cluster."""
 
         async def listed(client: MemberClient) -> list[str]:
-            found = await client.member_list(linearizable=False, timeout=self._timeout)
-            return sorted(format_id(member.id) for member in found.members)
+            response = await client.member_list(linearizable=False, timeout=self._timeout)
+            return sorted(format_id(member.id) for member in response.members)
 
         first = await self._ask(listed)
         split = difference_of(first, "their member list", voters=self._voters, show="+".join)
@@ -227,21 +238,21 @@ class _Reads:
     async def _keys(self, revision: int) -> Difference | None:
         """Compare keys at a revision that all have reached."""
 
-        async def written(key: bytes, client: MemberClient) -> int:
-            found = await client.range(key, revision=revision, timeout=self._timeout)
-            return found.kvs[0].mod_revision if found.kvs else 0
+        async def last_write(key: bytes, client: MemberClient) -> int:
+            result = await client.range(key, revision=revision, timeout=self._timeout)
+            return result.kvs[0].mod_revision if result.kvs else 0
 
         async def count(client: MemberClient) -> int:
-            found = await client.range(
+            result = await client.range(
                 b"\0", b"\0", revision=revision, count_only=True, timeout=self._timeout
             )
-            return found.count
+            return result.count
 
         for key in _RECENT_KEYS:
-            answers = await self._ask(partial(written, key))
+            answers = await self._ask(partial(last_write, key))
             what = f"the last write of {key.decode()} up to revision {revision}"
-            if found := difference_of(answers, what, voters=self._voters):
-                return found
+            if difference := difference_of(answers, what, voters=self._voters):
+                return difference
         what = f"the number of keys at revision {revision}"
         return difference_of(await self._ask(count), what, voters=self._voters)
 
@@ -249,6 +260,7 @@ class _Reads:
         return await client.range(LOCK_KEY, timeout=self._timeout)
 
     async def _ask(self, question: Callable[[MemberClient], Awaitable[T]]) -> dict[Replica, T]:
+        """Ask all replicas at once, and return the answers. A replica that fails is not asked again."""
         answers: dict[Replica, T] = {}
 
         async def ask(replica: Replica) -> None:

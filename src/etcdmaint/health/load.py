@@ -1,7 +1,8 @@
-"""Names what clients ask of a member, by its own metrics. Pure.
+"""Describes what clients ask of a member, by the member's own metrics. Pure.
 
 A load is no fault: a large cluster has much of each kind. It is named only as the likely cause of a symptom
-that `health.symptoms` has found.
+that `health.symptoms` has found. Each kind has a threshold from which it stands out, and some have an estimate
+of their memory.
 """
 
 from __future__ import annotations
@@ -16,21 +17,32 @@ from etcdmaint.health._next_fill import keeps_log_in_memory
 from etcdmaint.health.readings import Readings
 from etcdmaint.quantities import format_count, format_size, rough_duration
 
-_KIB, _MIB = 1 << 10, 1 << 20
+_KIB = 1 << 10
+_MIB = 1 << 20
 # kube-apiserver opens one stream for each resource. etcd's watch benchmark has 17 KB for a connection,
 # 18 KB for a stream and 350 bytes for a watcher; Go's collector lets the heap grow to twice that.
-_MANY_STREAMS, _STREAM_BYTES = 2_000, 70 * _KIB
-_MANY_WATCHERS, _WATCHER_BYTES = 10_000, 700
-_MANY_CONNECTIONS, _CONNECTION_BYTES = 2_000, 34 * _KIB
-_MANY_LEASES, _LEASE_BYTES = 50_000, 700
-# A second.
-_MUCH_SENT, _MANY_EVENTS, _MANY_REQUESTS, _MANY_LOGINS = 10 * _MIB, 10_000, 1_000, 5
-_MANY_EXPIRED, _MANY_DELETED = 100, 1_000
+_MANY_STREAMS = 2_000
+_STREAM_BYTES = 70 * _KIB
+_MANY_WATCHERS = 10_000
+_WATCHER_BYTES = 700
+_MANY_CONNECTIONS = 2_000
+_CONNECTION_BYTES = 34 * _KIB
+_MANY_LEASES = 50_000
+_LEASE_BYTES = 700
+# These thresholds are rates, for each second.
+_MUCH_SENT = 10 * _MIB
+_MANY_EVENTS = 10_000
+_MANY_REQUESTS = 1_000
+_MANY_LOGINS = 5
+_MANY_EXPIRED = 100
+_MANY_DELETED = 1_000
 _LARGE_ANSWER = _MIB
 # An answer is decoded, encoded and buffered, the heap grows to twice that, and Go gives it back slowly.
-_COPIES, _LINGER_SECONDS = 6, 30
+_COPIES = 6
+_LINGER_SECONDS = 30
 # --snapshot-count before etcd 3.6, and the entries that are kept for followers that lag.
-_SNAPSHOT_COUNT, _KEPT_ENTRIES = 100_000, 5_000
+_SNAPSHOT_COUNT = 100_000
+_KEPT_ENTRIES = 5_000
 _USUAL_ENTRY = 4 * _KIB
 _READS = ("Range", "RangeStream")
 
@@ -63,7 +75,9 @@ class Load:
 class Traffic:
     """What a member has done between two readings, or else since its start.
 
-    Where etcd `misses_calls`, there were at least these `requests`, and at most so many `reads`.
+    `when` names that time in words. `requests` counts calls by gRPC method, and `applying` has the seconds
+    spent on each kind of operation. If etcd does not count every call (`misses_calls`), `requests` are lower
+    bounds, and `reads` is an upper bound.
     """
 
     when: str
@@ -88,17 +102,18 @@ class Traffic:
         return max(counted, self.ranges) if self.misses_calls else counted
 
     def at_most(self, count: int) -> str:
-        """Word a count that includes the `reads`."""
+        """Format a count that includes the `reads`, with "at most" if it is only a bound."""
         return f"at most {count}" if self.misses_calls else str(count)
 
     def at_least(self, count: int) -> str:
-        """Word a count of `requests`."""
+        """Format a count of `requests`, with "at least" if it is only a bound."""
         return f"at least {count}" if self.misses_calls else str(count)
 
 
 def traffic_of(member: Readings) -> Traffic:
-    """Subtract the earlier counters from the latest."""
-    now, before = member.now.load, member.before.load
+    """Return a member's traffic: its latest counters minus the earlier ones."""
+    now = member.now.load
+    before = member.before.load
 
     def added(latest: int | None, earlier: int | None) -> int:
         return max((latest or 0) - (earlier or 0), 0)
@@ -133,17 +148,22 @@ def raft_log_bytes(member: Readings, *, usual: bool = False) -> int:
     entries = min(
         max(now.puts or 0, now.proposals_applied or 0), _KEPT_ENTRIES + keeps_all * _SNAPSHOT_COUNT
     )
+    # Go's collector lets the heap grow to twice the live data.
     return 2 * entries * (min(entry, _USUAL_ENTRY) if usual else entry)
 
 
 def loads_of(member: Readings) -> list[Load]:
     """Return the loads that stand out."""
-    return [*_held(member), *_served(traffic_of(member), member)]
+    return [*_resident_loads(member), *_traffic_loads(traffic_of(member), member)]
 
 
-def _held(member: Readings) -> Iterator[Load]:
-    now, before = member.now.load, member.before.load
-    watchers, streams, files = now.watchers or 0, now.watch_streams or 0, now.open_files or 0
+def _resident_loads(member: Readings) -> Iterator[Load]:
+    """Yield the loads that a member keeps in memory: watches, connections, leases and a large raft log."""
+    now = member.now.load
+    before = member.before.load
+    watchers = now.watchers or 0
+    streams = now.watch_streams or 0
+    files = now.open_files or 0
     if streams >= _MANY_STREAMS or watchers >= _MANY_WATCHERS:
         text = f"{watchers} watchers on {streams} watch streams"
         if before.watchers is not None and watchers > before.watchers:
@@ -161,26 +181,31 @@ def _held(member: Readings) -> Iterator[Load]:
         yield Load(LoadKind.RAFT_LOG, text, log)
 
 
-def _served(traffic: Traffic, member: Readings) -> Iterator[Load]:
-    seconds, when, sent = traffic.seconds, traffic.when, traffic.sent_bytes
-    lingering = min(_LINGER_SECONDS / seconds, 1)
+def _traffic_loads(traffic: Traffic, member: Readings) -> Iterator[Load]:
+    """Yield the loads that stand out in the traffic: reads, events, logins, deletions and requests."""
+    seconds = traffic.seconds
+    when = traffic.when
+    sent = traffic.sent_bytes
+    # Only what was sent in the last 30 s is assumed to be still in memory.
+    share_in_memory = min(_LINGER_SECONDS / seconds, 1)
     # etcd counts all bytes together. Each event is taken to be as large as the average write, and each
     # snapshot as the file.
-    watched = traffic.events * (member.now.put_bytes or 0) // (member.now.puts or 1)
-    answers = max(sent - watched - traffic.snapshots * (member.now.file_bytes or 0), 0)
-    answer = answers // traffic.reads if traffic.reads else 0
-    often = answers >= _MUCH_SENT * seconds and 10 * answer >= _LARGE_ANSWER
-    if often or (answer >= _LARGE_ANSWER and answers >= _MUCH_SENT):
+    event_bytes = traffic.events * (member.now.put_bytes or 0) // (member.now.puts or 1)
+    read_bytes = max(sent - event_bytes - traffic.snapshots * (member.now.file_bytes or 0), 0)
+    bytes_per_read = read_bytes // traffic.reads if traffic.reads else 0
+    is_sustained = read_bytes >= _MUCH_SENT * seconds and 10 * bytes_per_read >= _LARGE_ANSWER
+    if is_sustained or (bytes_per_read >= _LARGE_ANSWER and read_bytes >= _MUCH_SENT):
         what = "large reads or a backup" if traffic.misses_calls else "large reads"
         reads = traffic.at_most(traffic.reads)
         text = f"{what}: it sent {format_size(sent)} for {reads} range requests {when}"
-        yield Load(LoadKind.READS, text, round(_COPIES * answers * lingering))
-    if traffic.events >= _MANY_EVENTS * seconds or min(watched, sent) >= _MUCH_SENT * seconds:
+        yield Load(LoadKind.READS, text, round(_COPIES * read_bytes * share_in_memory))
+    if traffic.events >= _MANY_EVENTS * seconds or min(event_bytes, sent) >= _MUCH_SENT * seconds:
         text = f"{traffic.events} events for {member.now.load.watchers} watchers {when}"
-        yield Load(LoadKind.EVENTS, text, round(min(watched, sent) * lingering))
+        yield Load(LoadKind.EVENTS, text, round(min(event_bytes, sent) * share_in_memory))
     if (logins := traffic.requests["Authenticate"]) >= _MANY_LOGINS * seconds:
         yield Load(LoadKind.LOGINS, f"{traffic.at_least(logins)} logins {when}")
-    deleted, revoking = traffic.deletions, traffic.applying.get("LeaseRevoke", 0)
+    deleted = traffic.deletions
+    revoking = traffic.applying.get("LeaseRevoke", 0)
     if traffic.ended_leases >= _MANY_EXPIRED * seconds or 10 * revoking > seconds:
         text = f"{traffic.ended_leases} leases ended, among {deleted} deletions {when}"
         yield Load(LoadKind.LEASES, text)
@@ -191,6 +216,7 @@ def _served(traffic: Traffic, member: Readings) -> Iterator[Load]:
 
 
 def _by_method(traffic: Traffic) -> str:
+    """Describe the number of requests, with the three most frequent methods."""
     methods = ", ".join(f"{count} {method}" for method, count in traffic.requests.most_common(3))
     total = traffic.at_least(traffic.requests.total())
     return f"{total} requests" + (f" ({methods})" if methods else "")

@@ -1,4 +1,7 @@
-"""What was found of an etcd cluster: its members, and whether it is reachable and healthy. Pure."""
+"""Turns a survey of an etcd cluster into a `Measurement`: its members, conditions and checks. Pure.
+
+The operator reports it in its metrics, and in the status of an EtcdConnection.
+"""
 
 from __future__ import annotations
 
@@ -25,9 +28,10 @@ from etcdmaint.quantities import format_count
 
 @dataclass(slots=True)
 class Measurement:
-    """What was found of a cluster; `cluster_id` None where no member could be asked.
+    """The state of a cluster at one time. `cluster_id` is None if no member could be asked.
 
-    `revision`: the newest that a member has, 0 for none. `alarms`: those that are armed, for whichever member.
+    `revision` is the newest that a member has; 0 if none answered. `alarms` has the kinds that are armed for
+    any member.
     """
 
     reachable: Condition
@@ -44,17 +48,17 @@ class Measurement:
     outdated: tuple[str, ...] | None = None
     """The given endpoints that lead to no member; None where that is not known."""
     volume_usage: Mapping[int, float] = field(default_factory=dict)
-    """By member ID, the share that is taken of each volume that ends before the quota."""
+    """By member ID, the share that is taken of each volume that fills before the quota is reached."""
     volume_limit: int | None = None
     """The size of the file at which the first of them is full."""
     restored: bool = False
-    """Whether the measurement before this one was of another history."""
+    """Whether etcd was restored since the previous measurement."""
     earliest_revision: int = 0
     """Any lower revision was measured before a restore."""
     reads_fail: bool = False
-    """Whether a linearizable read was tried in vain."""
+    """Whether a linearizable read was tried and failed."""
     flood: FloodSource | None = None
-    """The source of the flood that `protected` tells of."""
+    """The source of the flood that `protected` reports."""
 
     @property
     def checks_passed(self) -> Condition:
@@ -78,7 +82,7 @@ class Measurement:
 
 
 def unreachable(error: EtcdmaintError) -> Measurement:
-    """No member could be asked."""
+    """Return the measurement of a cluster in which no member could be asked."""
     return Measurement(
         Condition(False, error.reason, str(error)),
         Condition(None, "NotMeasured", f"No member could be asked: {error}"),
@@ -93,16 +97,19 @@ def measured(
     defragmenting: Collection[int] = (),
     probe_error: EtcdmaintError | None = None,
 ) -> Measurement:
-    """Make sense of one Status a member; `quota_bytes` is used where a member does not say.
+    """Return the measurement for an observation. `quota_bytes` applies to members that report no quota.
 
-    `defragmenting`: members that do not answer because they defragment. `probe_error`: why no
+    `defragmenting` are the members that do not answer because they defragment. `probe_error` is why no
     linearizable read was answered (H2).
     """
     busy = dict.fromkeys(defragmenting, MemberMetrics(defrag_inflight=1))
-    seen = replace(observation, metrics={**observation.metrics, **busy})
+    with_busy = replace(observation, metrics={**observation.metrics, **busy})
     return measurement_of(
         Survey(
-            cluster_id=cluster_id, observation=seen, read_error=probe_error, quota_bytes=quota_bytes
+            cluster_id=cluster_id,
+            observation=with_busy,
+            read_error=probe_error,
+            quota_bytes=quota_bytes,
         )
     )
 
@@ -111,11 +118,13 @@ def measurement_of(survey: Survey, *, of_same_metrics: Sequence[Check] = ()) -> 
     """Return the conditions, the members and the checks of a survey; `of_same_metrics` as in `run_checks`."""
     observation = survey.observation
     defragmenting = [
-        each for each, told in observation.metrics.items() if told and told.defrag_inflight
+        each for each, metrics in observation.metrics.items() if metrics and metrics.defrag_inflight
     ]
     answers = [observation.status(member.id) for member in observation.members]
-    first = {i: disk for i, disk in survey.disks.items() if disk.ends_before(survey.quota(i))}
-    limits = (disk.limit(survey.quota(i)) for i, disk in first.items())
+    limiting_disks = {
+        i: disk for i, disk in survey.disks.items() if disk.ends_before(survey.quota(i))
+    }
+    limits = (disk.limit(survey.quota(i)) for i, disk in limiting_disks.items())
     return Measurement(
         reachable=_reachable(observation, defragmenting, survey.read_error),
         healthy=_healthy(survey),
@@ -127,7 +136,7 @@ def measurement_of(survey: Survey, *, of_same_metrics: Sequence[Check] = ()) -> 
         revision=max((answer.header.revision for answer in answers if answer), default=0),
         earliest_revision=min(map(earliest_revision, answers_in(observation)), default=0),
         alarms=frozenset(alarm.kind for alarm in observation.alarms),
-        volume_usage={member_id: disk.usage for member_id, disk in first.items()},
+        volume_usage={member_id: disk.usage for member_id, disk in limiting_disks.items()},
         volume_limit=min(filter(None, limits), default=None),
         reads_fail=survey.read_error is not None,
     )
@@ -136,17 +145,18 @@ def measurement_of(survey: Survey, *, of_same_metrics: Sequence[Check] = ()) -> 
 def _reachable(
     observation: Observation, defragmenting: Collection[int], probe_error: EtcdmaintError | None
 ) -> Condition:
-    silent = {
+    """Return the condition Reachable. A member that is being defragmented does not make it false."""
+    faults = {
         member_id: fault
         for member_id, fault in observation.statuses.items()
         if isinstance(fault, EtcdError) and member_id not in defragmenting
     }
-    if silent:
-        told = []
-        for member_id, fault in silent.items():
+    if faults:
+        messages = []
+        for member_id, fault in faults.items():
             name = observation.name(member_id)
-            told.append(str(fault) if name in str(fault) else f"member {name}: {fault}")
-        return Condition(False, next(iter(silent.values())).reason, "; ".join(told))
+            messages.append(str(fault) if name in str(fault) else f"member {name}: {fault}")
+        return Condition(False, next(iter(faults.values())).reason, "; ".join(messages))
     if probe_error is not None:
         return _no_read(probe_error)
     message = format_count(len(observation.members), "member answers.", "members answer.")
@@ -158,6 +168,7 @@ def _no_read(error: EtcdmaintError) -> Condition:
 
 
 def _healthy(survey: Survey) -> Condition:
+    """Return the condition Healthy, with the first reason against it."""
     for difference in survey.data.differences:
         # Not its message, whose revisions change with every write.
         names = ", ".join(map(survey.observation.name, difference.member_ids)) or "no majority"
@@ -179,6 +190,7 @@ def _healthy(survey: Survey) -> Condition:
 
 
 def _row(member: Member, observation: Observation, quota: int | None) -> ConnectionMember:
+    """Return a member's entry for the status. It has no role or sizes if the member did not answer."""
     status = observation.status(member.id)
     row = ConnectionMember(
         member_id=member.id,

@@ -1,7 +1,8 @@
-"""May the cluster be touched now? Judged from what etcd itself says, not from Kubernetes objects.
+"""The health check that decides whether a member may be defragmented now.
 
-Under NOSPACE every Pod of an etcd is NotReady, so a gate on readiness would refuse exactly the clusters
-that need help (D10). `observe` looks, `judge` decides; the decision is pure.
+`observe` asks the members, and `judge` decides without any request. It goes by what etcd itself says, not by
+Kubernetes objects: under NOSPACE every Pod of an etcd is NotReady, so a check of readiness would refuse exactly
+the clusters that need help (D10).
 """
 
 from __future__ import annotations
@@ -26,10 +27,10 @@ from etcdmaint.health._defragmenting import DEFRAGMENTING, find_defragmenting, w
 from etcdmaint.quantities import format_count, format_part
 
 START_LAG = 1000
-"""Raft entries that a voter may be behind when a member's turn begins (D14)."""
+"""Raft entries that a voter may be behind when a member's defragmentation begins (D14)."""
 
 SETTLED_LAG = 100
-"""… and between two turns."""
+"""Raft entries that a voter may be behind between the defragmentations of two members."""
 
 _ALARM = re.compile(r"(?:memberID:(\d+))?\s*alarm:(\w+)")
 
@@ -54,16 +55,16 @@ class Observation:
 
     @property
     def voters(self) -> tuple[Member, ...]:
-        """All but the learners."""
+        """The members that are no learners."""
         return tuple(member for member in self.members if not member.is_learner)
 
     def status(self, member_id: int) -> MemberStatus | None:
-        """What the member said, None when it did not answer."""
+        """Return the member's status; None if it did not answer."""
         status = self.statuses.get(member_id)
         return status if isinstance(status, MemberStatus) else None
 
     def voices(self) -> Iterator[tuple[str, MemberStatus]]:
-        """The voters that have answered, each with its name."""
+        """Yield the name and the status of each voter that has answered."""
         for member in self.voters:
             if (status := self.status(member.id)) is not None:
                 yield self.name(member.id), status
@@ -77,14 +78,14 @@ class Observation:
     @property
     def alarms(self) -> frozenset[Alarm]:
         """Every armed alarm that any member names (D15). Member ID 0: etcd does not say whose."""
-        found = set()
+        armed = set()
         for member in self.members:
             status = self.status(member.id)
             for text in status.errors if status else ():
                 for match in _ALARM.finditer(text):
                     if match[2] in AlarmKind.__members__:
-                        found.add(Alarm(int(match[1] or 0), AlarmKind[match[2]]))
-        return frozenset(found)
+                        armed.add(Alarm(int(match[1] or 0), AlarmKind[match[2]]))
+        return frozenset(armed)
 
     @property
     def is_full(self) -> bool:
@@ -92,7 +93,7 @@ class Observation:
         return any(alarm.kind is AlarmKind.NOSPACE for alarm in self.alarms)
 
     def name(self, member_id: int) -> str:
-        """What people call the member."""
+        """Return the member's name for messages: the one in `names`, else etcd's, else its ID."""
         if member_id in self.names:
             return self.names[member_id]
         named = {member.id: member.name for member in (*self.members, *self.down)}
@@ -100,8 +101,8 @@ class Observation:
         if not name:
             return format_id(member_id)
         # A record has one row for each name, and etcd lets two members have the same.
-        twice = list(named.values()).count(name) > 1
-        return f"{name}-{format_id(member_id)}" if twice else name
+        is_ambiguous = list(named.values()).count(name) > 1
+        return f"{name}-{format_id(member_id)}" if is_ambiguous else name
 
 
 async def observe(
@@ -118,27 +119,31 @@ async def observe(
 
     Costs two Status RPCs a member, and one scrape of /metrics. Raises EtcdError when no member gives a
     member list; a member that does not answer is part of the observation, unless `accept_down` names it,
-    or `also_down` does when it is given the answers. `late_pages` has a longer `metrics_timeout` for some
-    members. It does not apply once a member tells of an error, such as NOSPACE.
+    or `also_down` does when it is given the answers. `late_pages` has a longer `metrics_timeout` for
+    members whose /metrics are slow. It does not apply once a member reports an error, such as NOSPACE.
     """
     await cluster.refresh()
     names = dict(names or {})
-    first = await cluster.statuses(timeout)
-    silent = {member_id for member_id, found in first.items() if isinstance(found, EtcdError)}
-    accept_down = {*accept_down, *(also_down(first) if also_down else ())}
-    down = tuple(m for m in cluster.members if m.id in silent and m.is_among(accept_down))
+    first_statuses = await cluster.statuses(timeout)
+    unanswered = {
+        member_id for member_id, answer in first_statuses.items() if isinstance(answer, EtcdError)
+    }
+    accept_down = {*accept_down, *(also_down(first_statuses) if also_down else ())}
+    down = tuple(m for m in cluster.members if m.id in unanswered and m.is_among(accept_down))
     members = tuple(member for member in cluster.members if member not in down)
-    incomplete = any(member.id in silent for member in members)
+    incomplete = any(member.id in unanswered for member in members)
     metrics: dict[int, MemberMetrics | None] = {}
     if incomplete or metrics_timeout is not None:
-        metrics.update(await find_defragmenting(cluster, first, metrics_timeout))
+        metrics.update(await find_defragmenting(cluster, first_statuses, metrics_timeout))
     if incomplete:
-        return Observation(members=members, statuses=first, metrics=metrics, names=names, down=down)
-    # Sampled in the first round: what a member has applied by the second one can only be compared in its
-    # favour if it really has it. Not "the leader's": in an election nobody might be it.
-    committed = [s.raft_index for s in first.values() if isinstance(s, MemberStatus)]
-    has_errors = any(s.errors for s in first.values() if isinstance(s, MemberStatus))
-    longer = {} if has_errors else late_pages or {}
+        return Observation(
+            members=members, statuses=first_statuses, metrics=metrics, names=names, down=down
+        )
+    # The committed index comes from the first poll and the applied indexes from the second, so writes in
+    # between do not look like lag. All members count, because during an election there may be no leader.
+    committed = [s.raft_index for s in first_statuses.values() if isinstance(s, MemberStatus)]
+    has_errors = any(s.errors for s in first_statuses.values() if isinstance(s, MemberStatus))
+    longer_timeouts = {} if has_errors else late_pages or {}
     busy: dict[int, EtcdError] = {}
 
     async def read_activity(member_id: int, seconds: float) -> None:
@@ -147,11 +152,11 @@ async def observe(
             busy[member_id] = error
 
     # These come first, so that the other answers do not grow old behind them.
-    if slow := [member.id for member in members if member.id in longer]:
-        await asyncio.gather(*(read_activity(each, longer[each]) for each in slow))
+    if slow := [member.id for member in members if member.id in longer_timeouts]:
+        await asyncio.gather(*(read_activity(each, longer_timeouts[each]) for each in slow))
     statuses = await cluster.statuses(timeout)
     if metrics_timeout is not None:
-        others = (member.id for member in members if member.id not in longer)
+        others = (member.id for member in members if member.id not in longer_timeouts)
         await asyncio.gather(*(read_activity(each, metrics_timeout) for each in others))
     return Observation(
         members=members,
@@ -167,7 +172,10 @@ async def observe(
 async def activity(
     cluster: ClusterClient, member_id: int, timeout: float, metrics_timeout: float
 ) -> tuple[MemberMetrics | None, EtcdError | None]:
-    """The member's metrics; where they do not tell, the error of a read of its backend (D16)."""
+    """Return the member's metrics, and the error of a read of its backend, if any.
+
+    That read is made only if the metrics do not say whether the member is being defragmented (D16).
+    """
     metrics = await cluster.metrics(member_id, timeout=metrics_timeout)
     if metrics is not None and metrics.defrag_inflight is not None:
         return metrics, None
@@ -189,7 +197,7 @@ async def _read_backend(cluster: ClusterClient, member_id: int, timeout: float) 
 
 
 Objections = Iterator[tuple[str, str]]
-"""Reasons with a sentence each; only the first one counts, so each check may rely on those before it."""
+"""Pairs of a reason and its message. Only the first one counts, so each check may rely on those before it."""
 
 
 def judge(
@@ -198,7 +206,7 @@ def judge(
     desired: Collection[DesiredMember] | None = None,
     lag: int = START_LAG,
 ) -> None:
-    """Raise ClusterNotHealthy with the first thing that stands against touching a member (D10 to D16)."""
+    """Raise ClusterNotHealthy with the first objection to defragmenting a member, if any (D10 to D16)."""
     for check in (
         _presence(observation),
         _agreement(observation, desired),
@@ -211,42 +219,45 @@ def judge(
             raise ClusterNotHealthy(reason, why)
 
 
-def _defragmentation(seen: Observation, member_id: int) -> Objections:
-    if (metrics := seen.metrics.get(member_id)) and metrics.defrag_inflight:
-        told = f"member {seen.name(member_id)} is being defragmented"
-        yield DEFRAGMENTING, with_backup(told, metrics)
+def _defragmentation(observation: Observation, member_id: int) -> Objections:
+    if (metrics := observation.metrics.get(member_id)) and metrics.defrag_inflight:
+        message = f"member {observation.name(member_id)} is being defragmented"
+        yield DEFRAGMENTING, with_backup(message, metrics)
 
 
-def _presence(seen: Observation) -> Objections:
-    # It comes first, because no run can go on without such a member.
-    for member in (*seen.members, *seen.down):
-        if seen.status(member.id) is None:
-            yield from _defragmentation(seen, member.id)
-    for member in seen.members:
-        name, status = seen.name(member.id), seen.statuses.get(member.id)
+def _presence(observation: Observation) -> Objections:
+    """Yield an objection for each member that has not started or gave no status."""
+    # A defragmenting member comes first: no run can go on without it, even if it is accepted as down.
+    for member in (*observation.members, *observation.down):
+        if observation.status(member.id) is None:
+            yield from _defragmentation(observation, member.id)
+    for member in observation.members:
+        name = observation.name(member.id)
+        status = observation.statuses.get(member.id)
         if not member.started:
             yield "MemberNotStarted", f"member {name} was added but has never started"
         elif isinstance(status, EtcdError):
-            told = str(status)
-            yield status.reason, told if name in told else f"member {name}: {told}"
+            message = str(status)
+            yield status.reason, message if name in message else f"member {name}: {message}"
         elif status is None:
             yield "MemberUnreachable", f"member {name} was not asked"
 
 
-def _agreement(seen: Observation, desired: Collection[DesiredMember] | None) -> Objections:
+def _agreement(observation: Observation, desired: Collection[DesiredMember] | None) -> Objections:
+    """Yield objections if etcd's member list differs from the `desired` members."""
     if desired is None:
         return
-    if len(desired) != len(seen.members):
+    if len(desired) != len(observation.members):
         members = format_count(len(desired), "member is", "members are")
-        told = f"{members} desired, etcd lists {len(seen.members)}"
-        yield "MembersDisagree", told
+        message = f"{members} desired, etcd lists {len(observation.members)}"
+        yield "MembersDisagree", message
     for wanted in desired:
-        if not any(wanted.means(member.id, member.name) for member in seen.members):
+        if not any(wanted.means(member.id, member.name) for member in observation.members):
             yield "MembersDisagree", f"member {wanted.name} is desired, but etcd does not list it"
 
 
 def leadership_objections(seen: Observation) -> Objections:
-    """What shows that the voters have no quorum, or no single leader."""
+    """Yield objections if the voters have no quorum, or do not agree on one leader and term."""
     answering = len(seen.voters)
     voters = answering + sum(not member.is_learner for member in seen.down)
     if 2 * answering <= voters:
@@ -260,46 +271,48 @@ def leadership_objections(seen: Observation) -> Objections:
         leaders.setdefault(status.leader, name)
         terms.setdefault(status.raft_term, name)
     if len(leaders) != 1:
-        told = ", ".join(f"{name} says {seen.name(leader)}" for leader, name in leaders.items())
-        yield "LeaderDisagreement", f"the members name different leaders: {told}"
+        details = ", ".join(f"{name} says {seen.name(leader)}" for leader, name in leaders.items())
+        yield "LeaderDisagreement", f"the members name different leaders: {details}"
     if len(terms) != 1:
-        told = ", ".join(f"{name} is in {term}" for term, name in terms.items())
-        yield "TermDisagreement", f"the members are in different raft terms: {told}"
+        details = ", ".join(f"{name} is in {term}" for term, name in terms.items())
+        yield "TermDisagreement", f"the members are in different raft terms: {details}"
     if seen.leader in {member.id for member in seen.down}:
         yield "LeaderUnknown", f"the leader {seen.name(seen.leader)} is down"
     elif seen.leader not in {member.id for member in seen.voters}:
-        told = f"the leader {format_id(seen.leader)} is no voter in the member list"
-        yield "LeaderUnknown", told
+        details = f"the leader {format_id(seen.leader)} is no voter in the member list"
+        yield "LeaderUnknown", details
 
 
-def _corruption(seen: Observation) -> Objections:
-    for alarm in seen.alarms:
+def _corruption(observation: Observation) -> Objections:
+    for alarm in observation.alarms:
         if alarm.kind is AlarmKind.CORRUPT:
-            whose = seen.name(alarm.member_id) if alarm.member_id else "the cluster"
+            whose = observation.name(alarm.member_id) if alarm.member_id else "the cluster"
             yield "CorruptAlarm", f"the CORRUPT alarm is armed for {whose}"
 
 
-def _activities(seen: Observation) -> Objections:
-    for member in (*seen.members, *seen.down):
-        name, status = seen.name(member.id), seen.status(member.id)
-        metrics = seen.metrics.get(member.id)
+def _activities(observation: Observation) -> Objections:
+    """Yield an objection for a downgrade, a blocked backend, a defragmentation or a snapshot in progress."""
+    for member in (*observation.members, *observation.down):
+        name = observation.name(member.id)
+        status = observation.status(member.id)
+        metrics = observation.metrics.get(member.id)
         if status is not None and status.downgrade_enabled:
             yield "DowngradeEnabled", "a downgrade of the cluster is under way"
-        if fault := seen.busy.get(member.id):
+        if fault := observation.busy.get(member.id):
             yield "MemberBusy", f"member {name} does not answer a read of its backend: {fault}"
         if metrics is None:
             continue
-        yield from _defragmentation(seen, member.id)
+        yield from _defragmentation(observation, member.id)
         if metrics.snapshot_streams:
             yield "SnapshotInProgress", f"member {name} is streaming a snapshot"
         if metrics.raft_snapshots_in_flight:
-            told = f"member {name} is sending or receiving a raft snapshot"
-            yield "RaftSnapshotInProgress", told
+            message = f"member {name} is sending or receiving a raft snapshot"
+            yield "RaftSnapshotInProgress", message
 
 
-def _lag(seen: Observation, allowed: int) -> Objections:
-    for name, status in seen.voices():
-        behind = seen.leader_committed - status.raft_applied_index
+def _lag(observation: Observation, allowed: int) -> Objections:
+    for name, status in observation.voices():
+        behind = observation.leader_committed - status.raft_applied_index
         if behind > allowed:
-            told = f"member {name} is {behind} raft entries behind, {allowed} are allowed"
-            yield "RaftLag", told
+            message = f"member {name} is {behind} raft entries behind, {allowed} are allowed"
+            yield "RaftLag", message

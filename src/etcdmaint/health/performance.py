@@ -12,42 +12,46 @@ from etcdmaint.health.survey import Survey
 RECENT_SECONDS = 900.0
 """The window of etcd's own alerts on raft."""
 _LEADER_CHANGES = 4
-# Since the start, and a day: more than rolling restarts explain.
-_MANY_CHANGES, _DAILY_CHANGES = 20, 4
+# Changes of leader since the start, and for each day. Together they are more than rolling restarts explain.
+_MANY_CHANGES = 20
+_DAILY_CHANGES = 4
 _FAILED_A_SECOND = 5
 # Fewer failed proposals may be those of a member's start.
 _ENOUGH = 5
 
 
 def wal_fsync(survey: Survey) -> Check:
-    """The disk syncs the write-ahead log in time."""
+    """Check that the disk syncs the write-ahead log in time."""
     return FSYNC.check(survey)
 
 
 def backend_commit(survey: Survey) -> Check:
-    """The disk takes commits of the database in time."""
+    """Check that the disk takes commits of the database in time."""
     return COMMIT.check(survey)
 
 
 def peer_latency(survey: Survey) -> Check:
-    """The members reach each other in time."""
+    """Check that the members reach each other in time."""
     if len(survey.observation.members) == 1:
         return PEERS.name.passed("a single member has no peers")
     return PEERS.check(survey)
 
 
-def _planned_transfers(survey: Survey, witness: Readings) -> tuple[int, int]:
-    """Count the transfers that a member has seen before defragmentations: since its start, and recently.
+def _planned_transfers(survey: Survey, observer: Readings) -> tuple[int, int]:
+    """Count the transfers of leadership for defragmentations that `observer` has seen: in all, and recently.
 
-    Only a member that was defragmented as often counts, so transfers for other reasons remain changes.
+    A member's transfers count only up to the number of its defragmentations, so transfers for other reasons
+    remain changes of leader.
     """
     total = recent = 0
     for member in readings(survey):
-        now, before = member.now, member.before
-        moved, defragmented = now.leader_transfers or 0, now.defrag_count or 0
+        now = member.now
+        before = member.before
+        moved = now.leader_transfers or 0
+        defragmented = now.defrag_count or 0
         defragmented += now.defrag_inflight or 0
         # A member that started later has seen only a part of them.
-        share = min((witness.uptime or 1) / (member.uptime or 1), 1)
+        share = min((observer.uptime or 1) / (member.uptime or 1), 1)
         total += math.ceil(share * min(moved, defragmented))
         recent += min(
             moved - (before.leader_transfers or 0), defragmented - (before.defrag_count or 0)
@@ -56,14 +60,15 @@ def _planned_transfers(survey: Survey, witness: Readings) -> tuple[int, int]:
 
 
 def leader_changes(survey: Survey) -> Check:
-    """The leader changes fewer than four times in 15 minutes, not counting transfers for defragmentations."""
+    """Check that the leader changes fewer than four times in 15 minutes, apart from planned transfers."""
     check = CheckName.LEADER_CHANGES
 
     def judge(member: Readings) -> Check | None:
         if member.now.leader_changes is None:
             return None
         # The first leader that a process learns of is counted too.
-        total, recent = max(member.now.leader_changes - 1, 0), 0
+        total = max(member.now.leader_changes - 1, 0)
+        recent = 0
         text = f"{member.name} saw {total} changes of leader {member.since_start}"
         planned, recently_planned = _planned_transfers(survey, member)
         if member.before.leader_changes is not None:
@@ -78,6 +83,7 @@ def leader_changes(survey: Survey) -> Check:
                 " (etcd 3.6.0 to 3.6.5 may not count transfers, so they can look like elections)"
             )
         if member.uptime and member.seconds < RECENT_SECONDS:
+            # The scrapes span less than 15 minutes, so the mean rate since the start counts too.
             recent = max(recent, int(total * min(RECENT_SECONDS / member.uptime, 1)))
             if total >= _MANY_CHANGES and total * 86400 > _DAILY_CHANGES * member.uptime:
                 return check.failed(text, urgent=recent >= _LEADER_CHANGES)
@@ -87,23 +93,31 @@ def leader_changes(survey: Survey) -> Check:
 
 
 def proposals(survey: Survey) -> Check:
-    """Proposals are applied. A busy member always has some pending, so they count only if none moves."""
+    """Check that proposals are applied, and that few fail.
+
+    A busy member always has some pending, so those count only if none was applied between two scrapes.
+    """
     check = CheckName.PROPOSALS
 
     def judge(member: Readings) -> Check | None:
-        now, before = member.now, member.before
+        now = member.now
+        before = member.before
         if now.proposals_failed is None or now.proposals_pending is None:
             return None
-        failed, seconds = now.proposals_failed, member.uptime
+        failed = now.proposals_failed
+        seconds = member.uptime
         text = f"{member.name} has {now.proposals_pending} pending, and {failed} failed {member.since_start}"
         if before.proposals_failed is not None:
-            failed, seconds = failed - before.proposals_failed, member.seconds
+            failed = failed - before.proposals_failed
+            seconds = member.seconds
             text += f" ({failed} {member.recently})"
         waiting = now.proposals_pending and before.proposals_pending
         if waiting and now.proposals_applied == before.proposals_applied:
             return check.failed(f"{text}, and applied none in that time")
         if seconds and failed >= _ENOUGH and failed > _FAILED_A_SECOND * seconds:
             return check.failed(text)
+        # All failures of a young process are recent. Those of an older one can be dated only by an earlier
+        # scrape.
         if (member.uptime or RECENT_SECONDS) < RECENT_SECONDS:
             failed = now.proposals_failed
         elif not member.seconds:

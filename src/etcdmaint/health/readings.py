@@ -13,7 +13,10 @@ from etcdmaint.quantities import rough_duration
 
 @dataclass(frozen=True, slots=True)
 class Readings:
-    """A member's metrics `now`, and those of the same process `seconds` `before`; 0 without any."""
+    """A member's latest metrics (`now`), and those of the same process `seconds` earlier (`before`).
+
+    Without an earlier reading, `before` is empty and `seconds` is 0.
+    """
 
     member_id: int
     name: str
@@ -35,15 +38,14 @@ class Readings:
 
 
 def readings(survey: Survey) -> Iterator[Readings]:
-    """Yield those of every measurable member, by name."""
+    """Yield the readings of every measurable member, ordered by name."""
     for member in sorted(survey.measurable, key=str):
         now = survey.latest.members.get(member.id) or MemberMetrics()
-        before, seconds = (
-            survey.earlier.members.get(member.id),
-            survey.latest.at - survey.earlier.at,
-        )
+        before = survey.earlier.members.get(member.id)
+        seconds = survey.latest.at - survey.earlier.at
         if before is None or before.process_start != now.process_start:
-            before, seconds = MemberMetrics(), 0.0
+            before = MemberMetrics()
+            seconds = 0.0
         uptime = now.process_start and max(survey.latest.at - now.process_start, 1.0)
         status = survey.observation.status(member.id)
         version = status.version if status else ""
@@ -51,8 +53,9 @@ def readings(survey: Survey) -> Iterator[Readings]:
 
 
 def of_each(check: CheckName, survey: Survey, judge: Callable[[Readings], Check | None]) -> Check:
-    """Join the results of all members; `judge` gives None where a metric is missing."""
-    results, missing = [], []
+    """Call `judge` for every member, and combine the results. `judge` returns None if a metric is missing."""
+    results = []
+    missing = []
     for member in readings(survey):
         if result := judge(member):
             results.append(result)

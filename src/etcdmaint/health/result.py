@@ -1,4 +1,4 @@
-"""The names of the checks, and how one ends."""
+"""Defines the names of the health checks, and the result of one."""
 
 from __future__ import annotations
 
@@ -38,19 +38,19 @@ class CheckName(StrEnum):
     VOTERS = "Voters"
 
     def passed(self, message: str) -> Check:
-        """Nothing is wrong; the message says what was seen."""
+        """Return this check as passed. The message says what was seen."""
         return Check(self, CheckResult.PASSED, message)
 
     def failed(self, message: str, *, urgent: bool = True) -> Check:
-        """Something is wrong."""
+        """Return this check as failed."""
         return Check(self, CheckResult.FAILED, message, urgent)
 
     def not_checked(self, reason: str) -> Check:
-        """Nothing wrong was seen, but not everything could be seen."""
+        """Return this check as not checked: nothing wrong was seen, but not everything could be seen."""
         return Check(self, CheckResult.NOT_CHECKED, reason)
 
     def unless_missing(self, members: Iterable[object], message: str) -> Check:
-        """Passed, unless some members gave no status."""
+        """Return this check as passed, or as not checked if there are `members` that gave no status."""
         names = ", ".join(sorted(map(str, members)))
         return self.not_checked(f"no status from {names}") if names else self.passed(message)
 

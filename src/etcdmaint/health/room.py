@@ -1,4 +1,4 @@
-"""The one rule for room: what a write, a compaction and a defragmentation need of the quota and the disk. Pure.
+"""Estimates the room in the quota and on the disk that a write, a compaction or a defragmentation needs. Pure.
 
 etcd arms NOSPACE by the size of its file, which shrinks only in a defragmentation. Each change needs room
 before it frees any:
@@ -8,7 +8,9 @@ before it frees any:
   only some commits later, and not at all while a snapshot is read.
 - A defragmentation writes a second file beside the first and the write-ahead log (WAL).
 
-All sizes are in bytes. Sources: etcd's kvstore_compaction.go and wal.go, and bbolt's node.go.
+A *batch* is the writes or deletions between two compactions. A value's *neighbors* are the values that are
+copied when it is compacted. All sizes are in bytes.
+Sources: etcd's kvstore_compaction.go and wal.go, and bbolt's node.go.
 """
 
 from __future__ import annotations
@@ -46,7 +48,8 @@ _LEAST_FILE_RESERVE: Final = 0.01
 _FREE_PAGES_USED: Final = 0.75
 
 # The framing of a transaction's three operations on a key, and that of an entry of the log with its record.
-_LOGGED_FOR_A_KEY, _LOGGED_FOR_AN_ENTRY = 32, 128
+_LOGGED_FOR_A_KEY = 32
+_LOGGED_FOR_AN_ENTRY = 128
 
 _DISK_RESERVE: Final = 512 << 20
 
@@ -91,7 +94,7 @@ class QuotaUsage:
     history: int = 0
 
     def share(self, growth: int = 0) -> float:
-        """How much of its quota is in use, were there `growth` bytes more."""
+        """Return the share of the quota that would be in use with `growth` bytes more."""
         return (self.in_use + growth) / self.quota
 
 
@@ -101,27 +104,29 @@ class QuotaUsage:
 def copied_by_compaction(values: ValueSizes, deleted: float, *, snapshot: bool = False) -> int:
     """Return the most by which a compaction grows the file when it deletes so many revisions.
 
-    Which values lie beside those revisions is not known, so the largest are assumed. While a `snapshot`
-    is read, no copy can take the place of an earlier one.
+    Their neighbors are not known, so the largest values are assumed. For example, 100 revisions among 1,000
+    values of 8 KiB copy 300 of them. While a `snapshot` is read, no copy can reuse the pages of an earlier one.
     """
-    copied, in_flight = 0.0, math.inf if snapshot else _VALUES_IN_FLIGHT
+    copied = 0.0
+    in_flight = math.inf if snapshot else _VALUES_IN_FLIGHT
     for size, number in values.classes:
-        beside_each = max(NEIGHBORS, PAGE / size)
-        touched = min(number, in_flight, deleted * beside_each)
+        neighbors_of_each = max(NEIGHBORS, PAGE / size)
+        touched = min(number, in_flight, deleted * neighbors_of_each)
         copied += touched * size
         in_flight -= touched
-        deleted = max(0.0, deleted - touched / beside_each)
+        deleted = max(0.0, deleted - touched / neighbors_of_each)
     return math.ceil(copied)
 
 
 def copied_beside(largest: int) -> int:
-    """Return the most that one deleted revision has copied, among values of at most `largest` bytes."""
+    """Return the most that the compaction of one revision copies, among values of at most `largest` bytes."""
     return max(NEIGHBORS * largest, PAGE)
 
 
 def deletable(values: ValueSizes, free: float, wanted: int, *, snapshot: bool = False) -> int:
     """Return how many of the `wanted` revisions one compaction can delete within `free` bytes."""
-    fitting, too_many = 0, wanted + 1
+    fitting = 0
+    too_many = wanted + 1
     while too_many - fitting > 1:
         middle = (fitting + too_many) // 2
         if copied_by_compaction(values, middle, snapshot=snapshot) <= free:
@@ -145,16 +150,17 @@ def headroom(usage: QuotaUsage) -> int:
 
 
 def file_room(usage: QuotaUsage) -> int:
-    """Return by how much the file may grow. Free pages do not count: they may be too scattered."""
+    """Return by how much the file may grow. Free pages do not count: they may be too fragmented to use."""
     return int(usage.spare - _FILE_RESERVE * usage.quota)
 
 
 def room_after(usage: QuotaUsage, size: int, values: int) -> int:
-    """Return the bytes that can be written, if so many values of `size` bytes are still to be compacted."""
+    """Return the bytes that can be written, leaving room to compact so many values of `size` bytes together."""
     return min(headroom(usage), file_room(usage) - _copied_after_writing(usage, size, values))
 
 
 def _copied_after_writing(usage: QuotaUsage, size: int, values: int) -> int:
+    """Return the most that the compaction after a write of so many values, of `size` bytes together, copies."""
     # The new values lie between the history of other clients, and those that they replace beside live ones.
     of_new = min(size, size * _VALUES_IN_FLIGHT // max(values, 1))
     copied = max(of_new, copied_by_compaction(usage.values, values))
@@ -172,11 +178,11 @@ def has_room(usage: QuotaUsage, size: int, values: int) -> bool:
 def room_in_batch(
     usage: QuotaUsage, size: int, values: int, beside: float = math.inf, before: float = math.inf
 ) -> int:
-    """As `room_after`, for a rewrite in the order of last change.
+    """Return the bytes that a batch can write, like `room_after`, for a rewrite in the order of last change.
 
-    `beside` is what lies beside the replaced revisions. `before` adds up, for each of them, the last page
-    that stays before it. Both are infinite if they are not known. No page counts as used twice: a backup may
-    begin after the writes, and the regular compactor does not wait for its end.
+    `beside` is the bytes of the neighbors of the replaced revisions. `before` adds up, for each of those
+    revisions, the last page that stays before it. Both are infinite if they are not known. No page counts as
+    reused: a backup may begin after the writes, and the regular compactor does not wait for its end.
     """
     largest_page = copied_by_compaction(usage.values, 1)
 
@@ -204,21 +210,26 @@ def purge_reserve(usage: QuotaUsage, *, last_resort: bool = False) -> int:
     That is the usual reserve, or half of what is left: nothing else makes a file this full smaller.
     As a `last_resort`, a file that is within the usual reserve keeps only the least one.
     """
-    usual, least = _FILE_RESERVE * usage.quota, _LEAST_FILE_RESERVE * usage.quota
-    kept = 0 if last_resort and usage.spare < usual else usage.spare / 2
-    return int(max(least, min(usual, kept)))
+    usual = _FILE_RESERVE * usage.quota
+    smallest = _LEAST_FILE_RESERVE * usage.quota
+    wanted = 0 if last_resort and usage.spare < usual else usage.spare / 2
+    return int(max(smallest, min(usual, wanted)))
 
 
 def smaller_purge_reserve(usage: QuotaUsage, reserve: int) -> int:
-    """Return what follows a `reserve` with which the rounds of a purge no longer grow."""
+    """Return the reserve to use next, when the batches of a purge no longer grow with `reserve`.
+
+    That is half of what is left now. If that is no smaller, it is the last resort of `purge_reserve`.
+    """
     is_halved = purge_reserve(usage) >= reserve
     return min(reserve, purge_reserve(usage, last_resort=is_halved))
 
 
 def tombstones_need_portions(usage: QuotaUsage, size: int) -> bool:
-    """Whether the records of removals, of `size` bytes together, would use up the reserve of the file.
+    """Return whether tombstones of `size` bytes together would use up the reserve of the file.
 
-    They are small enough for any free page. Without any room, portions would only keep etcd full.
+    A tombstone is the record of a deletion, and is small enough for any free page. Without any room, deleting
+    in portions would only keep etcd full.
     """
     room = usage.spare - purge_reserve(usage)
     return room > 0 and size > room + _FREE_PAGES_USED * _free_pages(usage)
@@ -238,29 +249,30 @@ def _free_pages(usage: QuotaUsage) -> int:
 
 @dataclass(frozen=True, slots=True)
 class PurgeRound:
-    """The deletions between two compactions. `start` is etcd before them, and `reserve` its `purge_reserve`.
+    """One batch of a purge: the deletions between two compactions.
 
-    A deletion adds no live data, so it needs no headroom, only room in the file.
+    `start` is etcd's usage before them, and `reserve` its `purge_reserve`. A deletion adds no live data, so it
+    needs no headroom, only room in the file.
     """
 
     start: QuotaUsage
     reserve: int
 
     def room_after(self, usage: QuotaUsage, size: int, values: int, copied: float) -> int:
-        """Return the bytes that can be written, if this round then has deleted so many values.
+        """Return the bytes that can be written, if this batch then has deleted so many values.
 
         `size` is what is about to be written. `copied` is the most that their compaction copies, where
-        their neighbors are known, and else infinite. Free pages do not count: they may be too scattered.
+        their neighbors are known, and else infinite. Free pages do not count: they may be too fragmented.
         """
         written = max(0, usage.in_use - self.start.in_use) + size
         copied = min(copied, _copied_after_writing(usage, written, values))
         return int(usage.spare - self.reserve - copied)
 
     def leaves_room(self, usage: QuotaUsage, size: int) -> bool:
-        """Whether the file keeps room for later rounds if `size` more bytes are written.
+        """Return whether the file keeps room for later batches if `size` more bytes are written.
 
-        A round takes half of the file's room, or the pages that earlier rounds have freed, for as long as
-        the file's size shows that etcd uses them. So rounds grow as space comes back.
+        A batch takes half of the file's room, or the pages that earlier batches have freed, for as long as
+        the file's size shows that etcd uses them. So batches grow as space comes back.
         """
         start = self.start
         growth = (start.spare - self.reserve) / 2
@@ -282,14 +294,16 @@ def wal_size(status: MemberStatus, metrics: MemberMetrics | None, more: int = 0)
     """
     if metrics is None:
         return _with_open_segments(min(more, STEADY_LOG))
-    log, revision = metrics.log or RaftLog(metrics.wal_bytes or 0), status.header.revision
-    # The counters begin when the process starts. What it held then was logged, unless it was restored.
-    unseen = (
+    log = metrics.log or RaftLog(metrics.wal_bytes or 0)
+    revision = status.header.revision
+    # The counters begin when the process starts. The revisions from before that were logged too, unless they
+    # were restored from a backup: then the raft index is lower than their number.
+    earlier_revisions = (
         0 if metrics.puts is None else min(max(0, revision - 1 - metrics.puts), status.raft_index)
     )
-    ever = status.db_size * unseen / max(revision, 1) + log.logged + more
-    held = log.counted + log.released + min(more, log.piled_up)
-    return _with_open_segments(max(held, min(ever, STEADY_LOG)))
+    ever_logged = status.db_size * earlier_revisions / max(revision, 1) + log.logged + more
+    since_snapshot = log.counted + log.released + min(more, log.piled_up)
+    return _with_open_segments(max(since_snapshot, min(ever_logged, STEADY_LOG)))
 
 
 def disk_when_full(
@@ -305,6 +319,7 @@ def wal_of_history(file: int) -> int:
 
 
 def _with_open_segments(logged: float) -> int:
+    """Return the disk space of a WAL with so many logged bytes, including the segments allocated in advance."""
     return (int(logged / FULL_SEGMENT) + OPEN_SEGMENTS) * SEGMENT
 
 
@@ -319,7 +334,7 @@ class DiskNeed:
 
     @property
     def total(self) -> int:
-        """All of it."""
+        """The sum of the four parts."""
         return self.file + self.copy + self.wal + self.reserve
 
 

@@ -40,7 +40,7 @@ class Survey:
 
     `read_error`: why no linearizable read was answered. What is recent lies between the `earlier` scrape and
     the `latest`. `quota_bytes` is for members that do not report theirs. `compacted_revision` is None where
-    only the metrics can tell it. `reads` are by member ID. `cache` compares etcd with an API server's cache.
+    only the metrics can show it. `reads` are by member ID. `cache` compares etcd with an API server's cache.
     """
 
     cluster_id: int
@@ -62,12 +62,12 @@ class Survey:
 
     def with_disks(self, volumes: Volumes) -> Survey:
         """Add the disks that are stated, or can be measured."""
-        found = {
+        disks = {
             member_id: disk
             for member_id, _, status in self.answers()
             if (disk := disk_of(volumes, status, self.latest.members.get(member_id)))
         }
-        return replace(self, disks=found)
+        return replace(self, disks=disks)
 
     @property
     def has_quorum(self) -> bool:
@@ -77,8 +77,8 @@ class Survey:
     @property
     def silent(self) -> list[Member]:
         """The members that gave no status."""
-        seen = self.observation
-        return [member for member in seen.members if seen.status(member.id) is None]
+        observation = self.observation
+        return [member for member in observation.members if observation.status(member.id) is None]
 
     @property
     def measurable(self) -> list[Member]:
@@ -91,15 +91,16 @@ class Survey:
         return [each for each in self.measurable if self.observation.status(each.id) is None]
 
     def answers(self) -> Iterator[tuple[int, str, MemberStatus]]:
-        """Yield the ID, the name and the status of each member that gave one, by name."""
-        seen = self.observation
-        for member in sorted(seen.members, key=str):
-            if status := seen.status(member.id):
-                yield member.id, seen.name(member.id), status
+        """Yield the ID, the name and the status of each member that gave one, ordered by name."""
+        observation = self.observation
+        for member in sorted(observation.members, key=str):
+            if status := observation.status(member.id):
+                yield member.id, observation.name(member.id), status
 
     def quota(self, member_id: int) -> int | None:
         """Return a member's quota in bytes: negative for none, None if it is not known (D21)."""
-        status, metrics = self.observation.status(member_id), self.latest.members.get(member_id)
+        status = self.observation.status(member_id)
+        metrics = self.latest.members.get(member_id)
         return quota_of(status, metrics, self.quota_bytes) or None
 
 
@@ -112,8 +113,8 @@ async def scrape(
     longest: float = METRICS_SECONDS,
 ) -> Scrape:
     """Read the /metrics of these members at once, for at most `longest` seconds."""
-    asked = (cluster.metrics(each, timeout=min(timeout, longest)) for each in member_ids)
-    return Scrape(now, dict(zip(member_ids, await asyncio.gather(*asked), strict=True)))
+    requests = (cluster.metrics(each, timeout=min(timeout, longest)) for each in member_ids)
+    return Scrape(now, dict(zip(member_ids, await asyncio.gather(*requests), strict=True)))
 
 
 async def take_survey(
@@ -126,10 +127,12 @@ async def take_survey(
     count_keys: bool = False,
     previous: Survey | None = None,
 ) -> Survey:
-    """Ask all members at once; each question takes at most `timeout` seconds. Raises no EtcdError.
+    """Ask all members at once, and return the survey. Raises no EtcdError.
 
-    `read` is the caller's linearizable read, and gives its error. `count_keys` has each member walk its index.
-    With a `previous` survey, its scrapes and a comparison that passed are kept: one Status a member is left.
+    Each request takes at most `timeout` seconds. `read` is the caller's linearizable read, and returns its
+    error. `count_keys` also compares the number of keys, for which each member walks its index. The scrapes of
+    a `previous` survey are reused, and so is its comparison if that passed: a healthy member is then asked only
+    for its Status.
     """
     members = cluster.members
     wanted = [] if previous else [member.id for member in members]
@@ -137,30 +140,32 @@ async def take_survey(
         cluster.statuses(timeout), scrape(cluster, wanted, now=now, timeout=timeout), read
     )
     if previous:
-        # Only /metrics tells whether such a member is being defragmented.
+        # Only /metrics show whether such a member is being defragmented.
         blocked = [each for each, status in statuses.items() if may_be_blocked(status)]
         scraped = await scrape(cluster, blocked, now=now, timeout=timeout)
-    seen = Observation(members=members, statuses=statuses, metrics=scraped.members)
-    found = Survey(
+    observation = Observation(members=members, statuses=statuses, metrics=scraped.members)
+    survey = Survey(
         cluster_id=cluster.cluster_id,
-        observation=seen,
+        observation=observation,
         read_error=read_error,
         latest=previous.latest if previous else scraped,
         earlier=previous.earlier if previous else Scrape(),
         quota_bytes=quota_bytes,
     )
     if read_error is not None:
-        return replace(found, data=Comparison(unchecked="no linearizable read is answered"))
-    if not (previous or seen.leader or found.silent):
+        return replace(survey, data=Comparison(unchecked="no linearizable read is answered"))
+    if not (previous or observation.leader or survey.silent):
         # The read has waited for the end of an election, which Status does not.
-        found = replace(found, observation=replace(seen, statuses=await cluster.statuses(timeout)))
-    leaderless = [member_id for member_id, _, status in found.answers() if not status.leader]
-    skip = [*(member.id for member in found.silent), *leaderless]
+        survey = replace(
+            survey, observation=replace(observation, statuses=await cluster.statuses(timeout))
+        )
+    leaderless = [member_id for member_id, _, status in survey.answers() if not status.leader]
+    skip = [*(member.id for member in survey.silent), *leaderless]
     # Two leaders may be two clusters, which only their member lists show while nothing is written.
-    split = len({status.leader for _, _, status in found.answers()} - {0}) > 1
+    split = len({status.leader for _, _, status in survey.answers()} - {0}) > 1
     if previous and previous.data == Comparison() and not (skip or split):
-        return replace(found, data=previous.data)
+        return replace(survey, data=previous.data)
     data = await compare_members(
         cluster, timeout=timeout, skip=skip, thorough=count_keys or split, leaderless=leaderless
     )
-    return replace(found, data=data)
+    return replace(survey, data=data)

@@ -22,11 +22,17 @@ ENOUGH_READS = 5
 _ENOUGH_SLOW = 10
 # Seconds. In a shorter time, the requests that one stall delays are over a hundredth of all.
 _LONG = 240.0
-_BASE_BYTES, _UNEXPLAINED_BYTES, _FILES, _KEY_BYTES = 128 * _MIB, 384 * _MIB, 4, 512
+# A member's expected memory is a base, four times its file, 512 bytes for each key, and its raft log.
+# It may exceed that by `_UNEXPLAINED_BYTES` if no load explains the excess.
+_BASE_BYTES = 128 * _MIB
+_UNEXPLAINED_BYTES = 384 * _MIB
+_FILES = 4
+_KEY_BYTES = 512
 # k3s names its members so, and its process also holds the whole control plane.
 _OF_K3S = re.compile(r".+-[0-9a-f]{8}")
 # The buffer of a watch stream holds 128 responses.
-_PENDING_EVENTS, _MANY_LAGGING = 128, 100
+_PENDING_EVENTS = 128
+_MANY_LAGGING = 100
 
 
 def _was_blocked(member: Readings) -> bool:
@@ -36,8 +42,11 @@ def _was_blocked(member: Readings) -> bool:
 
 
 def read_latency(survey: Survey) -> Check:
-    """Most reads of one key are answered in time, not counting the way to the member."""
-    check, slow, quick, far = CheckName.READ_LATENCY, [], [], []
+    """Check that most reads of one key are answered in time, not counting the network to the member."""
+    check = CheckName.READ_LATENCY
+    slow = []
+    quick = []
+    far = []
     for member in readings(survey):
         timed = survey.reads.get(member.member_id)
         if timed is None or len(timed.seconds) < ENOUGH_READS or _was_blocked(member):
@@ -63,7 +72,10 @@ def read_latency(survey: Survey) -> Check:
 
 
 def slow_requests(survey: Survey) -> Check:
-    """Few requests take etcd itself over 100 ms."""
+    """Check that few requests take etcd itself over 100 ms.
+
+    It fails above 10 % of the requests, or above 1 % if the scrapes are minutes apart.
+    """
     check = CheckName.SLOW_REQUESTS
 
     def judge(member: Readings) -> Check | None:
@@ -93,29 +105,34 @@ def _excess(member: Readings) -> int:
 
 
 def memory_loads(member: Readings) -> list[Load]:
-    """Return the loads that can account for a good part of the excess memory, the largest first."""
+    """Return the loads that can each account for over a quarter of the excess memory, the largest first."""
     excess = _excess(member)
     large = (each for each in loads_of(member) if 4 * each.memory > excess > 0)
     return sorted(large, key=lambda each: -each.memory)
 
 
 def _is_steady(member: Readings) -> bool:
-    """Whether clients hold at most 1% more than minutes ago: many clients do that, and a leak does not."""
+    """Return whether the watches, connections and leases have grown by at most 1 % in some minutes.
 
-    def held(load: LoadMetrics) -> int:
+    That distinguishes many clients from a leak.
+    """
+
+    def resources(load: LoadMetrics) -> int:
         counts = (load.watchers, load.watch_streams, load.open_files, load.leases_granted)
         return sum(filter(None, counts)) - (load.leases_revoked or 0)
 
-    now, before = held(member.now.load), held(member.before.load)
+    now = resources(member.now.load)
+    before = resources(member.before.load)
     return member.seconds >= _LONG and 100 * (now - before) <= abs(before)
 
 
 def memory(survey: Survey) -> Check:
-    """No member takes much more memory than its data needs."""
+    """Check that no member takes much more memory than its data needs."""
     check = CheckName.MEMORY
 
     def judge(member: Readings) -> Check | None:
-        resident, file = member.now.load.resident_bytes, member.now.file_bytes
+        resident = member.now.load.resident_bytes
+        file = member.now.file_bytes
         if resident is None or file is None:
             return None
         text = f"{member.name} uses {format_size(resident)} of memory for a database of {format_size(file)}"
@@ -131,11 +148,12 @@ def memory(survey: Survey) -> Check:
 
 
 def watch_lag(survey: Survey) -> Check:
-    """Watchers keep up. A new one lags until it has caught up, so both readings have to show it."""
+    """Check that watchers keep up. A new one lags until it has caught up, so both readings have to show it."""
     check = CheckName.WATCH_LAG
 
     def judge(member: Readings) -> Check | None:
-        now, before = member.now.load, member.before.load
+        now = member.now.load
+        before = member.before.load
         if now.slow_watchers is None:
             return None
         text = (
@@ -152,11 +170,12 @@ def watch_lag(survey: Survey) -> Check:
 
 
 def open_files(survey: Survey) -> Check:
-    """No member has used 80% of its file descriptors, at which etcd logs a warning."""
+    """Check that no member has used 80% of its file descriptors, at which etcd logs a warning."""
     check = CheckName.OPEN_FILES
 
     def judge(member: Readings) -> Check | None:
-        used, limit = member.now.load.open_files, member.now.load.max_files
+        used = member.now.load.open_files
+        limit = member.now.load.max_files
         if used is None or not limit:
             return None
         text = f"{member.name} has {used} of at most {limit} connections and files open"

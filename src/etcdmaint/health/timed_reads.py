@@ -15,16 +15,18 @@ from etcdmaint.etcd.client import MemberClient
 from etcdmaint.etcd.cluster import ClusterClient, voters_of
 
 # Seconds. Reads that are far apart do not meet the same stall.
-_EVERY, _TIMEOUT = 0.5, 2.0
+_EVERY = 0.5
+_TIMEOUT = 2.0
 # The queues of a link may make a round trip so many times as long.
 _QUEUED = 3
 
 
 @dataclass(frozen=True, slots=True)
 class TimedReads:
-    """The `seconds` of each linearizable read, and of the quickest answer of any kind.
+    """The timings of one member, in seconds.
 
-    `usual_trip` is the median of the answers that need neither raft nor the database.
+    `seconds` has each linearizable read. `round_trip` is the quickest answer of any kind. `usual_trip` is the
+    median of the answers that need neither raft nor the database.
     """
 
     seconds: tuple[float, ...]
@@ -33,7 +35,11 @@ class TimedReads:
 
     @property
     def on_the_way(self) -> float:
-        """The usual seconds on the way. A long link has queues. Near by, a late answer is the member's."""
+        """The seconds of a usual answer that are due to the network.
+
+        That is `usual_trip`, since a long link has queues. But it is at most three times the quickest answer:
+        on a short link, a late answer is due to the member.
+        """
         return max(self.round_trip, min(self.usual_trip, _QUEUED * self.round_trip))
 
 
@@ -48,17 +54,19 @@ async def time_reads(cluster: ClusterClient, seconds: float) -> dict[int, TimedR
 
 
 async def _at_member(client: MemberClient, seconds: float) -> TimedReads:
+    """Time reads and plain round trips at one member. No request waits for an earlier one."""
     reads: list[float] = []
     trips: list[float] = []
 
-    async def timed(call: Callable[..., Awaitable[object]], took: list[float]) -> None:
+    async def timed(call: Callable[..., Awaitable[object]], durations: list[float]) -> None:
         loop = asyncio.get_running_loop()
         began = loop.time()
         # etcd checks the rights after it has waited for raft, and a timeout is a lower bound.
         with suppress(EtcdError):
+            # So these errors count as answers. Any other error leaves the call out.
             with suppress(RPCTimeout, PermissionDenied, AuthenticationRequired):
                 await call(timeout=_TIMEOUT)
-            took.append(loop.time() - began)
+            durations.append(loop.time() - began)
 
     async with asyncio.TaskGroup() as group:
         for number in range(int(seconds / _EVERY)):

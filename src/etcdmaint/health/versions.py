@@ -1,8 +1,8 @@
-"""etcd releases with known defects, as data (D17).
+"""Lists the etcd releases with known defects, and finds those of a given release (D17).
 
-Each row names the defect, the releases that have it and the first good one of that line. `REFUSE` means
-that data can be lost; `WARN` that it can be lost only together with something else that the gate or the
-room on the disk already guards against.
+Each `Hazard` names a defect and the first good release of each minor line. For a defragmentation, `REFUSE`
+means that data can be lost. `WARN` means that it can be lost only together with something else, which the
+health check or the check of the disk already guards against.
 """
 
 from __future__ import annotations
@@ -32,7 +32,7 @@ class Hazard:
     introduced: Version = (0, 0, 0)
 
     def first_good(self, version: Version) -> Version | None:
-        """The first good release for this one, or None when this one is good itself."""
+        """Return the first release after `version` without this defect; None if `version` does not have it."""
         if version < self.introduced:
             return None
         for fix in self.fixed:
@@ -96,18 +96,18 @@ _SINGLE_VOTER = Hazard(
 
 
 def parse_version(text: str) -> Version | None:
-    """`3.5.4` or `3.7.0-rc.1` as three numbers; None for anything else."""
+    """Parse `3.5.4` or `3.7.0-rc.1` into three numbers. Return None for anything else."""
     match = re.match(r"v?(\d{1,6})\.(\d{1,6})\.(\d{1,6})(?:$|[-+])", text)
     return (int(match[1]), int(match[2]), int(match[3])) if match else None
 
 
 def find_hazards(text: str) -> tuple[tuple[Action, str], ...]:
-    """What is known against defragmenting this release: the action and a sentence for each defect."""
+    """Return the action and a sentence for each defect that endangers a defragmentation of this release."""
     return _matching(text, HAZARDS)
 
 
 def find_data_defects(text: str, *, voters: int) -> list[str]:
-    """A sentence for each defect by which this release loses data in ordinary operation."""
+    """Return a sentence for each defect by which this release loses data in ordinary operation."""
     defects = (*_DATA_DEFECTS, _SINGLE_VOTER) if voters == 1 else _DATA_DEFECTS
     return [sentence for _, sentence in _matching(text, defects)] if parse_version(text) else []
 
@@ -127,7 +127,7 @@ def _matching(text: str, hazards: Iterable[Hazard]) -> tuple[tuple[Action, str],
 
 
 def refused_releases(versions: Iterable[str], allowed: str = "") -> dict[str, str]:
-    """The releases that may not be defragmented, and why. `allowed` has exceptions, separated by commas."""
+    """Return the releases that may not be defragmented, and why. `allowed` lists exceptions, with commas."""
     return {
         version: sentence
         for version in sorted(set(versions) - set(map(str.strip, allowed.split(","))))
