@@ -46,5 +46,5 @@ async def test_it_is_waited_for_once_and_noticed_when_it_is_back(
             assert await down() == [gone_id]
         gone.resume()
         if not awaited:
-            await asyncio.wait(cluster._lookout._attempts)
+            await asyncio.wait(cluster._absence_monitor._attempts)
         assert await down() == []

@@ -8,6 +8,6 @@ own /metrics)::
     async with MemberClient(Endpoint.parse("127.0.0.1:2379"), Access()) as member:
         status = await member.status()
 
-Every failure is a subclass of `etcdmaint.errors.EtcdError`, told by gRPC code *and* etcd's text,
-since both differ between releases. Nothing is retried but what etcd has refused before it began.
+Every failure is a subclass of `etcdmaint.errors.EtcdError`, chosen by gRPC's code *and* etcd's text,
+since both differ between releases. A call is repeated only if etcd has refused it before it began.
 """

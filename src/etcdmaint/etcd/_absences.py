@@ -1,7 +1,8 @@
-"""Keeps a silent member that a person accepts as down from costing a whole timeout at every check.
+"""Keeps a member that a person accepts as down from costing a whole timeout at every health check.
 
-Every check still dials the member with the whole timeout. It waits only for the start of that attempt, and
-the rest runs beside the work. After any answer or refusal, the member is waited for like every other.
+`ClusterClient` still dials such a member with the whole timeout each time. But if the member has just failed to
+answer, it waits only for the first tenth of that attempt, and the rest runs in the background. After any answer
+or refusal, the member is waited for like every other.
 """
 
 from __future__ import annotations
@@ -23,14 +24,15 @@ SLOW_FAILURES = frozenset(
 )
 """The failures to connect that take long."""
 
-# In timeouts: how long a check waits for its attempt, and how long an unanswered attempt counts.
+# As multiples of the timeout: how long a check waits for its attempt, and how long an unanswered attempt
+# counts.
 _AWAITED = 0.1
 _RECENT = 2
 
 
 @dataclass(frozen=True, slots=True)
 class _Silence:
-    """An attempt with this `timeout` that ended unanswered `at` a time of the event loop."""
+    """An attempt to connect, with this `timeout`, that ended unanswered `at` a time of the event loop."""
 
     endpoints: Sequence[Endpoint]
     fault: EtcdError
@@ -39,7 +41,11 @@ class _Silence:
 
 
 class Absences:
-    """What the connections of one command share. `accepted` has the names or IDs that a person gave."""
+    """The absent members, shared by the connections of one command.
+
+    `accepted` has the names or IDs that a person accepts as down. `silences` has the last unanswered attempt of
+    each such member, by its ID.
+    """
 
     def __init__(self) -> None:
         self.accepted: Collection[str] = ()
@@ -47,7 +53,7 @@ class Absences:
 
 
 class AbsenceMonitor:
-    """Looks out for the absent members of one connection. `dial` raises EtcdError unless it connects."""
+    """Checks for one connection whether absent members are back. `dial` raises EtcdError unless it connects."""
 
     def __init__(
         self, absences: Absences, timeout: float, dial: Callable[[Endpoint], Awaitable[None]]
@@ -59,27 +65,30 @@ class AbsenceMonitor:
 
     @property
     def endpoints(self) -> set[Endpoint]:
-        """The addresses of the accepted members that were just silent."""
+        """The addresses of the accepted members that have just failed to answer."""
         return {url for each in self._recent().values() for url in each.endpoints}
 
     def note(self, member: Member, endpoints: Sequence[Endpoint], fault: EtcdError) -> None:
-        """Take in why a member was not reached, although it was waited for."""
+        """Record that a member was not reached, if it is accepted as down and the failure was a slow one."""
         if member.is_among(self._absences.accepted) and why_unreachable(fault) in SLOW_FAILURES:
             self._absences.silences[member.id] = _Silence(endpoints, fault, self._timeout, _now())
 
     def forget(self, member_id: int) -> None:
-        """Have this member waited for again."""
+        """Forget that this member did not answer, so that it is waited for again."""
         self._absences.silences.pop(member_id, None)
 
     async def still_silent(self, member_id: int, endpoints: Sequence[Endpoint]) -> EtcdError | None:
-        """Dial a member that was just silent, and return its fault if nothing answers now. Else None."""
-        known = self._recent().get(member_id)
-        if known is None or not endpoints or known.endpoints != endpoints:
+        """Dial a member that has just failed to answer, and return its fault if nothing answers at once.
+
+        Returns None if the member must be waited for as usual. The attempts go on in the background.
+        """
+        silence = self._recent().get(member_id)
+        if silence is None or not endpoints or silence.endpoints != endpoints:
             return None
         attempts = {asyncio.create_task(self._attempt(member_id, each)) for each in endpoints}
         self._attempts = attempts | {each for each in self._attempts if not each.done()}
         await asyncio.wait(attempts, timeout=_AWAITED * self._timeout)
-        return known.fault if member_id in self._absences.silences else None
+        return silence.fault if member_id in self._absences.silences else None
 
     async def close(self) -> None:
         """End the attempts that are under way."""
@@ -89,6 +98,7 @@ class AbsenceMonitor:
             await asyncio.wait(self._attempts)
 
     def _recent(self) -> dict[int, _Silence]:
+        """Return the unanswered attempts that still count: recent ones, whose timeout was at least ours."""
         return {
             member_id: each
             for member_id, each in self._absences.silences.items()
@@ -96,12 +106,13 @@ class AbsenceMonitor:
         }
 
     async def _attempt(self, member_id: int, endpoint: Endpoint) -> None:
+        """Dial one address. Renew the member's record if nothing answers, and else drop it."""
         silences = self._absences.silences
         try:
             await self._dial(endpoint)
         except EtcdError as fault:
-            if why_unreachable(fault) in SLOW_FAILURES and (known := silences.get(member_id)):
-                silences[member_id] = replace(known, timeout=self._timeout, at=_now())
+            if why_unreachable(fault) in SLOW_FAILURES and (silence := silences.get(member_id)):
+                silences[member_id] = replace(silence, timeout=self._timeout, at=_now())
                 return
         self.forget(member_id)
 

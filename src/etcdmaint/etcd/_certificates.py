@@ -1,4 +1,4 @@
-"""Reads when a client certificate ends."""
+"""Reads when a client certificate expires."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ from etcdmaint.etcd.access import Tls
 
 
 def certificate_expiry(tls: Tls | None) -> datetime | None:
-    """When etcd ceases to take the client certificate; of a chain, the first to expire counts."""
+    """Return when the client certificate, or the first of its chain, expires; None without a readable one."""
     if tls is None or not tls.certificate:
         return None
     # Loaded only where there is a certificate: it costs 8 MiB.

@@ -1,4 +1,4 @@
-"""What a call does to the raft log, by etcd's v3_server.go and its applier.
+"""Declares for each call whether it writes to the raft log, by etcd's v3_server.go and its applier.
 
 Every member applies an entry, whichever member was asked. One that does not know the entry panics, also at
 each later start. So no error of the asked member shows that a call is safe during an upgrade.

@@ -15,8 +15,9 @@ from typing import Final
 
 from grpc import ChannelConnectivity, aio
 
-# Seconds. The first is kube-apiserver's dial timeout. The second outlasts the pause between two attempts.
+# Seconds that a handshake may take in all. It is kube-apiserver's dial timeout.
 _LIMIT: Final = 20.0
+# Seconds for which a connected channel waits to be taken. That outlasts the pause between two attempts.
 _KEPT: Final = 60.0
 
 
@@ -29,7 +30,7 @@ class _Unused:
 
 
 class Handshakes:
-    """At most one unused channel for each `way`, which is everything that it was dialled with."""
+    """Keeps at most one unused channel for each `way`: a key made of everything that it was dialled with."""
 
     def __init__(self, limit: float = _LIMIT, kept: float = _KEPT) -> None:
         self._limit = limit
@@ -41,12 +42,12 @@ class Handshakes:
         """Take over a channel that was dialled `spent` seconds ago. If False, the caller closes it."""
         if self._closed or way in self._unused:
             return False
-        task = asyncio.create_task(self._hold(way, channel, self._limit - spent))
+        task = asyncio.create_task(self._close_when_stale(way, channel, self._limit - spent))
         self._unused[way] = _Unused(channel, task)
         return True
 
     def take(self, way: Hashable) -> aio.Channel | None:
-        """Return a channel that is connected. It is the caller's from then on."""
+        """Return the channel for this `way` if it is connected, else None. It is the caller's from then on."""
         unused = self._unused.get(way)
         if unused is None or unused.channel.get_state() is not ChannelConnectivity.READY:
             return None
@@ -62,7 +63,8 @@ class Handshakes:
             unused.task.cancel()
             await unused.channel.close()
 
-    async def _hold(self, way: Hashable, channel: aio.Channel, seconds: float) -> None:
+    async def _close_when_stale(self, way: Hashable, channel: aio.Channel, seconds: float) -> None:
+        """Wait up to `seconds` for the handshake, then for somebody to take the channel, and else close it."""
         with contextlib.suppress(TimeoutError):
             async with asyncio.timeout(seconds):
                 await channel.wait_for_state_change(ChannelConnectivity.CONNECTING)

@@ -2,6 +2,7 @@
 
 An address can be given to another etcd, and etcds from one manifest have the same cluster ID. So an answer
 counts as this cluster's only if it comes from a remembered member, or from one that such a member lists.
+The *seeds* are the endpoints that the user gave.
 """
 
 from __future__ import annotations
@@ -21,20 +22,21 @@ Addresses = frozenset[tuple[int, Endpoint]]
 
 def addresses_of(members: Iterable[Member]) -> Addresses:
     """Return the valid URLs that the members advertise."""
-    found = set()
+    addresses = set()
     for member in members:
         for url in member.client_urls:
             with contextlib.suppress(InvalidInput):
-                found.add((member.id, Endpoint.parse(url)))
-    return frozenset(found)
+                addresses.add((member.id, Endpoint.parse(url)))
+    return frozenset(addresses)
 
 
 @dataclass(slots=True, eq=False, weakref_slot=True)
 class LastSeen:
     """The cluster to which `seeds` have led. All connections through these seeds share it, and update it.
 
-    `outdated` are the seeds that lead to no member any more, and `conflict` is whether one led to another
-    cluster at the last look. `vacant` are those at which this process has found no member, and does not wait.
+    `outdated` are the seeds that lead to no member any more. `conflict` is whether a seed led to another
+    cluster at the last check. `vacant` are the seeds at which this process has found no member, and does not
+    wait.
     """
 
     seeds: tuple[Endpoint, ...]
@@ -51,9 +53,15 @@ class LastSeen:
         return {url for _, url in self.members}
 
     def load(self, cluster_id: int, members: Addresses, *, outdated: bool) -> None:
-        """Take over a stored record if it has changed. Otherwise this process knows as much, or more."""
+        """Take over a stored record if it has changed. Otherwise this process knows as much, or more.
+
+        The record says only whether any seed is `outdated`. Unless this process knows which, all seeds that no
+        member advertises count as that.
+        """
         if (stored := (cluster_id, members, outdated)) != self._stored:
-            self._stored, self.cluster_id, self.members = stored, cluster_id, members
+            self._stored = stored
+            self.cluster_id = cluster_id
+            self.members = members
             unlisted = self.outdated or frozenset(self.seeds) - self.urls
             self.outdated = unlisted if outdated else frozenset()
 
@@ -61,7 +69,8 @@ class LastSeen:
         """Remember a member list."""
         if cluster_id != self.cluster_id:
             self.outdated = frozenset()
-        self.cluster_id, self.members = cluster_id, addresses_of(members)
+        self.cluster_id = cluster_id
+        self.members = addresses_of(members)
 
     def is_member(self, answer: object) -> bool:
         """Whether this is the answer of a remembered member."""
@@ -73,30 +82,40 @@ class LastSeen:
     def judge(self, answers: Mapping[Any, object]) -> None:
         """Raise ClusterNotHealthy (`MixedClusters`) if the seeds and the memory lead to different clusters.
 
-        `answers` are `discovery.MemberLists`.
-        Where only another cluster answers, it was restored or rebuilt, and takes the place of this one. That
-        is not believed of outdated seeds, unless the cluster has an address of the remembered members.
+        `answers` are `discovery.MemberLists`. It also sets `conflict`, and may add to `outdated`.
+
+        If only another cluster answers, this one was restored or rebuilt, and the other takes its place. With
+        outdated seeds that is accepted only if the other cluster has an address of the remembered members.
         A name or a balancer that was moved to another cluster is not outdated: it is no machine's own address.
         """
         lists = {c.endpoint: a for c, a in answers.items() if isinstance(a, MemberList)}
-        own = [answer for answer in lists.values() if self.is_member(answer)]
-        listed = {(self.cluster_id, member.id) for answer in own for member in answer.members}
+        remembered = [answer for answer in lists.values() if self.is_member(answer)]
+        listed = {
+            (self.cluster_id, member.id) for answer in remembered for member in answer.members
+        }
         strangers = {
             url: answer
             for url, answer in sorted(lists.items())
-            if answer not in own
+            if answer not in remembered
             and (answer.header.cluster_id, answer.header.member_id) not in listed
         }
-        theirs = {url for each in strangers.values() for _, url in addresses_of(each.members)}
-        self.conflict = bool(strangers and (own or (self.outdated and not theirs & self.urls)))
+        stranger_urls = {
+            url for each in strangers.values() for _, url in addresses_of(each.members)
+        }
+        self.conflict = bool(
+            strangers and (remembered or (self.outdated and not stranger_urls & self.urls))
+        )
         if self.conflict:
-            ours = self.urls | {url for each in own for _, url in addresses_of(each.members)}
-            self.outdated |= (strangers.keys() & (theirs | self.vacant)) - ours
+            our_urls = self.urls | {
+                url for each in remembered for _, url in addresses_of(each.members)
+            }
+            self.outdated |= (strangers.keys() & (stranger_urls | self.vacant)) - our_urls
             advice = "Set spec.endpoints to the members of the one that is meant"
-            if not own:
+            if not remembered:
+                addresses = ", ".join(map(str, sorted(stranger_urls))) or "no known URL"
                 advice = (
                     "That one does not answer. If the new one has replaced it, change spec.endpoints in any "
-                    f"way. The new one's members are at {', '.join(map(str, sorted(theirs))) or 'no known URL'}"
+                    f"way. The new one's members are at {addresses}"
                 )
             elif not self.outdated:
                 advice += (

@@ -1,6 +1,7 @@
-"""The way from here to a member. From afar, the waits in a row decide how long some reading takes.
+"""Measures the round trip to a member, and sends as many requests at once as that distance needs.
 
-So requests go side by side, but only as many as fill the time on the way. Near by, that is one.
+From afar, a long series of requests mostly waits for the network. So a `Link` keeps several open, but only as
+many as fill the round trip. For a nearby member, that is one.
 """
 
 from __future__ import annotations
@@ -12,40 +13,47 @@ from typing import Final, TypeVar
 from etcdmaint.errors import EtcdError
 from etcdmaint.etcd.client import MemberClient
 
-# One more request may be open for each of these seconds on the way. etcd answers most in a tenth of that.
-_SPACING, _WIDEST = 0.01, 16
-# Waits in a row for each second that is allowed near by. A cluster's sample has ten seconds, and up to 200.
+# One more request may be open for each of these seconds of round trip. etcd answers most in a tenth of that.
+_SPACING = 0.01
+_WIDEST = 16
+# Round trips in a row for each second that is allowed nearby. A cluster's sample has 10 s, and up to 200.
 _WAITS: Final = 20
 _SMALL_REQUESTS: Final = 6
-_PROBES, _PROBE_SECONDS = 3, 1.0
+_PROBES = 3
+_PROBE_SECONDS = 1.0
 
 _Item = TypeVar("_Item")
 _Result = TypeVar("_Result")
 
 
 class Link:
-    """`round_trip` is in seconds. Work that is nested in other work takes one of the `slots` for a request."""
+    """The connection's `round_trip` in seconds, and how many requests may be open on it.
+
+    Work that is nested in other work takes one of the `slots` for each request.
+    """
 
     def __init__(self, round_trip: float | None = None) -> None:
         self.round_trip = round_trip or 0.0
         self._width = min(1 + int(self.round_trip / _SPACING), _WIDEST)
         self.slots = asyncio.Semaphore(self._width)
         self.is_known_near = round_trip is not None and self._width == 1
-        """Whether a measurement has shown that. Without one, the member is only treated as near by."""
+        """Whether a measurement has shown the member to be nearby. Without one, it is only treated so."""
 
     @classmethod
     async def to(cls, member: MemberClient) -> Link:
-        """Measure the way, unless the member is on this host: its late answers are its own.
+        """Return the link to a member. It is measured unless the member is on this host.
 
-        A tunnel's endpoint is its Pod.
+        There, a late answer is not due to the network. A member behind a tunnel has its Pod's address, and is
+        measured.
         """
         return cls() if member.endpoint.is_local else await cls.measured(member)
 
     @classmethod
     async def measured(cls, member: MemberClient, quickest: float = _PROBE_SECONDS) -> Link:
-        """Take the quickest of some answers that need neither raft nor the database, and of earlier ones.
+        """Return a link with the quickest of a few round trips, or with `quickest` if that is lower.
 
-        A member that fails one of them may be struggling, and counts as near by.
+        The requests need neither raft nor the database. A member that fails one of them may be struggling, and
+        counts as nearby.
         """
         clock = asyncio.get_running_loop().time
         for _ in range(_PROBES):
@@ -71,18 +79,25 @@ class Link:
         return link
 
     def allow(self, seconds: float) -> float:
-        """Return the seconds for some reading that may take so many near by."""
+        """Return the time limit for a series of requests that may take `seconds` with a nearby member.
+
+        For example, 10 s become 20 s at a round trip of 50 ms.
+        """
         return seconds + int(seconds * _WAITS * self.round_trip)
 
     async def each(
         self, work: Callable[[_Item], Awaitable[_Result]], items: Iterable[_Item]
     ) -> list[_Result]:
-        """Begin the work for each item in turn, and return the results in that order. An error ends all."""
-        pending, results = enumerate(items), dict[int, _Result]()
+        """Call `work` for the items in order, several at once on a long link, and return the results in order.
+
+        The first error cancels the rest, and is raised.
+        """
+        pending = enumerate(items)
+        results = dict[int, _Result]()
 
         async def worker() -> None:
-            for place, item in pending:
-                results[place] = await work(item)
+            for position, item in pending:
+                results[position] = await work(item)
 
         try:
             async with asyncio.TaskGroup() as group:
@@ -91,4 +106,4 @@ class Link:
                 await worker()
         except ExceptionGroup as failed:  # Callers catch the EtcdError, which the group wraps.
             raise failed.exceptions[0] from None
-        return [results[place] for place in range(len(results))]
+        return [results[position] for position in range(len(results))]

@@ -23,13 +23,13 @@ SEGMENT = 64_000_000
 # k3s runs etcd in its own process.
 _PROGRAMS = (b"etcd", b"k3s")
 _SEARCH_SECONDS = 30.0
-# The file may have grown since the member told its size.
+# The file may have grown since the member reported its size.
 _SIZE_TOLERANCE = 0.1
 
 
 @dataclass(frozen=True, slots=True)
 class MeasuredDisk:
-    """Sizes are in bytes. `wal` is 0 if the write-ahead log is on another volume.
+    """The measured volume of a member's file, in bytes. `wal` is 0 if the write-ahead log is on another one.
 
     `leftovers` are the copies of defragmentations that have failed, by their paths as the member sees them.
     """
@@ -43,7 +43,10 @@ class MeasuredDisk:
 
 @dataclass(slots=True)
 class _Directory:
-    """The files of one running etcd. Its methods raise OSError."""
+    """The files of one running etcd. Its methods raise OSError.
+
+    `process` is its folder in /proc. `ids` are those of its cluster and its member.
+    """
 
     process: Path
     database: PurePath
@@ -52,7 +55,10 @@ class _Directory:
     confirmed: bool = field(default=False, compare=False)
 
     def belongs_to(self, status: MemberStatus) -> bool:
-        """Members with the same flags have the same IDs, so the size must have agreed once too."""
+        """Return whether these are the files of the member that gave this status.
+
+        Members with the same flags have the same IDs, so the file's size must also have agreed once.
+        """
         if self.ids != (status.header.cluster_id, status.header.member_id):
             return False
         with _inside(self.process, self.database).open("rb") as file:
@@ -63,25 +69,27 @@ class _Directory:
         return self.confirmed
 
     def measure(self) -> MeasuredDisk | None:
+        """Return the disk that has these files; None if its file system reports no sizes."""
         snap, wal = (_inside(self.process, each) for each in (self.database.parent, self.wal))
         if (free := _free(snap, self.process.stat().st_uid)) is None:
             return None
         copies = {self.database.with_name(name): size for name, size in _sizes(snap, "db.tmp.*")}
-        if copies:  # A running defragmentation gives its room back.
+        if copies:  # An open copy is that of a running defragmentation, which gives its room back.
             free += sum(copies.pop(each, 0) for each in _open_files(self.process))
-        shared = wal.stat().st_dev == snap.stat().st_dev
-        log, volume = sum(size for _, size in _sizes(wal, "*")) if shared else 0, os.statvfs(snap)
-        own = log + sum(size for _, size in _sizes(snap, "*"))
+        is_same_volume = wal.stat().st_dev == snap.stat().st_dev
+        log = sum(size for _, size in _sizes(wal, "*")) if is_same_volume else 0
+        volume = os.statvfs(snap)
+        etcd_bytes = log + sum(size for _, size in _sizes(snap, "*"))
         return MeasuredDisk(
             free,
             wal=log,
-            other_files=max(volume.f_frsize * (volume.f_blocks - volume.f_bfree) - own, 0),
+            other_files=max(volume.f_frsize * (volume.f_blocks - volume.f_bfree) - etcd_bytes, 0),
             leftovers=tuple(sorted((str(path), size) for path, size in copies.items())),
         )
 
 
 class LocalDisks:
-    """Remembers which etcds run on this host."""
+    """Measures the disks of the etcds on this host. It reuses its search of the processes for 30 s."""
 
     def __init__(self, proc: Path = Path("/proc")) -> None:
         self._proc = proc
@@ -93,9 +101,9 @@ class LocalDisks:
         """Return the disk of the member that gave this status; None if it is elsewhere, or cannot be read."""
         with suppress(OSError):
             if time.monotonic() - self._searched_at < _SEARCH_SECONDS:
-                found = self._measure(status)
-                if found or status.header.member_id not in self._local:
-                    return found
+                disk = self._measure(status)
+                if disk or status.header.member_id not in self._local:
+                    return disk
         # The member may have restarted.
         with suppress(OSError):
             self._searched_at = time.monotonic()
@@ -104,18 +112,20 @@ class LocalDisks:
         return None
 
     def _measure(self, status: MemberStatus) -> MeasuredDisk | None:
-        found = [each for each in self._directories.values() if each.belongs_to(status)]
-        if disk := found[0].measure() if len(found) == 1 else None:
+        """Measure the one known directory that belongs to this member; None if there is not exactly one."""
+        matching = [each for each in self._directories.values() if each.belongs_to(status)]
+        if disk := matching[0].measure() if len(matching) == 1 else None:
             self._local.add(status.header.member_id)
         return disk
 
     def _search(self) -> Iterator[_Directory]:
+        """Yield the directory of each etcd process. One that is known already stays `confirmed`."""
         for process in self._proc.glob("[0-9]*"):
             with suppress(OSError):
                 is_etcd = (process / "comm").read_bytes().startswith(_PROGRAMS)
-                if is_etcd and (found := _directory_of(process)):
-                    known = self._directories.get(process, found)
-                    yield known if known == found else found
+                if is_etcd and (current := _directory_of(process)):
+                    earlier = self._directories.get(process, current)
+                    yield earlier if earlier == current else current
 
 
 def measure_directory(snap: Path) -> MeasuredDisk | None:
@@ -134,13 +144,15 @@ def measure_directory(snap: Path) -> MeasuredDisk | None:
 
 
 def _free(folder: Path, user: int) -> int | None:
+    """Return the bytes that the user with this UID can still write in the folder; None if unknown."""
     if not (volume := os.statvfs(folder)).f_blocks:
-        return None  # This file system tells no sizes.
+        return None  # This file system reports no sizes.
     # root may also write the blocks that are reserved.
     return volume.f_frsize * (volume.f_bavail if user else volume.f_bfree)
 
 
 def _directory_of(process: Path) -> _Directory | None:
+    """Find the database and the log among a process's open files; None unless it has one of each."""
     files = list(_open_files(process))
     databases = {each for each in files if each.parts[-3:] == ("member", "snap", "db")}
     segment = min((each for each in files if each.suffix == ".wal"), default=None)
@@ -162,7 +174,7 @@ def _inside(process: Path, path: PurePath) -> Path:
 
 
 def _sizes(folder: Path, pattern: str) -> Iterator[tuple[str, int]]:
-    """Yield names, and what each file takes of the disk: bbolt's end in a hole."""
+    """Yield the name of each matching file, and its allocated bytes. bbolt's files end in a hole."""
     for path in folder.glob(pattern):
         with suppress(FileNotFoundError):
             yield path.name, 512 * path.stat().st_blocks

@@ -1,7 +1,8 @@
-"""Keeps the connection of a /metrics page that is read again and again, as in a run.
+"""Keeps the connection to a member's /metrics open while they are read again and again, as in a run.
 
-No page is kept: each reading is a request. Only a new connection says why a page cannot be read.
-etcd closes idle connections at once when it stops, or does not wait for them.
+No response is cached: each reading is a request. A failure on a kept connection is not reported, because only a
+new connection shows why /metrics cannot be read. etcd closes idle connections at once when it stops, or does
+not wait for them.
 """
 
 from __future__ import annotations
@@ -15,7 +16,7 @@ from weakref import WeakSet
 from etcdmaint.etcd._metrics_request import Streams, request_metrics
 from etcdmaint.etcd.endpoint import Endpoint
 
-# Seconds. A connection is kept for so long, and only if its page was also read so shortly before.
+# Seconds. A connection is kept for so long, and only if its endpoint was also read so shortly before.
 KEPT = 5.0
 # In the whole process. asyncio gives each TLS connection a buffer of 256 KiB.
 MOST_KEPT = 30
@@ -35,7 +36,7 @@ _ALL_UNUSED = WeakSet[_Unused]()
 
 
 class MetricsConnections:
-    """At most one unused connection for each page of one client. Its owner closes it."""
+    """Keeps at most one unused connection for each /metrics endpoint of one client. Its owner closes it."""
 
     def __init__(self) -> None:
         self._read_at: dict[Endpoint, float] = {}
@@ -43,7 +44,7 @@ class MetricsConnections:
         self._closed = False
 
     async def read_again(self, endpoint: Endpoint, timeout: float) -> bytes | None:
-        """Read the page over its kept connection. None if there is none, or it fails in any way.
+        """Read /metrics over the kept connection. None if there is none, or it fails in any way.
 
         A connection can die silently, so this waits only for a part of the reading's `timeout`.
         """
@@ -54,7 +55,7 @@ class MetricsConnections:
         return None
 
     async def read(self, endpoint: Endpoint, streams: Streams, timeout: float) -> bytes | None:
-        """Read the page as `request_metrics` does, and then keep the connection or drop it."""
+        """Read /metrics as `request_metrics` does, and then keep the connection or drop it."""
         loop = asyncio.get_running_loop()
         began = loop.time()
         is_kept = False
@@ -69,7 +70,7 @@ class MetricsConnections:
                 streams[1].transport.abort()
 
     def drop(self, endpoint: Endpoint) -> None:
-        """Close the connection that is kept for this page."""
+        """Close the connection that is kept for this endpoint."""
         if streams := self._take(endpoint):
             streams[1].transport.abort()
 
@@ -80,11 +81,12 @@ class MetricsConnections:
             self.drop(endpoint)
 
     def _keep(self, endpoint: Endpoint, streams: Streams) -> bool:
+        """Keep the connection if this endpoint was just read and a slot is free. Return whether it is kept."""
         loop = asyncio.get_running_loop()
         is_repeated = loop.time() - self._read_at.get(endpoint, -math.inf) < KEPT
         self._read_at[endpoint] = loop.time()
-        has_room = endpoint not in self._unused and len(_ALL_UNUSED) < MOST_KEPT
-        if self._closed or not (is_repeated and has_room):
+        has_free_slot = endpoint not in self._unused and len(_ALL_UNUSED) < MOST_KEPT
+        if self._closed or not (is_repeated and has_free_slot):
             return False
         self._unused[endpoint] = _Unused(streams, loop.call_later(KEPT, self.drop, endpoint))
         _ALL_UNUSED.add(self._unused[endpoint])

@@ -1,4 +1,4 @@
-"""One GET of /metrics over HTTP/1.1, with gzip, on asyncio's streams.
+"""Sends one GET of /metrics over HTTP/1.1, with gzip, on asyncio's streams.
 
 http.client blocks while it reads, and to import aiohttp would slow down the start of every command.
 """
@@ -12,7 +12,7 @@ from dataclasses import dataclass
 
 Streams = tuple[asyncio.StreamReader, asyncio.StreamWriter]
 
-# etcd's page is 0.2 MB; this is a bound for what is not etcd. It holds before and after decompression.
+# etcd's /metrics have 0.2 MB; this is a bound for what is not etcd. It applies before and after decompression.
 LARGEST_PAGE = 16 * 1024 * 1024
 _GZIP_MAGIC = b"\x1f\x8b"
 _FIELD = re.compile(rb"\n([\w-]+):([^\r]*)")
@@ -20,16 +20,16 @@ _FIELD = re.compile(rb"\n([\w-]+):([^\r]*)")
 
 @dataclass(frozen=True, slots=True)
 class MetricsResponse:
-    """The `page` is None unless the status is 200. `reusable`: the connection can take another request."""
+    """The body (`page`), which is None unless the status is 200, and whether the connection is `reusable`."""
 
     page: bytes | None
     reusable: bool = False
 
 
 async def request_metrics(streams: Streams, host: str) -> MetricsResponse:
-    """Ask for the page. Raises OSError, or ValueError if the answer is not HTTP, not whole, or too large."""
+    """Request /metrics. Raises OSError, or ValueError if the answer is not HTTP, not whole, or too large."""
     reader, writer = streams
-    # etcd may be told which hosts it goes by (--host-whitelist): by the one it advertises.
+    # etcd may accept only some Host headers (--host-whitelist), so `host` is the one that it advertises.
     writer.write(f"GET /metrics HTTP/1.1\r\nHost: {host}\r\nAccept-Encoding: gzip\r\n\r\n".encode())
     try:
         return await _read_answer(reader)

@@ -1,4 +1,9 @@
-"""The raft log that a member holds: what it has logged since its last raft snapshot. Sizes are in bytes."""
+"""Describes the raft log that a member keeps: what it has logged since its last raft snapshot.
+
+On the disk, that is the write-ahead log, in files called *segments*. Only a raft snapshot, which comes every
+--snapshot-count entries, lets etcd remove old ones. `_log_counter` derives a `RaftLog` from successive
+`LogReading`s of /metrics. Sizes are in bytes.
+"""
 
 from __future__ import annotations
 
@@ -7,13 +12,14 @@ from dataclasses import dataclass, field
 
 from etcdmaint.etcd._local_disk import SEGMENT
 
-OPEN_SEGMENTS, FULL_SEGMENTS = 2, 4
+OPEN_SEGMENTS = 2
+FULL_SEGMENTS = 4
 """etcd allocates the open segment and the next one in advance, and keeps at least four full ones."""
 STEADY_SEGMENTS = OPEN_SEGMENTS + FULL_SEGMENTS
 FULL_SEGMENT = SEGMENT * 103 // 100
 """A segment is cut after the entry that passes its size, so it holds a little more."""
 STEADY_LOG = FULL_SEGMENTS * FULL_SEGMENT
-# What an entry takes beside its keys and values.
+# What an entry takes in addition to its keys and values.
 _ENTRY_BYTES = 256
 
 
@@ -21,8 +27,8 @@ _ENTRY_BYTES = 256
 class LogForecast:
     """How long the log gets with writes like the present ones. What is not known is infinite.
 
-    `assumed` may rest on a default --snapshot-count, and `seen` only on the member's own snapshots.
-    Both include what is logged from a snapshot `until_purged`.
+    `assumed` may rest on a default --snapshot-count, and `seen` only on the member's own snapshots. Both
+    include `until_purged`: what is logged between a snapshot and the removal of the segments before it.
     """
 
     assumed: float = math.inf
@@ -34,9 +40,10 @@ class LogForecast:
 class RaftLog:
     """A member's log at one reading.
 
-    `logged` only grows, and `counted` of it follows the last snapshot. `released` came before that, and may
-    still be on the disk. If the snapshot came before the first reading, the count begins there, and `mean` is
-    what the member has logged between two snapshots on average.
+    `logged` is all that was counted, and only grows. `counted` is the part that follows the last snapshot.
+    `released` came before that snapshot, and may still be on the disk. If the snapshot came before the first
+    reading, the count begins at that reading, and `mean` is what the member has logged between two snapshots on
+    average.
     """
 
     logged: int = 0
@@ -44,14 +51,14 @@ class RaftLog:
     mean: int = 0
     released: int = 0
     unplaced: int = 0
-    """Is not counted, but may follow the last snapshot too, which came between two readings."""
+    """Bytes outside `counted` that may also follow the last snapshot, which came between two readings."""
     let_in: int | None = None
     """What was logged since protection first let a writer go on; None if it has not since the last snapshot."""
     forecast: LogForecast = field(default_factory=LogForecast, compare=False)
 
     @property
     def at_most(self) -> int:
-        """What may follow the last snapshot."""
+        """The most bytes that may follow the last snapshot."""
         return self.counted + self.unplaced
 
     @property
@@ -62,9 +69,10 @@ class RaftLog:
 
 @dataclass(frozen=True, slots=True)
 class LogReading:
-    """One page's counters of the bytes `logged`, the `snapshots` and the `puts`, since the process `started`.
+    """The counters of one scrape: bytes `logged`, `snapshots` and `puts` since the process `started`.
 
-    `index` is the last applied entry. `stored` are the bytes of the puts, if `logged` has some bytes twice.
+    `index` is the last applied entry. `stored` is the bytes of the puts. It is set only for releases whose
+    `logged` counts some bytes twice.
     """
 
     logged: int = 0
@@ -85,7 +93,7 @@ class LogReading:
         return logged // self.puts if self.puts else 0
 
     def logged_since(self, last: LogReading) -> int:
-        """Return what the log has grown by.
+        """Return the bytes by which the log has grown since the reading `last`.
 
         Before 3.6, etcd counts an entry a second time if it passes through the buffer, so the stored values
         are counted instead. An entry without one may be a failed transaction, and counts as two of the mean.
@@ -93,7 +101,8 @@ class LogReading:
         counted = self.logged - last.logged
         if self.stored is None:
             return counted
-        stored, entries = max(0, self.stored - (last.stored or 0)), max(0, self.index - last.index)
+        stored = max(0, self.stored - (last.stored or 0))
+        entries = max(0, self.index - last.index)
         without_put = max(0, entries - self.puts + last.puts)
         others = entries * _ENTRY_BYTES + 2 * without_put * counted // max(entries, 1)
         # An entry is stored after it is logged, so one span can store more than it logs.

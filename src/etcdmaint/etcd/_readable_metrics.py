@@ -1,4 +1,4 @@
-"""Tells a /metrics page that is late from one that cannot be read at all."""
+"""Distinguishes a member whose /metrics are late from one whose /metrics cannot be read at all."""
 
 from __future__ import annotations
 
@@ -6,7 +6,7 @@ from etcdmaint.etcd.endpoint import Endpoint
 
 
 class ReadableMetrics(dict[int, Endpoint]):
-    """Where each member's page was last read by any connection to its cluster, by member ID.
+    """Where each member's /metrics were last read by any connection to its cluster, by member ID.
 
     An entry outlasts a timeout, which may be this process's own fault, but no other failure.
     """

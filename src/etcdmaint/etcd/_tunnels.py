@@ -1,4 +1,7 @@
-"""What the client needs of tunnels. Where it has them, it dials no other address."""
+"""Defines what the client needs of tunnels, such as port-forwards to the Pods of a StatefulSet.
+
+A client that has tunnels dials no other address.
+"""
 
 from __future__ import annotations
 
@@ -12,7 +15,7 @@ if TYPE_CHECKING:
 
 
 class Tunnels(Protocol):
-    """The only way to the members. `delay` is the seconds that a tunnel may add to a new connection."""
+    """The only route to the members. `delay` is the seconds that a tunnel may add to a new connection."""
 
     delay: float
 

@@ -1,6 +1,6 @@
-"""Knows the given endpoints at which no member is any more, so that no action waits for them.
+"""Helps `ClusterClient` not to wait at *vacant* endpoints: given ones at which no member is any more.
 
-A deleted machine in a cloud drops packets. Each question to its address would take a whole timeout.
+A deleted machine in a cloud drops packets. Each request to its address would take a whole timeout.
 """
 
 from __future__ import annotations
@@ -17,7 +17,7 @@ from etcdmaint.etcd.reachability import why_unreachable
 
 
 class VacantClient(MemberClient):
-    """The client of such an address. It dials nothing."""
+    """The client of a vacant endpoint. It dials nothing, and every call fails at once."""
 
     async def open(self, *_: Any, **__: Any) -> NoReturn:
         """Raise MemberUnreachable."""

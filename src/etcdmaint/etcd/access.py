@@ -1,6 +1,6 @@
-"""How one may talk to an etcd: TLS from PEM bytes, a login, and a map of addresses.
+"""The settings for connections to an etcd: TLS from PEM bytes, a login, and a map of addresses.
 
-Key material goes from memory to memory: gRPC takes it as bytes, Python's ssl wants a file and is
+Key material stays in memory: gRPC takes it as bytes, Python's ssl wants a file and is
 given one that exists only in memory. No repr here shows a secret.
 """
 
@@ -48,26 +48,26 @@ class Tls:
             raise InvalidInput(missing, "a client certificate and its key come together")
 
     def validate(self) -> None:
-        """Raise `InvalidInput` with field `ca`, `certificate` or `key` where a PEM is rubbish.
+        """Raise `InvalidInput` with field `ca`, `certificate` or `key` if that PEM is invalid.
 
         gRPC itself would only say that the handshake failed.
         """
         self.shared_context()
 
     def shared_context(self) -> ssl.SSLContext:
-        """As `context`, for callers that do not change it."""
+        """Return a cached `context`, for callers that do not change it."""
         return _CONTEXTS.get(self) or _CONTEXTS.setdefault(self, self.context())
 
     def context(self) -> ssl.SSLContext:
-        """The same access for Python's ssl: verifies chain and host name; TLS 1.2 or newer.
+        """Build a context for Python's ssl. It verifies chain and host name, and needs TLS 1.2 or newer.
 
         Raises `InvalidInput` as `validate` does.
         """
         if b"-----BEGIN CERTIFICATE-----" not in self.ca:
-            # And Python would take the machine's own store instead of nothing.
+            # With an empty CA, Python would trust the machine's own store.
             raise InvalidInput("ca", "holds no PEM certificate")
         try:
-            # Bundles have comments in every script; what is no ASCII inside of a certificate is damage.
+            # Comments in a bundle may have any characters. Inside a certificate, only ASCII is valid.
             text = self.ca.decode("ascii", errors="backslashreplace")
             context = ssl.create_default_context(cadata=text)
         except (ssl.SSLError, ValueError) as fault:
@@ -110,6 +110,7 @@ def _fault_of_key(certificate: bytes, key: bytes) -> str:
 
 @contextlib.contextmanager
 def _memory_file(content: bytes) -> Iterator[str]:
+    """Yield a path from which `content` can be read once, without writing it to a disk."""
     if hasattr(os, "memfd_create"):
         descriptor = end = os.memfd_create("pem", os.MFD_CLOEXEC)
     else:
@@ -136,29 +137,33 @@ class Login:
 
 @dataclass(frozen=True, slots=True)
 class Access:
-    """Everything but the seeds. A login needs TLS, unless `allow_plaintext_password` is set."""
+    """All that a connection needs apart from its *seeds*, the endpoints at which it starts.
+
+    It also carries what the connections to one cluster remember together. A login needs TLS, unless
+    `allow_plaintext_password` is set.
+    """
 
     tls: Tls | None = None
     login: Login | None = None
     address_map: AddressMap = field(default_factory=AddressMap)
     allow_plaintext_password: bool = False
     metrics_listeners: tuple[Endpoint, ...] = ()
-    """Where the member of this host listens for HTTP, beside its client URLs."""
+    """Where the member of this host listens for HTTP, in addition to its client URLs."""
     check_member: Callable[[Any], Awaitable[None]] | None = None
     """Is given each new `MemberClient` of a cluster before it is used. An EtcdError leaves that member
     unreachable, and NamespaceNotAllowed refuses the whole cluster."""
     last_seen: LastSeen | None = field(default=None, compare=False, repr=False)
-    """The members that a connection asks beside its seeds."""
+    """The members that a connection asks in addition to its seeds."""
     vacant: set[Endpoint] = field(default_factory=set, compare=False, repr=False)
-    """The seeds at which earlier connections have found no member. With `last_seen`, that has them."""
+    """The seeds at which earlier connections have found no member. `last_seen.vacant` replaces it."""
     absences: Absences = field(default_factory=Absences, compare=False, repr=False)
-    """The members that a person accepts as down, and which of them were just silent."""
+    """The members that a person accepts as down, and which of them have just failed to answer."""
     read_timeout: float | None = field(default=None, compare=False, repr=False)
     """Seconds for a read of keys that is given none. Counting millions takes longer than connecting."""
     raft_logs: LogCounters = field(default_factory=LogCounters, compare=False, repr=False)
     """The counts of this cluster's raft logs."""
     tunnels: Tunnels | None = field(default=None, repr=False)
-    """They replace the advertised addresses and the address map."""
+    """If set, tunnels replace the advertised addresses and the address map."""
     readable_pages: ReadableMetrics = field(
         default_factory=ReadableMetrics, compare=False, repr=False
     )

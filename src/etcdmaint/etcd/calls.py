@@ -1,6 +1,6 @@
-"""How a call is made: deadline, token, failure, and the proof of who answered.
+"""Makes gRPC calls to one address: sets the deadline, logs in, translates errors, and verifies who answered.
 
-The one place that sends anything. It must not know what the calls are for: `client` says that.
+Every gRPC call of the client is sent here. This module does not know what the calls are for: `client` does.
 """
 
 from __future__ import annotations
@@ -34,14 +34,14 @@ from etcdmaint.etcd.proto import etcd_pb2 as pb
 from etcdmaint.etcd.reachability import Unreachable
 from etcdmaint.etcd.types import format_id
 
-# Seconds that the server has longer than we wait: its own deadline would end a call in other words.
+# Seconds by which the server's deadline is later than ours, so that a timeout always gives the same error.
 _LONGER = 1.0
 # Seconds between two attempts while the leader changes.
 _LEADER_CHANGE = 0.05
 
 
 RpcObserver = Callable[[str, str, float], None]
-"""Told of each call once it has ended: etcd's name of it, gRPC's code (`OK`, `UNAVAILABLE`), and seconds."""
+"""Is called when a call has ended, with its method's name, gRPC's code (`OK`, `UNAVAILABLE`), and seconds."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -88,16 +88,16 @@ class Session:
         """The token, "" for none."""
 
     async def token(self, deadline: float) -> str:
-        """The current token, else a new one; `deadline` is the event loop's time.
+        """Return the current token, or log in for a new one. `deadline` is in the event loop's time.
 
-        Those who wait while a log-in is refused are refused with it: a wrong password costs etcd a slow
-        hash, so a hundred waiting calls must not ask a hundred times.
+        Calls that wait while a login is refused get the same refusal: a wrong password costs etcd a slow hash,
+        so a hundred waiting calls must not ask a hundred times.
         """
-        known = self._refusal
+        earlier_refusal = self._refusal
         try:
             async with asyncio.timeout_at(deadline), self._lock:
                 if not self.current:
-                    if self._refusal is not known and self._refusal is not None:
+                    if self._refusal is not earlier_refusal and self._refusal is not None:
                         raise self._refusal
                     self.current = await self._authenticate(deadline - _now())
                 return self.current
@@ -110,7 +110,7 @@ class Session:
 
 
 class Answers:
-    """What comes back for one request, message by message; every failure is an EtcdError."""
+    """The messages that come back for one request. Every failure to read one is an EtcdError."""
 
     def __init__(
         self, caller: Caller, rpc: Rpc, channel: aio.Channel, call: Any, accept: Accept
@@ -129,7 +129,7 @@ class Answers:
         self._call = None
 
     async def read(self, timeout: float | None = None, limit: float | None = None) -> Any:
-        """The next one, None at the end. `timeout` is the seconds that are left of the call's `limit`."""
+        """Return the next message; None at the end. `timeout` is the seconds left of the call's `limit`."""
         if self._call is None:
             return None
         try:
@@ -154,8 +154,8 @@ class Caller:
     `timeout` (seconds) bounds each call that is not given its own, and every attempt to connect.
     `identity`, when set, must match every answer (WrongMember). `session` gives the tokens where
     they come from elsewhere: a learner knows them but hands out none. `keepalive` is how often, in
-    seconds, the connection is pinged while a call is open; a peer silent for as long again is given
-    up. Every method raises only subclasses of `EtcdError`.
+    seconds, the connection is pinged while a call is open; a peer that does not answer in as long again is
+    given up. Every method raises only subclasses of `EtcdError`.
     """
 
     def __init__(
@@ -180,6 +180,7 @@ class Caller:
         self._observer = observer
         self._login = access.login
         self._session = (session or Session(self.authenticate)) if access.login else None
+        # Whether this peer has ever answered as etcd, and the channel of its last verified answer.
         self._proven = False
         self._verified_on: Callable[[], aio.Channel | None] = lambda: None
 
@@ -205,7 +206,7 @@ class Caller:
         await self._unbounded.close()
 
     async def authenticate(self, timeout: float) -> str:
-        """Auth/Authenticate with the login of the access: a new token. Calls do this by themselves.
+        """Log in (Auth/Authenticate), and return a new token. Calls do this by themselves.
 
         Raises AuthenticationFailed, or AuthNotEnabled. It needs a quorum, and a member that is not
         being defragmented; a learner refuses it.
@@ -223,7 +224,7 @@ class Caller:
         return token
 
     async def unary(self, rpc: Rpc, request: Any, timeout: float | None = None) -> Any:
-        """Send a request and give the one answer, from whom it should be."""
+        """Send a request, verify who has answered, and return the one answer."""
         answers, answer = await self.open(rpc, request, timeout)
         answers.cancel()
         return answer
@@ -237,9 +238,9 @@ class Caller:
         return answer
 
     async def send_prepared(self, rpc: Rpc, request: Any, timeout: float | None) -> None:
-        """Send what cannot be taken back, over the very connection on which its member was verified.
+        """Send a request that cannot be undone, over the very connection on which its member was verified.
 
-        MemberUnreachable says that it was not sent. Nothing in the answer tells whose it is.
+        Its answer does not show who sent it. MemberUnreachable means that the request was not sent.
         """
         channel = self._connection.channel
         verified = channel is not None and channel is self._verified_on()
@@ -258,33 +259,38 @@ class Caller:
         endless: bool = False,
         channel: aio.Channel | None = None,
     ) -> tuple[Answers, Any]:
-        """Send a request, and give its first answer and whatever comes after it.
+        """Send a request, and return the stream of its further answers, and its first answer.
 
-        That takes `timeout` seconds (None: the default). To connect and to log in may take the default
-        each, and no longer than that; a `Login.timeout` is added. The call itself has the same deadline,
-        unless it is `endless`. It is a stream of one request also where etcd would take more: gRPC says
-        `Internal error from Core` when a server refuses a stream that is still being written to.
+        That takes at most `timeout` seconds (None: the default). To connect and to log in may take the default
+        each, and no longer; a `Login.timeout` is added. The call itself has the same deadline, unless it is
+        `endless`. `accept` checks each answer in place of the usual check of who sent it.
+
+        Only one request is sent, also where etcd would take a stream of them: gRPC says `Internal error from
+        Core` when a server refuses a stream that is still being written to.
 
         What etcd has refused before it began is sent again: once with a new token, and until the deadline in a
         change of leader. On a `channel` that is given, it is sent once.
         """
         begun = _now()
         limit = self.timeout if timeout is None else timeout
-        end, to_connect = begun + limit, min(limit, self.timeout)
+        end = begun + limit
+        to_connect = min(limit, self.timeout)
         check = accept or (lambda answer: self._verify_answer(rpc, answer))
-        code, once = "OK", channel is not None
-        renewed = once
+        code = "OK"
+        send_once = channel is not None
+        has_renewed_token = send_once
         try:
             channel = channel or await self._connection.ready(begun + to_connect, to_connect)
             while True:
                 # Authenticate is what a session itself sends.
                 session = None if rpc is _AUTHENTICATE else self._session
-                token, asked = "", _now()
+                token = ""
+                asked_at = _now()
                 if session and self._login and self._login.timeout:
-                    token = await session.token(asked + max(self._login.timeout, self.timeout))
-                    end += _now() - asked
+                    token = await session.token(asked_at + max(self._login.timeout, self.timeout))
+                    end += _now() - asked_at
                 elif session:
-                    token = await session.token(min(end, asked + self.timeout))
+                    token = await session.token(min(end, asked_at + self.timeout))
                 seconds = max(end - _now(), 0.001)
                 answers = None
                 try:
@@ -296,10 +302,10 @@ class Caller:
                             metadata=(*metadata, ("token", token)) if token else metadata,
                         )
                     answers = Answers(self, rpc, channel, call, check)
-                    del call  # An error keeps this frame.
+                    del call  # An error would keep this frame, and so the call's socket.
                     first = await answers.read(seconds, limit)
                     if first is None:
-                        # A good end and no message: whatever stands in between made that up.
+                        # etcd never ends a call well without a message, so a proxy has done that.
                         raise self.fault(rpc, NOT_ETCD)
                     if accept is None:
                         self._verified_on = weakref.ref(channel)
@@ -307,18 +313,19 @@ class Caller:
                 except BaseException as failure:
                     if answers:
                         answers.cancel()
-                    if isinstance(failure, ProposalDropped) and not once:
+                    if isinstance(failure, ProposalDropped) and not send_once:
                         if _now() + _LEADER_CHANGE >= end:
                             raise
                         await asyncio.sleep(_LEADER_CHANGE)
                         continue
                     if session is None or not isinstance(failure, TokenExpired):
                         raise
+                    # Another call may have renewed the token already.
                     if session.current == token:
                         session.current = ""
-                    if renewed:
+                    if has_renewed_token:
                         raise
-                    renewed = True
+                    has_renewed_token = True
         except EtcdError as failure:
             code = failure.code
             raise
@@ -331,11 +338,12 @@ class Caller:
 
     @contextlib.contextmanager
     def translated(self, rpc: Rpc, seconds: float | None) -> Iterator[None]:
-        """Within the `with`, whatever gRPC raises becomes an EtcdError."""
+        """Turn whatever gRPC raises within the `with` into an EtcdError. `seconds` is the call's time limit."""
         try:
             yield
         except aio.AioRpcError as failure:
-            code, details = failure.code().name, failure.details() or ""
+            code = failure.code().name
+            details = failure.details() or ""
             raise self.fault(rpc, code, details, seconds or 0.0) from None
         except TimeoutError:
             raise self.fault(rpc, "DEADLINE_EXCEEDED", seconds=seconds or 0.0) from None
@@ -351,14 +359,14 @@ class Caller:
             raise self.fault(rpc, "CANCELLED") from None
 
     def fault(self, rpc: Rpc, code: str, details: str = "", seconds: float = 0.0) -> EtcdError:
-        """The exception for a call that failed after it was sent. It was given so many `seconds`."""
+        """Return the exception for a call that failed after it was sent. It was given so many `seconds`."""
         where = str(self.endpoint)
         return fault(
             code, details, method=rpc.method, endpoint=where, seconds=seconds, proven=self._proven
         )
 
     def not_sent(self, rpc: Rpc, why: object) -> MemberUnreachable:
-        """The failure of what had to go well before the call itself."""
+        """Return the exception for a call that was not sent, because something before it has failed."""
         return MemberUnreachable(
             f"{rpc.method} was not sent: {why}", code="UNAVAILABLE", endpoint=str(self.endpoint)
         )
@@ -376,17 +384,21 @@ class Caller:
         self.verify(rpc, answer.header)
 
     def verify(self, rpc: Rpc, header: Any) -> None:
-        """Raise WrongMember, or NotEtcd, unless this ResponseHeader is from whom it should be."""
-        found = MemberIdentity(header.cluster_id, header.member_id)
-        if found.cluster_id == 0 or found.member_id == 0:
+        """Raise WrongMember, or NotEtcd, unless this ResponseHeader is from the expected member."""
+        sender = MemberIdentity(header.cluster_id, header.member_id)
+        if sender.cluster_id == 0 or sender.member_id == 0:
             raise self.fault(rpc, NOT_ETCD)
         self._proven = True
-        wanted = self.identity or found
-        if found == wanted:
+        wanted = self.identity or sender
+        if sender == wanted:
             return
-        what, got, expected = "member", found.member_id, wanted.member_id
-        if found.cluster_id != wanted.cluster_id:
-            what, got, expected = "cluster", found.cluster_id, wanted.cluster_id
+        what = "member"
+        got = sender.member_id
+        expected = wanted.member_id
+        if sender.cluster_id != wanted.cluster_id:
+            what = "cluster"
+            got = sender.cluster_id
+            expected = wanted.cluster_id
         raise WrongMember(
             f"{rpc.method} at {self.endpoint}: {what} {format_id(got)} answered, "
             f"not {format_id(expected)}",

@@ -1,4 +1,4 @@
-"""One gRPC channel to one address, and whether anything can be sent on it.
+"""Opens the gRPC channel to one address for `calls.Caller`, and says why if that fails.
 
 A channel is never balanced and never shared, so that who answers is who was asked. Nothing has left this
 process before the channel is READY (MemberUnreachable); after that the outcome of a broken call is unknown
@@ -39,7 +39,11 @@ _FAILED = (grpc.ChannelConnectivity.TRANSIENT_FAILURE, grpc.ChannelConnectivity.
 
 
 class MemberConnection:
-    """Opens a channel when one is needed; a new one for each attempt, since gRPC's own wait ever longer."""
+    """Opens a channel when one is needed.
+
+    Each attempt gets a new channel, because gRPC waits ever longer before it reconnects an old one. `bounded`
+    limits the size of an answer with keys or with a lease.
+    """
 
     def __init__(
         self, endpoint: Endpoint, access: Access, *, keepalive: float, bounded: bool = True
@@ -59,7 +63,7 @@ class MemberConnection:
         # A channel that was replaced may still have a call on it, which keeps it alive until its end.
         self._channels: weakref.WeakSet[aio.Channel] = weakref.WeakSet()
         self._connecting = asyncio.Lock()
-        self._silence = Unreachable.CONNECT_TIMEOUT
+        self._timeout_reason = Unreachable.CONNECT_TIMEOUT
         self.closed = False
 
     @property
@@ -70,11 +74,10 @@ class MemberConnection:
         return channel if ready else None
 
     async def ready(self, deadline: float, limit: float | None = None) -> aio.Channel:
-        """The channel, connected; `deadline` is in the event loop's time.
+        """Return a connected channel, and connect first if needed. `deadline` is in the event loop's time.
 
-        An error names `limit`, the seconds that the deadline stands for, or else those that were left.
-
-        Raises MemberUnreachable, TLSFailed or NotEtcd: in each case nothing was sent.
+        A timeout's message names `limit`, the seconds that the deadline represents, or else those that were
+        left. Raises MemberUnreachable, TLSFailed or NotEtcd: in each case nothing was sent.
         """
         if (channel := self.channel) is not None:
             return channel
@@ -85,11 +88,11 @@ class MemberConnection:
                     await self._connect(deadline - begun)
                 return self._channel
         except TimeoutError:
-            hangs = self._silence is Unreachable.NOT_RESPONDING
+            hangs = self._timeout_reason is Unreachable.NOT_RESPONDING
             what = "it accepts a connection, but gives no answer" if hangs else "no connection"
             why: EtcdError = self._tunnel_fault or MemberUnreachable(
                 f"{what} within {round(limit or max(deadline - begun, 0), 2):g} s",
-                observed=self._silence,
+                observed=self._timeout_reason,
             )
         except EtcdError as fault:
             why = fault
@@ -99,6 +102,7 @@ class MemberConnection:
         )
 
     async def _connect(self, seconds: float) -> None:
+        """Make one attempt to connect, and set `_channel` or raise. The caller ends it after `seconds`."""
         if self._tls is not None and not self._endpoint.secure:
             raise TLSFailed(
                 "http:// is not dialled where TLS is configured",
@@ -112,10 +116,10 @@ class MemberConnection:
         since = time.monotonic()
         if self._tunnels:
             self._dialled, self._server_name = await self._tunnels.route(self._endpoint)
-        finished = self._handshakes.take(self._way) if self._handshakes else None
+        finished = self._handshakes.take(self._dial_key) if self._handshakes else None
         channel = finished or self._open()
         self._channels.add(channel)
-        self._silence = Unreachable.CONNECT_TIMEOUT
+        self._timeout_reason = Unreachable.CONNECT_TIMEOUT
         probe_after: float | None = seconds / 2
         try:
             while not self.closed:
@@ -129,20 +133,21 @@ class MemberConnection:
                     async with asyncio.timeout(probe_after):
                         await channel.wait_for_state_change(state)
                 except TimeoutError:
-                    # gRPC does not tell a host that drops packets from a process that hangs.
+                    # gRPC does not distinguish a host that drops packets from a process that hangs.
+                    # Find that out once, when half of the time is over.
                     probe_after = None
                     if self._tunnels:
-                        self._silence = Unreachable.NOT_RESPONDING
+                        self._timeout_reason = Unreachable.NOT_RESPONDING
                         self._tunnel_fault = await self._tunnels.fault(self._endpoint, since)
                     elif await accepts_connections(self._dialled, seconds / 4):
-                        self._silence = Unreachable.NOT_RESPONDING
+                        self._timeout_reason = Unreachable.NOT_RESPONDING
             raise MemberUnreachable("this client is closed")
         finally:
             if self._channel is not channel and not self._hand_over(channel, since):
                 await channel.close()
 
     @property
-    def _way(self) -> Hashable:
+    def _dial_key(self) -> Hashable:
         """All that decides whom a channel reaches, as whom, and with which options."""
         return self._dialled, self._server_name, self._tls, self._keepalive, bool(self._bounds)
 
@@ -150,18 +155,21 @@ class MemberConnection:
         """Leave the channel of an attempt that was cut short to `Access.handshakes`, if that takes it."""
         if self._handshakes is None or self.closed or channel.get_state() in _FAILED:
             return False
-        if kept := self._handshakes.keep(self._way, channel, time.monotonic() - since):
+        if is_taken := self._handshakes.keep(self._dial_key, channel, time.monotonic() - since):
             self._channels.discard(channel)
-        return kept
+        return is_taken
 
     async def _why_failed(self, since: float) -> EtcdError:
-        """A tunnel to a stopped member accepts a connection and closes it, as a failed handshake does."""
+        """Return why the attempt that began at `since` has failed. A tunnel's own fault comes first.
+
+        A tunnel to a stopped member accepts a connection and closes it, as a failed handshake does.
+        """
         if self._tunnels and (fault := await self._tunnels.fault(self._endpoint, since)):
             return fault
-        found = await diagnose(self._dialled, self._tls, self._server_name)
+        diagnosed = await diagnose(self._dialled, self._tls, self._server_name)
         return (
             await self._tunnels.fault(self._endpoint, since) if self._tunnels else None
-        ) or found
+        ) or diagnosed
 
     def _open(self) -> aio.Channel:
         options: list[tuple[str, int | str]] = [
@@ -169,7 +177,7 @@ class MemberConnection:
             ("grpc.lb_policy_name", "pick_first"),
             ("grpc.service_config_disable_resolution", 1),
             ("grpc.enable_http_proxy", 0),
-            # Off with every kind: a Defragment that is sent twice runs twice.
+            # No retries of any kind: a Defragment that is sent twice runs twice.
             ("grpc.enable_retries", 0),
             ("grpc.max_receive_message_length", _LARGEST_ANSWER),
             ("grpc.service_config", json.dumps({"methodConfig": self._bounds})),

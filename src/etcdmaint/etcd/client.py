@@ -1,8 +1,8 @@
-"""One member of an etcd cluster, over one channel of its own.
+"""The client of one etcd member, with a method for each RPC. It knows nothing of other members.
 
-Every call has a deadline and every failure is an `EtcdError` that says whether the call may have
-been carried out. Nothing is retried but what etcd has refused before it began: a call with a token that is
-no good, once, and one that a change of leader has dropped. This module must not know of other members.
+Every call has a deadline, and every failure is an `EtcdError` that says whether the call may have been carried
+out. A call is repeated only if etcd has refused it before it began: once for an invalid token, and while a
+change of leader drops it. Each method's docstring names etcd's service and RPC.
 """
 
 from __future__ import annotations
@@ -78,13 +78,13 @@ class MemberClient(Caller):
     # Maintenance
 
     async def status(self, *, timeout: float | None = None) -> MemberStatus:
-        """Maintenance/Status. Blocks while the member defragments: a timeout is not "down"."""
+        """Return the Maintenance/Status. It blocks in a defragmentation, so a timeout is not "down"."""
         return messages.status(await self.unary(_STATUS, pb.StatusRequest(), timeout))
 
     async def defragment(
         self, timeout: float, *, last_check: Callable[[], None] = lambda: None
     ) -> None:
-        """Maintenance/Defragment. It cannot be cancelled: a second call queues a second one.
+        """Defragment the member (Maintenance/Defragment). It cannot be cancelled: a second call is queued.
 
         The member is first asked who it is. If that fails, or a log-in does, nothing was sent, which is what
         MemberUnreachable (or WrongMember) says. RPCTimeout and ConnectionLost mean that the member may still
@@ -100,7 +100,7 @@ class MemberClient(Caller):
         timeout: float | None = None,
         last_check: Callable[[], None] = lambda: None,
     ) -> None:
-        """Maintenance/MoveLeader, which only the leader answers (else NotLeader).
+        """Transfer the leadership (Maintenance/MoveLeader). A follower raises NotLeader.
 
         Raises BadTransferee for a learner and for an unknown member. A target that is dead makes it
         hang until the deadline, and the cluster take no writes for an election timeout. `last_check`
@@ -112,6 +112,7 @@ class MemberClient(Caller):
     async def _change(
         self, rpc: Rpc, request: Any, timeout: float | None, last_check: Callable[[], None]
     ) -> None:
+        """Verify the member by a Status, call `last_check`, and send the request over the same connection."""
         for retried in (False, True):
             try:
                 await self.status()
@@ -122,19 +123,19 @@ class MemberClient(Caller):
                 await self.send_prepared(rpc, request, timeout)
                 return
             except errors.TokenExpired:
-                # Refused before it began; the next question brings a new token.
+                # Refused before it began; the next Status brings a new token.
                 if retried:
                     raise
 
     async def alarms(self, *, timeout: float | None = None) -> tuple[Alarm, ...]:
-        """Maintenance/Alarm GET: all armed alarms of the cluster. It needs a quorum."""
+        """Return all armed alarms of the cluster (Maintenance/Alarm GET). It needs a quorum."""
         request = pb.AlarmRequest(action=pb.AlarmRequest.GET)
         return messages.alarms(await self._alarm(request, timeout))
 
     async def disarm(
         self, member_id: int, kind: AlarmKind, *, timeout: float | None = None
     ) -> None:
-        """Maintenance/Alarm DEACTIVATE, of one member. An ID that raised none is a silent no-op."""
+        """Disarm one member's alarm (Maintenance/Alarm DEACTIVATE). It does nothing if that ID raised none."""
         request = pb.AlarmRequest(
             action=pb.AlarmRequest.DEACTIVATE,
             member_id=member_id,
@@ -155,11 +156,14 @@ class MemberClient(Caller):
         return answer
 
     async def hash(self, *, timeout: float | None = None) -> int:
-        """Maintenance/Hash. The member reads every page in use, while it serves. It cannot be cancelled."""
+        """Return the Maintenance/Hash of the member's file.
+
+        The member reads every page in use, while it serves. That cannot be cancelled.
+        """
         return int((await self.unary(_HASH, pb.StatusRequest(), timeout)).hash)
 
     async def hash_kv(self, revision: int, *, timeout: float | None = None) -> KeyValueHash:
-        """Maintenance/HashKV up to a revision. The member reads its whole file, and writes wait for it."""
+        """Return the Maintenance/HashKV up to a revision. The member reads its whole file, and writes wait."""
         answer = await self.unary(_HASH_KV, pb.HashKVRequest(revision=revision), timeout)
         return KeyValueHash(answer.hash, answer.compact_revision)
 
@@ -168,7 +172,7 @@ class MemberClient(Caller):
     async def member_list(
         self, *, linearizable: bool = True, timeout: float | None = None
     ) -> MemberList:
-        """Cluster/MemberList. Not linearizable, it is answered at once even in a defragmentation."""
+        """Return the Cluster/MemberList. If not `linearizable`, it is answered even in a defragmentation."""
         request = pb.MemberListRequest(linearizable=linearizable)
         answer = await self.unary(_MEMBER_LIST, request, timeout)
         return MemberList(
@@ -190,7 +194,7 @@ class MemberClient(Caller):
         timeout: float | None = None,
         bounded: bool = False,
     ) -> RangeResult:
-        r"""KV/Range: a key, or all from `key` up to but without `range_end` (`b"\0"`: no end).
+        r"""Read a key (KV/Range), or all from `key` up to but without `range_end` (`b"\0"`: no end).
 
         `revision` 0 is the newest, `limit` 0 is none. Serializable reads are answered by the member
         alone, perhaps stale, and by learners as well. `bounded`: raise MessageTooLarge beyond 32 MiB.
@@ -211,13 +215,16 @@ class MemberClient(Caller):
         except errors.MessageTooLarge:
             if bounded or count_only:  # For a count, the request itself is too large.
                 raise
+        # The answer was too large. Read it in halves, at one revision. A single value that is still too
+        # large comes over the unbounded channel.
         read = partial(self.range, serializable=serializable, keys_only=keys_only, timeout=timeout)
         whole = await read(key, range_end, revision=revision, count_only=True)
-        keys, revision = min(limit or whole.count, whole.count), revision or whole.header.revision
-        if half := keys // 2:
+        key_count = min(limit or whole.count, whole.count)
+        revision = revision or whole.header.revision
+        if half := key_count // 2:
             first = await read(key, range_end, limit=half, revision=revision)
-            behind = first.kvs[-1].key + b"\0"
-            rest = await read(behind, range_end, limit=keys - half, revision=revision)
+            next_key = first.kvs[-1].key + b"\0"
+            rest = await read(next_key, range_end, limit=key_count - half, revision=revision)
             return replace(whole, kvs=first.kvs + rest.kvs, more=rest.more)
         if range_end and limit != 1:
             # What was too large may have been deleted since.
@@ -235,7 +242,7 @@ class MemberClient(Caller):
         timeout: float | None = None,
         bounded: bool = False,
     ) -> AsyncGenerator[list[KeyValue]]:
-        """KV/RangeStream, of etcd 3.7 (else RPCUnsupported): all of a range, some keys at a time.
+        """Yield all keys of a range in parts (KV/RangeStream). Before etcd 3.7 it raises RPCUnsupported.
 
         `timeout` is for each part. Close it (`aclosing`). `bounded`: raise MessageTooLarge for a part beyond
         32 MiB. Otherwise a new stream goes on with small parts. With `revision` 0, that can see later writes.
@@ -250,10 +257,10 @@ class MemberClient(Caller):
         while True:
             try:
                 async with aclosing(self._parts(request, timeout)) as parts:
-                    async for found in parts:
-                        request.key = found[-1].key + b"\0"
-                        yield found
-                        del found
+                    async for entries in parts:
+                        request.key = entries[-1].key + b"\0"
+                        yield entries
+                        del entries
                 return
             except errors.MessageTooLarge:
                 if bounded:
@@ -277,6 +284,8 @@ class MemberClient(Caller):
     async def _parts(
         self, request: pb.RangeRequest, timeout: float | None
     ) -> AsyncGenerator[list[KeyValue]]:
+        """Yield the parts of one RangeStream. Each is deleted before the next is read, to save memory."""
+
         def accept(answer: Any) -> None:
             if answer.range_response.HasField("header"):
                 self.verify(_RANGE_STREAM, answer.range_response.header)
@@ -285,15 +294,15 @@ class MemberClient(Caller):
         try:
             while True:
                 # The last part alone has a header: without it, a proxy has cut the stream off.
-                last = answer.range_response.HasField("header")
-                found = messages.key_values(answer.range_response.kvs)
+                is_last = answer.range_response.HasField("header")
+                entries = messages.key_values(answer.range_response.kvs)
                 del answer
-                if found:
-                    yield found
-                del found
+                if entries:
+                    yield entries
+                del entries
                 answer = await answers.read(timeout or self.timeout)
                 if answer is None:
-                    if last:
+                    if is_last:
                         return
                     raise self.fault(_RANGE_STREAM, "UNAVAILABLE")
         finally:
@@ -302,14 +311,14 @@ class MemberClient(Caller):
     async def put(
         self, key: bytes, value: bytes, *, lease: int = 0, timeout: float | None = None
     ) -> Header:
-        """KV/Put. The header has the revision at which the key was written."""
+        """Write a key (KV/Put). The returned header has the revision at which it was written."""
         request = pb.PutRequest(key=key, value=value, lease=lease)
         return messages.header((await self.unary(_PUT, request, timeout)).header)
 
     async def delete_range(
         self, key: bytes, range_end: bytes = b"", *, timeout: float | None = None
     ) -> DeleteResult:
-        """KV/DeleteRange, with a range as in `range`."""
+        """Delete a key, or a range as in `range` (KV/DeleteRange)."""
         request = pb.DeleteRangeRequest(key=key, range_end=range_end)
         answer = await self.unary(_DELETE_RANGE, request, timeout)
         return DeleteResult(messages.header(answer.header), answer.deleted)
@@ -322,14 +331,14 @@ class MemberClient(Caller):
         *,
         timeout: float | None = None,
     ) -> TxnResult:
-        """KV/Txn: if all comparisons hold, then `success`, else `failure`."""
+        """Run a KV/Txn: `success` if all comparisons are true, else `failure`."""
         request = messages.txn_request(tuple(compare), tuple(success), tuple(failure))
         return messages.txn_result(await self.unary(_TXN, request, timeout))
 
     async def delete_unchanged(
         self, keys: Mapping[bytes, int], *, timeout: float | None = None
     ) -> dict[bytes, int]:
-        """KV/Txn: delete all these keys in one revision if each was last written at its revision, else none.
+        """Delete all these keys in one KV/Txn if each was last written at its given revision, else none.
 
         Returns the revisions of those that exist afterwards. Before etcd 3.4.20, and in 3.5.0 to 3.5.6, a
         member whose file has reached its quota raises SpaceExceeded, perhaps after it has deleted them.
@@ -341,7 +350,7 @@ class MemberClient(Caller):
     async def compact(
         self, revision: int, *, physical: bool = False, timeout: float | None = None
     ) -> Header:
-        """KV/Compact. `physical` waits until the space is free, else only the history is cut off.
+        """Compact the history up to `revision` (KV/Compact). `physical` also waits until the space is free.
 
         Raises RevisionCompacted where it has already happened, FutureRevision beyond the newest.
         """
@@ -351,20 +360,20 @@ class MemberClient(Caller):
     # Leases
 
     async def lease_grant(self, ttl: int, *, timeout: float | None = None) -> tuple[int, int]:
-        """Lease/LeaseGrant for `ttl` seconds: the lease's ID, and the seconds that etcd gave."""
+        """Create a lease of `ttl` seconds (Lease/LeaseGrant). Return its ID, and the TTL that etcd gave."""
         answer = await self.unary(_LEASE_GRANT, pb.LeaseGrantRequest(ttl=ttl), timeout)
         return answer.id, answer.ttl
 
     async def lease_revoke(self, lease_id: int, *, timeout: float | None = None) -> None:
-        """Lease/LeaseRevoke: its keys are deleted. LeaseNotFound where it is gone already."""
+        """End a lease and delete its keys (Lease/LeaseRevoke). Raises LeaseNotFound if it is gone already."""
         await self.unary(_LEASE_REVOKE, pb.LeaseRevokeRequest(id=lease_id), timeout)
 
     async def lease_count(self, *, timeout: float | None = None) -> int:
-        """Lease/LeaseLeases: how many leases the member has."""
+        """Return how many leases the member has (Lease/LeaseLeases)."""
         return len((await self.unary(_LEASE_LEASES, pb.LeaseLeasesRequest(), timeout)).leases)
 
     async def lease_ids(self, *, timeout: float | None = None) -> list[int]:
-        """Lease/LeaseLeases: the IDs of all leases. The leader lists them in the order in which they end."""
+        """Return the IDs of all leases (Lease/LeaseLeases). The leader lists them in order of expiry."""
         answer = await self.unary(_LEASE_LEASES, pb.LeaseLeasesRequest(), timeout)
         return [each.id for each in answer.leases]
 
@@ -376,7 +385,7 @@ class MemberClient(Caller):
         timeout: float | None = None,
         bounded: bool = False,
     ) -> tuple[int, int, list[bytes]]:
-        """Lease/LeaseTimeToLive: the seconds granted (0 if it is gone), those left, and the `keys`.
+        """Return a lease's TTL (0 if it is gone), its seconds left, and its `keys` (Lease/LeaseTimeToLive).
 
         `bounded`: raise MessageTooLarge if the names of the keys take more than 2 MiB.
         """
@@ -390,7 +399,10 @@ class MemberClient(Caller):
         return answer.granted_ttl, answer.ttl, list(answer.keys)
 
     async def lease_keep_alive(self, lease_id: int, *, timeout: float | None = None) -> int:
-        """Lease/LeaseKeepAlive, one beat: the seconds left. LeaseNotFound where it has expired."""
+        """Renew a lease once (Lease/LeaseKeepAlive), and return its seconds left.
+
+        Raises LeaseNotFound if it has expired.
+        """
         request = pb.LeaseKeepAliveRequest(id=lease_id)
         answer = await self.unary(_LEASE_KEEP_ALIVE, request, timeout)
         if answer.ttl <= 0:
@@ -413,7 +425,7 @@ class MemberClient(Caller):
         fragment: bool = False,
         timeout: float | None = None,
     ) -> AsyncIterator[AsyncIterator[WatchBatch]]:
-        """Watch/Watch of a range as in `range`, from `start_revision` on (0: from now on).
+        """Watch a range as in `range` (Watch/Watch), from `start_revision` on (0: from now on).
 
         It ends with an exception or when its caller leaves, never silently: it requires a leader, so a
         member cut off from the others ends it with NoLeader. `timeout` is for the start; there is none

@@ -1,8 +1,9 @@
-"""All members of one cluster, each over a verified channel of its own.
+"""The client of a whole cluster: it finds the members, and keeps a verified channel to each.
 
-Where to start is a hint: the member list says who belongs to the cluster, and every address has to
-prove whose it is before anything else is asked there. This module must not know what the members
-are asked, and never lets one member answer for another.
+The *seeds*, the endpoints that the user gave, are only where it starts. The member list says who belongs to the
+cluster, and every address has to prove whose it is before anything else is asked there. A seed is *vacant* if
+no member was found at it. This module does not know what the members are asked, and never lets one member
+answer for another.
 """
 
 from __future__ import annotations
@@ -36,7 +37,7 @@ T = TypeVar("T")
 
 
 class ClusterClient:
-    """Made by `connect`; an async context manager that closes every channel at its end."""
+    """The connections to all members. Make it with `connect`; `async with` closes every channel at its end."""
 
     def __init__(
         self,
@@ -48,7 +49,7 @@ class ClusterClient:
         metrics_port: int | None,
         keepalive: float,
     ) -> None:
-        """Only remembers: `connect` is the way to make one."""
+        """Store the settings without connecting. Use `connect` instead."""
         self.cluster_id = 0
         self._seeds = tuple(dict.fromkeys(seeds))
         self._timeout = timeout
@@ -56,7 +57,9 @@ class ClusterClient:
         self._tunnels = access.tunnels
         self._last_seen = access.last_seen
         self._vacant = (access.last_seen or access).vacant
-        self._lookout = AbsenceMonitor(access.absences, timeout, partial(_dial, access, timeout))
+        self._absence_monitor = AbsenceMonitor(
+            access.absences, timeout, partial(_dial, access, timeout)
+        )
         self._logs_in = access.login is not None
         self._kept_pages = MetricsConnections()
         self._metrics = MetricsFinder(replace(access, kept_pages=self._kept_pages), metrics_port)
@@ -66,7 +69,9 @@ class ClusterClient:
         self._members: dict[int, Member] = {}
         self._clients: dict[int, MemberClient] = {}
         self._last_endpoints: dict[int, Endpoint] = {}
+        # Clients of the seeds at which no member is reached.
         self._others: dict[Endpoint, MemberClient] = {}
+        # Why each member without a client has none.
         self._faults: dict[int, EtcdError] = {}
         self._refreshing = asyncio.Lock()
         self._closed = False
@@ -123,7 +128,7 @@ class ClusterClient:
         self._kept_pages.close()
         await self._forget(list(self._clients))
         await _close(self._others.values())
-        await self._lookout.close()
+        await self._absence_monitor.close()
 
     @property
     def members(self) -> tuple[Member, ...]:
@@ -131,7 +136,7 @@ class ClusterClient:
         return tuple(self._members.values())
 
     def client(self, member_id: int) -> MemberClient:
-        """The client of one member.
+        """Return the client of one member.
 
         Raises MemberUnreachable naming each of its addresses and what is wrong there.
         """
@@ -142,7 +147,7 @@ class ClusterClient:
         )
 
     def endpoint(self, member_id: int) -> Endpoint:
-        """Where the member is reached, else where it says that it can be; else MemberUnreachable."""
+        """Return where the member is reached, or else its first address. Raises MemberUnreachable if none."""
         if member_id not in self._clients and member_id in self._members:
             for endpoint in self._addresses(self._members[member_id])[0]:
                 return endpoint
@@ -153,16 +158,16 @@ class ClusterClient:
         return self._last_endpoints.get(member_id) or self.endpoint(member_id)
 
     def _addresses(self, member: Member) -> tuple[list[Endpoint], Sequence[Exception]]:
-        """Where to look for a member, and why not elsewhere."""
+        """Return the addresses at which to look for a member, and the faults of those that cannot be used."""
         if self._tunnels is None:
             return advertised(member)
-        if found := self._tunnels.endpoints_of(member, self.members):
-            return found, []
+        if endpoints := self._tunnels.endpoints_of(member, self.members):
+            return endpoints, []
         fault = "no Pod of the StatefulSet runs it"
         return [], [MemberUnreachable(fault, observed=Unreachable.NOT_FORWARDED)]
 
     def other_endpoints(self, skip: Collection[int] = ()) -> list[MemberClient]:
-        """Clients of the seeds at which no member is reached, except the addresses of those in `skip`.
+        """Return clients of the seeds at which no member is reached, except at the members in `skip`.
 
         Any member of any cluster may answer there: they are only for comparing. Where no member was found
         before, every call fails at once.
@@ -180,9 +185,11 @@ class ClusterClient:
     def _other_seeds(self, skip: Collection[int] = ()) -> list[MemberClient]:
         if self._closed:
             return []
-        known = {client.endpoint for client in self._clients.values()}
-        known.update(e for m in self.members if m.id in skip for e in self._addresses(m)[0])
-        seeds = [seed for seed in self._seeds if seed not in known]
+        member_endpoints = {client.endpoint for client in self._clients.values()}
+        member_endpoints.update(
+            e for m in self.members if m.id in skip for e in self._addresses(m)[0]
+        )
+        seeds = [seed for seed in self._seeds if seed not in member_endpoints]
         for seed in seeds:
             if seed not in self._others:
                 self._others[seed] = self._new_client(seed)
@@ -191,7 +198,7 @@ class ClusterClient:
     async def statuses(self, timeout: float | None = None) -> dict[int, MemberStatus | EtcdError]:
         """Ask all members at once: each one's status, or why there is none.
 
-        Back within `timeout` whoever hangs. Every answer is from the member it stands for:
+        It returns within `timeout`, even if members hang. Every answer is from the member of its ID:
         an answer of another member becomes a WrongMember.
         """
 
@@ -202,11 +209,11 @@ class ClusterClient:
                 return fault
 
         async with asyncio.TaskGroup() as group:
-            asked = {member.id: group.create_task(ask(member)) for member in self.members}
-        return {member_id: task.result() for member_id, task in asked.items()}
+            tasks = {member.id: group.create_task(ask(member)) for member in self.members}
+        return {member_id: task.result() for member_id, task in tasks.items()}
 
     async def metrics(self, member_id: int, timeout: float | None = None) -> MemberMetrics | None:
-        """The member's own /metrics, or None where no page has this member's ID.
+        """Return the member's own /metrics, or None if no address serves metrics with this member's ID.
 
         It needs no channel to the member.
         """
@@ -222,7 +229,7 @@ class ClusterClient:
 
         A member whose channel works keeps it. Takes at most one and a half of the timeout, two and
         a half where no member answers and the seeds are asked again; half a timeout more where the
-        members tell different lists. Raises as `connect` does, and
+        members give different lists. Raises as `connect` does, and
         WrongMember if the seeds now lead to another cluster.
         """
         begun = asyncio.get_running_loop().time()
@@ -240,85 +247,104 @@ class ClusterClient:
                     what = f"member {self._members[member_id]} cannot be reached"
                     self._faults[member_id] = discovery.unreachable(what, [fault])
                 await self._forget(lost)
+                # No connected member has given a list, as at the first refresh: start from the seeds.
                 if not discovery.known_lists(answers):
                     if self._closed:
                         raise MemberUnreachable("the connection to this cluster is closed")
-                    seeds = [self._new_client(seed) for seed in self._seeds] + self._remembered()
+                    seeds = [
+                        self._new_client(seed) for seed in self._seeds
+                    ] + self._remembered_clients()
                     answers = await self._ask_seeds(seeds)
                     discovery.check_one_cluster(answers, self.cluster_id)
                 newest = await discovery.newest(answers, self._timeout / 4)
                 before = addresses_of(self.members)
                 await self._adopt(newest, begun + self._timeout, answers if seeds else {})
-                self._note_vacant(before, seeds, answers)
+                self._update_vacant(before, seeds, answers)
                 if self._last_seen is not None:
                     self._last_seen.note(self.cluster_id, self.members)
             finally:
-                kept = list(self._clients.values())
-                await _close(seed for seed in seeds if seed not in kept)
+                in_use = list(self._clients.values())
+                await _close(seed for seed in seeds if seed not in in_use)
                 if self._closed:
                     await self.close()
 
-    def _note_vacant(
+    def _update_vacant(
         self, before: Addresses, asked: Sequence[MemberClient], answers: MemberLists
     ) -> None:
-        """Note the seeds of removed members, and those that are silent although no member is missing."""
-        found = (
+        """Update the set of vacant seeds after a refresh.
+
+        A seed becomes vacant if its member was removed, if it is outdated, or if it does not answer although
+        every member is reached. It ceases to be when it answers, or when a member advertises it. `before` has
+        the members' addresses before the refresh.
+        """
+        candidates = (
             unanswered_endpoints(asked, answers)
             if len(self._clients) == len(self._members)
             else set()
         )
-        if (seen := self._last_seen) is not None:
-            before |= seen.members
-            found |= seen.outdated & {each.endpoint for each in asked}
-        found |= {url for member_id, url in before if member_id not in self._members}
-        self._vacant |= found.intersection(self._seeds)
+        if (last_seen := self._last_seen) is not None:
+            before |= last_seen.members
+            candidates |= last_seen.outdated & {each.endpoint for each in asked}
+        candidates |= {url for member_id, url in before if member_id not in self._members}
+        self._vacant |= candidates.intersection(self._seeds)
         self._vacant -= {c.endpoint for c, a in answers.items() if isinstance(a, MemberList)}
         self._vacant -= {url for _, url in addresses_of(self.members)}
 
-    def _remembered(self) -> list[MemberClient]:
-        """New clients of the members last seen. No answer counts there but that member's."""
-        if (seen := self._last_seen) is None:
+    def _remembered_clients(self) -> list[MemberClient]:
+        """Return new clients of the members last seen, except at seeds. Each accepts only its own member."""
+        if (last_seen := self._last_seen) is None:
             return []
         return [
-            self._new_client(url, identity=MemberIdentity(seen.cluster_id, member_id))
-            for member_id, url in sorted(seen.members)
+            self._new_client(url, identity=MemberIdentity(last_seen.cluster_id, member_id))
+            for member_id, url in sorted(last_seen.members)
             if url not in self._seeds
         ]
 
     async def _ask_seeds(self, clients: Sequence[MemberClient]) -> MemberLists:
+        """Ask the seeds and the remembered members for the member list. Raises as `LastSeen.judge` does."""
         # A login comes before the IDs can be checked, so an old address gets one only if nothing else helps.
         seeds_first = self._logs_in and not self._vacant.issuperset(self._seeds)
         first = [c for c in clients if c.endpoint in self._seeds or not seeds_first]
-        unawaited = self._unawaited | self._lookout.endpoints
+        unawaited = self._unawaited | self._absence_monitor.endpoints
         answers = await discovery.member_lists(first, self._timeout / 2, unawaited)
-        if (seen := self._last_seen) is not None:
-            if not any(map(seen.is_member, answers.values())):
-                slow = (c for c in clients if c not in answers and c.endpoint in seen.urls)
-                answers = {**answers, **await discovery.member_lists(slow, self._timeout / 2)}
-            seen.judge(answers)
+        if (last_seen := self._last_seen) is not None:
+            if not any(map(last_seen.is_member, answers.values())):
+                not_yet_answered = (
+                    c for c in clients if c not in answers and c.endpoint in last_seen.urls
+                )
+                answers = {
+                    **answers,
+                    **await discovery.member_lists(not_yet_answered, self._timeout / 2),
+                }
+            last_seen.judge(answers)
         return answers
 
     async def check_seeds(self) -> None:
-        """Raise `MixedClusters` where a new connection would, and note outdated seeds in `Access.last_seen`.
+        """Raise `MixedClusters` where a new connection would, and record outdated seeds in `Access.last_seen`.
 
         Nothing is asked while a member is reached at every seed.
         """
-        if (seen := self._last_seen) is None:
+        if (last_seen := self._last_seen) is None:
             return
         others = self._other_seeds()
         asked = [*others, *self._clients.values()] if others else []
         answers = await discovery.member_lists(asked, self._timeout / 2)
-        seen.judge(answers)
+        last_seen.judge(answers)
         lost = {each.endpoint for each in others if not isinstance(answers.get(each), MemberList)}
         unlisted = frozenset(lost) - {url for _, url in addresses_of(self.members)}
         # A seed may be another name of a member that is down.
         reached = sum(isinstance(answers.get(each), MemberList) for each in self._clients.values())
-        seen.outdated = unlisted if reached == len(self._members) else unlisted & seen.outdated
+        last_seen.outdated = (
+            unlisted if reached == len(self._members) else unlisted & last_seen.outdated
+        )
         self._vacant &= unlisted
-        self._vacant |= seen.outdated
+        self._vacant |= last_seen.outdated
 
-    async def _adopt(self, newest: MemberList, deadline: float, met: MemberLists) -> None:
-        """Take over a member list and connect to each member on it, perhaps by a seed already `met`."""
+    async def _adopt(self, newest: MemberList, deadline: float, seed_answers: MemberLists) -> None:
+        """Take over a member list, and connect to each member that has no client yet.
+
+        `seed_answers` are the answers of the seeds, whose clients are used for a member if needed.
+        """
         self.cluster_id = newest.header.cluster_id
         self._members = {member.id: member for member in newest.members}
         self._faults = {
@@ -328,9 +354,9 @@ class ClusterClient:
             if member.id not in self._clients
         }
         await self._forget(self._clients.keys() - self._members.keys())
-        spare = {
+        seed_clients = {
             answer.header.member_id: client
-            for client, answer in met.items()
+            for client, answer in seed_answers.items()
             if isinstance(answer, MemberList)
         }
         deadline = max(deadline, asyncio.get_running_loop().time() + self._timeout / 2)
@@ -339,7 +365,9 @@ class ClusterClient:
             async with asyncio.TaskGroup() as group:
                 for member in newest.members:
                     if member.is_learner is learners and member.id not in self._clients:
-                        group.create_task(self._reach(member, deadline, spare.get(member.id)))
+                        group.create_task(
+                            self._reach(member, deadline, seed_clients.get(member.id))
+                        )
         for fault in self._faults.values():
             if isinstance(fault, NamespaceNotAllowed):
                 await self._forget(list(self._clients))
@@ -348,10 +376,12 @@ class ClusterClient:
     async def _forget(self, member_ids: Iterable[int]) -> None:
         await _close([self._clients.pop(gone) for gone in list(member_ids)])
 
-    async def _reach(self, member: Member, deadline: float, spare: MemberClient | None) -> None:
-        """Keep a client of this member, or the reason why there is none.
+    async def _reach(
+        self, member: Member, deadline: float, seed_client: MemberClient | None
+    ) -> None:
+        """Connect to this member, and store its client or the reason why there is none.
 
-        Its own addresses go before a seed that has answered with its ID: that may be a balancer,
+        Its own addresses go before the `seed_client`, which has answered with its ID: that may be a balancer,
         and lead elsewhere the next time.
         """
         if not member.started:
@@ -361,11 +391,14 @@ class ClusterClient:
             return
         identity = MemberIdentity(self.cluster_id, member.id)
         endpoints, unusable = self._addresses(member)
-        if spare is None and (silence := await self._lookout.still_silent(member.id, endpoints)):
-            self._faults[member.id] = silence
+        if seed_client is None and (
+            absence := await self._absence_monitor.still_silent(member.id, endpoints)
+        ):
+            self._faults[member.id] = absence
             return
-        self._lookout.forget(member.id)
-        if spare is not None and spare.endpoint in endpoints:
+        self._absence_monitor.forget(member.id)
+        # A seed that is the member's own address has proven that already, so nothing more is dialled.
+        if seed_client is not None and seed_client.endpoint in endpoints:
             endpoints = []
         session = self._voters_session if member.is_learner else None
         clients = [self._new_client(e, identity=identity, session=session) for e in endpoints]
@@ -374,7 +407,7 @@ class ClusterClient:
 
         async def prove(client: MemberClient) -> None:
             seconds = max(deadline - asyncio.get_running_loop().time(), 0.001)
-            # A learner has no member list; a voter tells it even in a defragmentation.
+            # A learner has no member list; a voter gives it even in a defragmentation.
             if member.is_learner:
                 await client.status(timeout=seconds)
             else:
@@ -383,14 +416,14 @@ class ClusterClient:
         try:
             proven, _ = await discovery.first(clients, prove, faults)
         except EtcdError:
-            if spare is not None:
-                spare.identity = identity
-                proven = spare
+            if seed_client is not None:
+                seed_client.identity = identity
+                proven = seed_client
         finally:
             await _close(client for client in clients if client is not proven)
         if proven is not None:
             try:
-                await self._keep(member, proven)
+                await self._admit(member, proven)
             except NamespaceNotAllowed as refusal:
                 self._faults[member.id] = refusal
                 return
@@ -404,9 +437,9 @@ class ClusterClient:
             [*unusable, *faults],
             endpoint=str(endpoints[0]) if endpoints else "",
         )
-        self._lookout.note(member, endpoints, self._faults[member.id])
+        self._absence_monitor.note(member, endpoints, self._faults[member.id])
 
-    async def _keep(self, member: Member, client: MemberClient) -> None:
+    async def _admit(self, member: Member, client: MemberClient) -> None:
         """Use this client for the member if it passes `Access.check_member`, else close it."""
         try:
             if self._check_member is not None:
@@ -423,26 +456,27 @@ class ClusterClient:
 
 
 def voters_of(cluster: ClusterClient) -> dict[int, MemberClient]:
-    """Every voter that can be asked, by its ID: at least one, else why there is none is raised."""
-    found: dict[int, MemberClient] = {}
+    """Return the client of every voter that can be asked, by its ID. Raises EtcdError if there is none."""
+    clients: dict[int, MemberClient] = {}
     failure: EtcdError | None = None
     for member in cluster.members:
         if not member.is_learner:
             try:
-                found[member.id] = cluster.client(member.id)
+                clients[member.id] = cluster.client(member.id)
             except EtcdError as error:
                 failure = error
-    if not found:
+    if not clients:
         raise failure or MemberUnreachable("the cluster has no voter that can be asked")
-    return found
+    return clients
 
 
 async def ask_any(
     cluster: ClusterClient, question: Callable[[MemberClient], Awaitable[T]]
 ) -> tuple[MemberClient, T]:
-    """The first answer of any voter, and whose it is: a member that is blocked does not hold up the others.
+    """Ask all voters at once, and return the first that answers, with its answer.
 
-    Raises what any of them would say (`ANSWERS`) at once, else the last voter's EtcdError.
+    So a member that is blocked delays nothing. An error that every member would give (`ANSWERS`) is raised at
+    once. If all voters fail, the last EtcdError is raised.
     """
     return await discovery.first(voters_of(cluster).values(), question, [])
 

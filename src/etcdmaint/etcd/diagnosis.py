@@ -1,4 +1,4 @@
-"""Why no connection could be made, found out by trying once more with Python's own sockets and ssl.
+"""Finds out why gRPC could not connect, by trying once more with Python's own sockets and ssl.
 
 gRPC's own texts differ from release to release, say little (`Unwrap failed` where the server asked
 for a client certificate), and quote bytes of the peer. No secret is sent here: no token, no password, and
@@ -33,8 +33,8 @@ _CLOSED = (
     "the connection was closed in the TLS handshake: "
     "does this port speak TLS, and with this client certificate?"
 )
-# A resolver that hangs hangs for long, and nothing ends it. asyncio's own threads would then be waited for at
-# the end of the loop, and be missing to all others.
+# A DNS lookup can hang for long, and cannot be cancelled. In asyncio's own threads it would block other work,
+# and the end of the loop would wait for it.
 _RESOLVERS = ThreadPoolExecutor(8, "etcd-names")
 
 _BY_ERRNO = {
@@ -59,7 +59,7 @@ _Streams = tuple[asyncio.StreamReader, asyncio.StreamWriter]
 
 
 async def diagnose(dialled: Endpoint, tls: Tls | None, server_name: str) -> EtcdError:
-    """The reason, as an exception that is not raised: its text has neither address nor peer's bytes.
+    """Return the reason as an exception, without raising it. Its text has no address and no peer's bytes.
 
     `server_name` is the name that TLS verifies. The caller bounds the time.
     """
@@ -85,15 +85,17 @@ async def diagnose(dialled: Endpoint, tls: Tls | None, server_name: str) -> Etcd
         return MemberUnreachable("the connection failed, although another one works now")
     if answer.startswith(b"HTTP/"):
         return NotEtcd("a web server answers there, not etcd")
+    # These two bytes begin a TLS alert.
     if answer and not answer.startswith(b"\x15\x03"):
         return NotEtcd("what answers there is not etcd")
     if tls is not None:
         return TLSFailed(_CLOSED)
     # Plain words to a TLS port end in an alert or a closed connection; so does much else.
-    blind = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
-    blind.check_hostname, blind.verify_mode = False, ssl.CERT_NONE
+    unverified = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+    unverified.check_hostname = False
+    unverified.verify_mode = ssl.CERT_NONE
     with contextlib.suppress(OSError):
-        async with connection(dialled, blind, dialled.host):
+        async with connection(dialled, unverified, dialled.host):
             return TLSFailed(
                 "this port speaks TLS: use https:// and give the CA",
                 observed=Unreachable.TLS_REQUIRED,
@@ -128,6 +130,7 @@ async def accepts_connections(dialled: Endpoint, timeout: float) -> bool:
 async def _first_words(
     reader: asyncio.StreamReader, writer: asyncio.StreamWriter, *, secure: bool
 ) -> bytes:
+    """Greet the server as an HTTP/2 client, and return up to nine bytes of its answer: one frame header."""
     if secure:
         # With TLS 1.3 a client certificate is turned down after the handshake, as an error of this
         # read; had we written before, the reset connection would have swallowed it.
@@ -142,7 +145,7 @@ async def _first_words(
 
 
 def refusal(fault: Exception, *, secure: bool) -> EtcdError:
-    """What a failure to connect means, as an exception that is not raised."""
+    """Translate a failure to connect into an EtcdError, and return that without raising it."""
     match fault:
         case InvalidInput():
             return TLSFailed(f"the {fault.field} {fault.fault}")
@@ -168,11 +171,12 @@ def refusal(fault: Exception, *, secure: bool) -> EtcdError:
 
 
 def _handshake_fault(fault: ssl.SSLError) -> tuple[Unreachable, str]:
+    """Return the reason and the message for a failed TLS handshake."""
     if isinstance(fault, ssl.SSLCertVerificationError):
         # Python's text names the name that *we* asked for, and nothing that the peer has sent.
         observed = _BY_VERIFY_CODE.get(fault.verify_code, Unreachable.CERTIFICATE_UNTRUSTED)
-        cure = SET_SERVER_NAME if observed is Unreachable.CERTIFICATE_NAME else ""
-        return observed, f"its certificate is refused: {fault.verify_message.rstrip('.')}{cure}"
+        remedy = SET_SERVER_NAME if observed is Unreachable.CERTIFICATE_NAME else ""
+        return observed, f"its certificate is refused: {fault.verify_message.rstrip('.')}{remedy}"
     reason = (fault.reason or "").upper()
     if alert := re.search(r"ALERT_(\w*(?:CERTIFICATE|UNKNOWN_CA)\w*)", reason):
         # A fixed vocabulary (RFC 8446, 6.2), not the peer's own words.
@@ -195,7 +199,7 @@ def _handshake_fault(fault: ssl.SSLError) -> tuple[Unreachable, str]:
 async def connection(
     dialled: Endpoint, context: ssl.SSLContext | None, server_name: str
 ) -> AsyncIterator[_Streams]:
-    """A plain or a TLS connection to any address of the host, dropped without a farewell at the end."""
+    """Open a connection as `dial` does, and abort it at the end of the `with`."""
     reader, writer = await dial(dialled, context, server_name)
     try:
         yield reader, writer
@@ -204,7 +208,10 @@ async def connection(
 
 
 async def dial(dialled: Endpoint, context: ssl.SSLContext | None, server_name: str) -> _Streams:
-    """Open such a connection. The caller drops it."""
+    """Connect to the first address of the host that accepts, with TLS if there is a `context`.
+
+    The caller closes the connection.
+    """
     name = server_name.removesuffix(".") if context is not None else None
     failure: OSError = socket.gaierror()
     for address in await _addresses(dialled.host):
@@ -223,5 +230,5 @@ async def _addresses(host: str) -> list[str]:
     with contextlib.suppress(ValueError):
         return [str(ipaddress.ip_address(host))]
     look_up = partial(socket.getaddrinfo, host, None, type=socket.SOCK_STREAM)
-    found = await asyncio.get_running_loop().run_in_executor(_RESOLVERS, look_up)
-    return list(dict.fromkeys(str(address[0]) for *_, address in found))
+    results = await asyncio.get_running_loop().run_in_executor(_RESOLVERS, look_up)
+    return list(dict.fromkeys(str(address[0]) for *_, address in results))

@@ -1,6 +1,6 @@
-"""Who is at an address: asking several at once, and judging their answers.
+"""Finds out who is at some addresses: asks them all at once, and compares their member lists.
 
-Nothing here is remembered; `cluster` does that.
+`cluster` calls it, and remembers the results. Nothing here has state.
 """
 
 from __future__ import annotations
@@ -24,10 +24,10 @@ ANSWERS = (
     errors.PermissionDenied,
     errors.RevisionCompacted,
 )
-"""What etcd says only once it has looked, so that another member would say the same."""
+"""Errors that are etcd's answer to the request itself, so that another member would give the same."""
 
-# The address has to be found again. After anything else (a timeout above all) the channel stays: a
-# Defragment may be waiting on it.
+# After these errors, the member's address has to be found again. After anything else (a timeout above all) the
+# channel stays: a Defragment may be waiting on it.
 LOST = (MemberUnreachable, errors.ConnectionLost, errors.WrongMember, errors.NotEtcd)
 # Seconds in which another etcd that has taken over an address nearby usually answers.
 _MOMENT = 0.05
@@ -38,7 +38,10 @@ async def first(
     question: Callable[[MemberClient], Awaitable[T]],
     faults: list[EtcdError],
 ) -> tuple[MemberClient, T]:
-    """Ask all at once; the first who answers, and the answer. Adds to `faults`, and raises the last."""
+    """Ask all clients at once, and return the first that answers, with its answer.
+
+    Each error is appended to `faults`. One of `ANSWERS` is raised at once, and the last error if all fail.
+    """
 
     async def ask(client: MemberClient) -> tuple[MemberClient, T] | EtcdError:
         try:
@@ -47,20 +50,20 @@ async def first(
             faults.append(fault)
             return fault
 
-    found: tuple[MemberClient, T] | EtcdError = MemberUnreachable(
+    outcome: tuple[MemberClient, T] | EtcdError = MemberUnreachable(
         "the cluster has no voter that can be asked"
     )
     async with asyncio.TaskGroup() as group:
         tasks = [group.create_task(ask(client)) for client in clients]
         for earliest in asyncio.as_completed(tasks):
-            found = await earliest
-            if not isinstance(found, EtcdError) or isinstance(found, ANSWERS):
+            outcome = await earliest
+            if not isinstance(outcome, EtcdError) or isinstance(outcome, ANSWERS):
                 for task in tasks:
                     task.cancel()
                 break
-    if isinstance(found, EtcdError):
-        raise found
-    return found
+    if isinstance(outcome, EtcdError):
+        raise outcome
+    return outcome
 
 
 MemberLists = Mapping[MemberClient, MemberList | EtcdError]
@@ -81,10 +84,10 @@ async def _member_list(client: MemberClient) -> MemberList | EtcdError:
 async def member_lists(
     clients: Iterable[MemberClient], grace: float, vacant: Collection[Endpoint] = ()
 ) -> MemberLists:
-    """The answers of all who are not silent for longer than `grace` seconds.
+    """Ask all clients for the member list, and return the answers that come within `grace` seconds.
 
-    Others are waited for (as long as their own timeout is) only while there is no member list.
-    At the `vacant` addresses no answer is expected, so they get only a moment more than the rest.
+    Slower ones are waited for, up to their own timeout, only while there is no member list. At the `vacant`
+    addresses no answer is expected, so they get only a moment more than the rest.
     """
 
     async with asyncio.TaskGroup() as group:
@@ -108,21 +111,21 @@ def _answered(tasks: Mapping[MemberClient, asyncio.Task[MemberList | EtcdError]]
 
 
 def known_lists(answers: MemberLists) -> dict[MemberClient, MemberList]:
-    """The answers that come with a member list."""
+    """Return the answers that have members. Errors and a learner's empty list are left out."""
     return {c: a for c, a in answers.items() if isinstance(a, MemberList) and a.members}
 
 
 async def newest(answers: MemberLists, timeout: float) -> MemberList:
-    """The newest of the member lists: a member that is cut off, lags or defragments may tell an old one.
+    """Return the newest member list. A member that is cut off, lags or defragments may give an old one.
 
     Where they differ, whoever has applied most of the raft log is asked once more: changes of the list are
     entries of that log. It takes at most twice `timeout` (seconds) then, and no time where all agree.
     """
-    found = known_lists(answers)
-    if not found:
+    lists = known_lists(answers)
+    if not lists:
         raise why_no_list(list(answers.values()))
-    if len({frozenset(answer.members) for answer in found.values()}) == 1:
-        return next(iter(found.values()))
+    if len({frozenset(answer.members) for answer in lists.values()}) == 1:
+        return next(iter(lists.values()))
 
     async def applied(client: MemberClient) -> int:
         try:
@@ -131,40 +134,43 @@ async def newest(answers: MemberLists, timeout: float) -> MemberList:
             return 0
 
     async with asyncio.TaskGroup() as group:
-        indexes = {client: group.create_task(applied(client)) for client in found}
-    best = max(found, key=lambda client: indexes[client].result())
+        indexes = {client: group.create_task(applied(client)) for client in lists}
+    best = max(lists, key=lambda client: indexes[client].result())
     try:
         return await best.member_list(linearizable=False, timeout=timeout)
     except EtcdError:
-        return found[best]
+        return lists[best]
 
 
 def check_one_cluster(answers: MemberLists, cluster_id: int) -> None:
     """Raise where the answers are of different clusters, or not of this one (0: any)."""
-    found: dict[int, list[str]] = {}
+    endpoints_by_cluster: dict[int, list[str]] = {}
     for client, answer in answers.items():
         if isinstance(answer, MemberList):
-            found.setdefault(answer.header.cluster_id, []).append(str(client.endpoint))
-    if len(found) > 1:
+            endpoints_by_cluster.setdefault(answer.header.cluster_id, []).append(
+                str(client.endpoint)
+            )
+    if len(endpoints_by_cluster) > 1:
         where = ", ".join(
-            f"{format_id(cluster)} at {' and '.join(at)}" for cluster, at in found.items()
+            f"{format_id(cluster)} at {' and '.join(where_seen)}"
+            for cluster, where_seen in endpoints_by_cluster.items()
         )
         raise ClusterNotHealthy("MixedClusters", f"endpoints lead to different clusters: {where}")
-    for other, (at, *_) in found.items():
+    for other, (where_seen, *_) in endpoints_by_cluster.items():
         if cluster_id not in (0, other):
             raise errors.WrongMember(
-                f"{at} is now of cluster {format_id(other)}, not {format_id(cluster_id)}",
-                endpoint=at,
+                f"{where_seen} is now of cluster {format_id(other)}, not {format_id(cluster_id)}",
+                endpoint=where_seen,
                 observed=Unreachable.OTHER_CLUSTER,
             )
 
 
 def why_no_list(answers: Sequence[MemberList | EtcdError]) -> EtcdError:
-    """One error for many seeds: the refusal of an endpoint that answers goes before the silence of others."""
+    """Return one error for the failures of all seeds. A refusal is preferred to the lack of an answer."""
     faults = [answer for answer in answers if isinstance(answer, EtcdError)]
-    telling = [fault for fault in faults if not isinstance(fault, (*LOST, errors.RPCTimeout))]
-    if telling or len(faults) == 1:
-        return (telling or faults)[0]
+    refusals = [fault for fault in faults if not isinstance(fault, (*LOST, errors.RPCTimeout))]
+    if refusals or len(faults) == 1:
+        return (refusals or faults)[0]
     if not faults:
         return errors.LearnerRefused("only learners answer: name an endpoint of a voter as well")
     error = unreachable("no endpoint answers", faults)
@@ -180,12 +186,12 @@ def endpoint_faults(error: EtcdError) -> list[EtcdError]:
 
 
 def unreachable(what: str, faults: Sequence[Exception], endpoint: str = "") -> MemberUnreachable:
-    """One error that names every address tried and what was wrong there. A call's timeout is its cause."""
+    """Return one error that names every address tried and its fault. A call's timeout becomes its cause."""
     all_tls = bool(faults) and all(isinstance(fault, errors.TLSFailed) for fault in faults)
     kind = errors.TLSFailed if all_tls else MemberUnreachable
-    shown = sorted(why_unreachable(fault) for fault in faults if isinstance(fault, EtcdError))
-    # An address at which something answers tells more than a silent one.
-    observed = min(shown, key=lambda why: why.may_be_down, default=Unreachable.BAD_ADDRESS)
+    reasons = sorted(why_unreachable(fault) for fault in faults if isinstance(fault, EtcdError))
+    # An address at which something answers shows more than one at which nothing does.
+    observed = min(reasons, key=lambda why: why.may_be_down, default=Unreachable.BAD_ADDRESS)
     error = kind(
         f"{what}: {'; '.join(map(str, faults))}",
         code="UNAVAILABLE",
@@ -209,7 +215,7 @@ def loopback_advice(member: Member, members: Iterable[Member]) -> str:
 
 
 def advertised(member: Member) -> tuple[list[Endpoint], list[InvalidInput]]:
-    """A member's own client URLs, each once, and what is wrong with the others."""
+    """Return a member's valid client URLs, each once, and an error for each invalid one."""
     endpoints: list[Endpoint] = []
     faults: list[InvalidInput] = []
     for url in member.client_urls:

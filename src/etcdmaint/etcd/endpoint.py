@@ -1,6 +1,6 @@
 """Addresses of etcd members, in every form that people write, and the map to reachable ones.
 
-This module must not know how an address is dialled, nor whether TLS is configured: who parses says
+This module does not know how an address is dialled, nor whether TLS is configured: the caller says
 what an address without a scheme means.
 """
 
@@ -55,7 +55,7 @@ class Endpoint:
                 case _:
                     raise InvalidInput(field, f"scheme {scheme[1]!r} is neither http nor https")
             rest = rest[scheme.end() :]
-        # A host of that name could not be told from a socket where it is written as host:port.
+        # A host of that name could not be distinguished from a socket where it is written as host:port.
         if rest.partition(":")[0].removesuffix("/").lower() in _SOCKETS:
             raise InvalidInput(field, _NO_SOCKETS)
         # What follows may be a password, so a refused text is never quoted.
@@ -96,11 +96,11 @@ class Endpoint:
 
 def hosts_of(urls: Iterable[str]) -> set[str]:
     """Return the hosts of the URLs that are valid, and that mean the same host everywhere."""
-    found = []
+    endpoints = []
     for url in urls:
         with contextlib.suppress(InvalidInput):
-            found.append(Endpoint.parse(url))
-    return {each.host for each in found if not each.is_local}
+            endpoints.append(Endpoint.parse(url))
+    return {each.host for each in endpoints if not each.is_local}
 
 
 def _split(text: str, field: str) -> tuple[str, int]:
@@ -132,6 +132,7 @@ def _port(text: str, field: str) -> int:
 
 
 def _host(text: str, field: str) -> str:
+    """Validate a host, and return it in its normal form. Raises InvalidInput."""
     if not text:
         raise InvalidInput(field, "the host is missing")
     if _is_v6(text):
@@ -153,7 +154,7 @@ def _host(text: str, field: str) -> str:
 
 @dataclass(frozen=True, slots=True)
 class AddressMap:
-    """From advertised addresses to reachable ones: for port-forwards, NAT and names of elsewhere.
+    """Maps advertised addresses to reachable ones: for port-forwards, NAT and names that resolve elsewhere.
 
     A line of its text form is `advertised-host:port reachable-host:port`; `#` starts a comment.
     """
@@ -188,7 +189,7 @@ class AddressMap:
         return cls(targets)
 
     def resolve(self, endpoint: Endpoint) -> Endpoint:
-        """Where to dial for this endpoint. The name that TLS verifies stays the endpoint's own."""
+        """Return where to dial for this endpoint. The name that TLS verifies stays the endpoint's own."""
         reachable = self.targets.get(endpoint.target)
         if reachable is None:
             return endpoint

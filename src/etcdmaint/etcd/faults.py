@@ -1,4 +1,4 @@
-"""From what gRPC reports to the exceptions of `etcdmaint.errors`, by code *and* by text.
+"""Translates what gRPC reports into the exceptions of `etcdmaint.errors`, by code *and* by text.
 
 Neither is enough alone. etcd 3.5 says `auth: permission denied` with code UNKNOWN where 3.6 has
 PERMISSION_DENIED; RESOURCE_EXHAUSTED is an armed alarm, a member that lags, or a message too large;
@@ -66,10 +66,10 @@ _ETCD_TEXT = re.compile(r"(etcdserver|auth|raft proposal)\b[ -~]{0,200}")
 def fault(
     code: str, details: str, *, method: str, endpoint: str, seconds: float, proven: bool
 ) -> EtcdError:
-    """The exception for a call that was sent and failed.
+    """Return the exception for a call that was sent and failed.
 
     `seconds` is what it was given. `proven` says that this peer has answered as etcd before.
-    Whatever cannot be told for certain becomes ConnectionLost (the outcome is unknown), never
+    Whatever cannot be classified for certain becomes ConnectionLost (the outcome is unknown), never
     MemberUnreachable (nothing was done).
     """
     kind = classify(code, details, proven=proven)
@@ -88,12 +88,12 @@ def fault(
 
 
 def classify(code: str, details: str, *, proven: bool) -> type[EtcdError]:
-    """Which exception a code and a text stand for."""
+    """Return the exception class for a gRPC code and text. `proven`: the peer has answered as etcd before."""
     for fragment, kind in _BY_TEXT:
         if fragment in details:
             return kind
     if code == "DEADLINE_EXCEEDED" or "Deadline Exceeded" in details:
-        # The deadline is told in many ways: as a removed stream, as one that the server has reset.
+        # A missed deadline is reported in many ways: as a removed stream, as one that the server has reset.
         return errors.RPCTimeout
     if code == "UNIMPLEMENTED" and _NO_METHOD.search(details):
         return errors.RPCUnsupported
@@ -106,7 +106,7 @@ def classify(code: str, details: str, *, proven: bool) -> type[EtcdError]:
 
 
 def quotable(details: str, *, proven: bool) -> str:
-    """A text of etcd's own, made safe to print; empty where the text may be another server's."""
+    """Return etcd's error text, made safe to print; "" if the text may be another server's."""
     if not proven and not _ETCD_TEXT.fullmatch(details):
         return ""
     return "".join(mark if mark.isprintable() else "?" for mark in details[:300]).strip()

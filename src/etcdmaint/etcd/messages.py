@@ -1,4 +1,4 @@
-"""Between etcd's wire messages and the plain data of `types`.
+"""Converts between etcd's wire messages and the plain data of `types`.
 
 Nothing here does I/O, and nothing outside of this package sees a protobuf message.
 """
@@ -35,24 +35,24 @@ _MOD = pb.Compare.MOD
 
 
 def _copied(kind: type[T], message: Any, **others: Any) -> T:
-    """The fields have the same names on both sides, but for `others`."""
+    """Build a `kind` from the message's fields of the same names, except those given in `others`."""
     same = (name for name in getattr(kind, "__slots__", ()) if name not in others)
     return kind(**{name: getattr(message, name) for name in same}, **others)
 
 
 def header(message: Any) -> Header:
-    """A ResponseHeader."""
+    """Convert a ResponseHeader."""
     return _copied(Header, message)
 
 
 def member(message: Any) -> Member:
-    """A row of MemberListResponse."""
+    """Convert a row of a MemberListResponse."""
     urls = {"peer_urls": tuple(message.peer_urls), "client_urls": tuple(message.client_urls)}
     return _copied(Member, message, **urls)
 
 
 def status(message: Any) -> MemberStatus:
-    """A StatusResponse."""
+    """Convert a StatusResponse."""
     return _copied(
         MemberStatus,
         message,
@@ -63,7 +63,7 @@ def status(message: Any) -> MemberStatus:
 
 
 def alarm_type(kind: AlarmKind) -> Any:
-    """The number of an alarm on the wire."""
+    """Return the number of an alarm on the wire."""
     return pb.AlarmType.Value(kind.value)
 
 
@@ -71,22 +71,22 @@ _KINDS = {pb.NOSPACE: AlarmKind.NOSPACE, pb.CORRUPT: AlarmKind.CORRUPT}
 
 
 def alarms(message: Any) -> tuple[Alarm, ...]:
-    """The armed alarms of an AlarmResponse."""
+    """Return the armed alarms of an AlarmResponse."""
     return alarms_of(message.alarms)
 
 
 def alarms_of(rows: Iterable[Any]) -> tuple[Alarm, ...]:
-    """Some AlarmMembers; a kind that is yet to be invented is left out."""
+    """Convert AlarmMembers. One of an unknown kind is left out."""
     return tuple(Alarm(row.member_id, _KINDS[row.alarm]) for row in rows if row.alarm in _KINDS)
 
 
 def key_value(kv: Any) -> KeyValue:
-    """A KeyValue."""
+    """Convert a KeyValue."""
     return KeyValue(kv.key, kv.value, kv.version, kv.create_revision, kv.mod_revision, kv.lease)
 
 
 def key_values(kvs: Any) -> list[KeyValue]:
-    """The KeyValues of a RangeResponse, without a call of ours for each of millions."""
+    """Convert the KeyValues of a RangeResponse. There can be millions, so it calls no Python function."""
     new = tuple.__new__
     return [
         new(KeyValue, (kv.key, kv.value, kv.version, kv.create_revision, kv.mod_revision, kv.lease))
@@ -95,7 +95,7 @@ def key_values(kvs: Any) -> list[KeyValue]:
 
 
 def range_result(message: Any) -> RangeResult:
-    """A RangeResponse."""
+    """Convert a RangeResponse."""
     return RangeResult(
         header=header(message.header),
         kvs=tuple(key_values(message.kvs)),
@@ -107,21 +107,24 @@ def range_result(message: Any) -> RangeResult:
 def txn_request(
     compare: tuple[Compare, ...], success: tuple[Op, ...], failure: tuple[Op, ...]
 ) -> Any:
-    """A TxnRequest: all comparisons hold, then `success`, else `failure`."""
+    """Build a TxnRequest: `success` if all comparisons are true, else `failure`."""
     return pb.TxnRequest(
         compare=map(_compare, compare), success=map(_op, success), failure=map(_op, failure)
     )
 
 
 def deletion_request(keys: Mapping[bytes, int]) -> Any:
-    """A TxnRequest that deletes the keys if all have these mod revisions, and else reads the keys alone."""
+    """Build a TxnRequest that deletes the keys if all have these mod revisions, and else reads the keys."""
     request = pb.TxnRequest()
-    compare, success, failure = request.compare.add, request.success.add, request.failure.add
+    compare = request.compare.add
+    success = request.success.add
+    failure = request.failure.add
     for key, revision in keys.items():
         compare(key=key, target=_MOD, mod_revision=revision)
         success().request_delete_range.key = key
         read = failure().request_range
-        read.key, read.keys_only = key, True
+        read.key = key
+        read.keys_only = True
     return request
 
 
@@ -145,7 +148,7 @@ def _op(op: Op) -> Any:
 
 
 def txn_result(message: Any) -> TxnResult:
-    """A TxnResponse."""
+    """Convert a TxnResponse."""
     return TxnResult(
         header=header(message.header),
         succeeded=message.succeeded,
@@ -165,7 +168,7 @@ def _op_result(message: Any) -> OpResult:
 
 
 def watch_batch(message: Any) -> WatchBatch:
-    """A WatchResponse."""
+    """Convert a WatchResponse."""
     events = (
         Event(
             EventKind.DELETE if event.type == pb.Event.DELETE else EventKind.PUT,

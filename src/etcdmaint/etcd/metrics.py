@@ -1,6 +1,6 @@
-"""A member's own /metrics: what it tells of itself even while a defragmentation blocks its RPCs.
+"""Reads and parses a member's /metrics, which it serves even while a defragmentation blocks its RPCs.
 
-Read with asyncio's streams, so that dialling and reading have one deadline. Nothing that is not known
+They are read with asyncio's streams, so that dialling and reading have one deadline. Nothing that is not known
 to be etcd's is passed on, and a metric that is not there is None, never a guess.
 """
 
@@ -23,7 +23,7 @@ from etcdmaint.etcd.endpoint import Endpoint
 
 # etcd keeps the rows of removed peers. Each peer takes a pass over the rows of all.
 _MOST_PEERS = 64
-# Only the lines that are needed, a twentieth of the page: to parse all takes longer than to fetch them.
+# Only the lines that are needed, a twentieth of all: to parse all takes longer than to fetch them.
 _SAMPLE = re.compile(
     r"""\n(
         etcd_(?:
@@ -103,23 +103,26 @@ class LoadMetrics:
 
 @dataclass(frozen=True, slots=True)
 class MemberMetrics:
-    """Each None where the page does not have it.
+    """One scrape of a member's /metrics. A field is None if the scrape does not have it.
 
-    `defrag_count`: defragmentations finished since `process_start` (Unix seconds, as it is on the
-    page). `defrag_inflight`: 1 while one is going on. `quota`: bytes, negative is none.
-    `snapshot_streams`: clients that are reading a Snapshot. `raft_snapshots_in_flight`: sent to and
-    received from other members; etcd leaves the rows out until the first one, so absent is 0.
-    `server_id`: the member's own ID. `last_compaction`: when one was carried out last (Unix seconds),
-    None since the member started. Histograms and counters begin at `process_start`; `put_bytes` are those
-    of all keys and values that were written, in so many `puts`. `keys` counts the live keys, and falls
-    at a deletion. `compactions` have taken `compaction_seconds` together.
-    `leader_transfers`: how often a client has moved the leadership away from this member. `peers`: the IDs
-    of the members to which it is connected. `compactions_begun` counts each once it has cleared the index,
-    and begins with the file. `lease_checkpoints`: whether that feature is on, which etcd tells from 3.6.
-    `round_trips`: `peer_round_trip` by the ID of the peer. `log` is counted from `log_reading`, and from this
-    process's earlier readings of the member. `hashes`: calls of Maintenance/Hash that have not ended.
-    `open_reads`: the read transactions of the file at its last commit, of which etcd always keeps one.
-    `auth_revision` is 1 until the first user or role is added.
+    Histograms and counters begin at `process_start`. Times are Unix seconds.
+
+    - `server_id`: the member's own ID. `quota`: bytes; negative for none.
+    - `defrag_count`: the finished defragmentations. `defrag_inflight`: 1 while one runs.
+    - `snapshot_streams`: clients that are reading a Snapshot. `hashes`: running calls of Maintenance/Hash.
+    - `raft_snapshots_in_flight`: those sent to and received from other members. etcd leaves the rows out
+      until the first one, so absent is 0.
+    - `open_reads`: the read transactions of the file at its last commit, of which etcd always keeps one.
+    - `last_compaction`: when one was last carried out; None if there was none since the start.
+    - `compactions` have finished, and taken `compaction_seconds` together. `compactions_begun` counts each
+      once it has cleared the index, and begins with the file.
+    - `put_bytes`: all keys and values that were written, in so many `puts`.
+    - `keys`: the live keys. It falls at a deletion.
+    - `leader_transfers`: how often a client has moved the leadership away from this member.
+    - `peers`: the IDs of the connected members. `round_trips`: `peer_round_trip` by the ID of the peer.
+    - `lease_checkpoints`: whether that feature is on, which etcd reports from 3.6.
+    - `log`: the raft log, counted from `log_reading` and from our earlier readings of the member.
+    - `auth_revision`: 1 until the first user or role is added.
 
     A release that `misses_calls` counts only those of one client listener. There, `load.requests` are lower
     bounds, and `snapshot_streams`, `hashes` and `leader_transfers` are None instead of 0.
@@ -170,22 +173,22 @@ class MemberMetrics:
 
     @property
     def may_have_snapshot(self) -> bool:
-        """Whether the page shows a snapshot, or could miss one."""
+        """Whether the scrape shows a snapshot, or could miss one."""
         return self.has_snapshot or self.misses_calls
 
     @property
     def is_compacting(self) -> bool:
-        """Whether the page shows a compaction that has not finished."""
+        """Whether the scrape shows a compaction that has not finished."""
         return (self.compactions_begun or 0) > (self.compactions or 0)
 
 
 async def read_metrics(
     endpoint: Endpoint, access: Access, *, timeout: float = 5.0
 ) -> MemberMetrics:
-    """GET /metrics at this address, over TLS where the endpoint is secure.
+    """GET and parse /metrics at this address, over TLS if the endpoint is secure.
 
-    Raises MemberUnreachable, TLSFailed, RPCTimeout (seconds), or NotEtcd where the page is not one
-    of etcd's. The `log` is what this one page shows. If a connection of `Access.kept_pages` has died or
+    Raises MemberUnreachable, TLSFailed, RPCTimeout after `timeout` seconds, or NotEtcd if the response is not
+    etcd's. The `log` is what this one scrape shows. If a kept connection (`Access.kept_pages`) has died or
     hangs, that adds up to a quarter of the timeout: the new one has all of it.
     """
     where = f"/metrics at {endpoint}"
@@ -197,30 +200,32 @@ async def read_metrics(
     tls = access.tls if endpoint.secure else None
     if endpoint.secure and tls is None:
         raise MemberUnreachable(f"{where}: https:// needs a CA to verify it with")
-    pages = access.kept_pages or MetricsConnections()  # which keeps nothing at its first reading
+    connections = (
+        access.kept_pages or MetricsConnections()
+    )  # which keeps nothing at its first reading
     try:
-        if (page := await pages.read_again(endpoint, timeout)) is None:
+        if (body := await connections.read_again(endpoint, timeout)) is None:
             async with asyncio.timeout(timeout):
                 context = tls.shared_context() if tls is not None else None
                 streams = await dial(dialled, context, server_name)
-                page = await pages.read(endpoint, streams, timeout)
+                body = await connections.read(endpoint, streams, timeout)
     except TimeoutError:
         raise RPCTimeout(f"{where}: no answer within {round(timeout, 2):g} s") from None
     except (OSError, ValueError) as fault:
         why = refusal(fault, secure=endpoint.secure)
         raise type(why)(f"{where}: {why}", endpoint=str(endpoint)) from None
-    if page is None:
+    if body is None:
         raise NotEtcd(f"{where}: no such page there", endpoint=str(endpoint))
-    found = parse_metrics(page.decode("utf-8", errors="replace"))
-    if found is None:
+    metrics = parse_metrics(body.decode("utf-8", errors="replace"))
+    if metrics is None:
         raise NotEtcd(f"{where}: the page is not etcd's", endpoint=str(endpoint))
-    if found.log_reading is None:
-        return found
-    return replace(found, log=LogCounter().note(found.log_reading, 0.0))
+    if metrics.log_reading is None:
+        return metrics
+    return replace(metrics, log=LogCounter().note(metrics.log_reading, 0.0))
 
 
 def parse_metrics(page: str) -> MemberMetrics | None:
-    """Read the text format; None where no metric of etcd's is on the page."""
+    """Parse Prometheus' text format. Return None if the text has no metric of etcd's."""
     page = f"\n{page}"
     if not _OF_ETCD.search(page):
         return None
@@ -234,13 +239,15 @@ def parse_metrics(page: str) -> MemberMetrics | None:
             samples.setdefault(name, []).append((labels, value))
 
     def total(name: str, *wanted: str) -> float | None:
+        """Sum the samples of this metric whose labels contain all `wanted` texts; None if there is none."""
         rows = [
             value for labels, value in samples.get(name, ()) if all(w in labels for w in wanted)
         ]
         return sum(rows) if rows else None
 
     def durations(name: str, label: str = "") -> Durations | None:
-        count, seconds = total(f"{name}_count", label), total(f"{name}_sum", label)
+        count = total(f"{name}_count", label)
+        seconds = total(f"{name}_sum", label)
         if count is None or seconds is None:
             return None
         buckets = Counter[float]()
@@ -260,9 +267,11 @@ def parse_metrics(page: str) -> MemberMetrics | None:
     misses_calls = any(_COUNTS_ONE_LISTENER.search(labels) for labels, _ in versions)
 
     def calls(count: float | None) -> int | None:
+        """Return a count of calls; None for a 0 of a release that misses calls, since that proves nothing."""
         return None if misses_calls and not count else _whole(count)
 
     def running(method: str) -> int | None:
+        """Return how many calls of this method have started and not ended."""
         started = total("grpc_server_started_total", f'grpc_method="{method}"')
         handled = total("grpc_server_handled_total", f'grpc_method="{method}"')
         return None if started is None else calls(started - (handled or 0))
@@ -291,7 +300,7 @@ def parse_metrics(page: str) -> MemberMetrics | None:
     milliseconds = total(f"{compaction}_sum")
     checkpoints = total("etcd_server_feature_enabled", 'name="LeaseCheckpoint"')
     round_trip = "etcd_network_peer_round_trip_time_seconds"
-    found = MemberMetrics(
+    metrics = MemberMetrics(
         defrag_count=_whole(total("etcd_disk_backend_defrag_duration_seconds_count")),
         defrag_inflight=_whole(total("etcd_disk_defrag_inflight")),
         process_start=total("process_start_time_seconds"),
@@ -314,9 +323,9 @@ def parse_metrics(page: str) -> MemberMetrics | None:
         backend_commit=durations("etcd_disk_backend_commit_duration_seconds"),
         peer_round_trip=durations(round_trip),
         round_trips={
-            int(peer[1], 16): found
+            int(peer[1], 16): trips
             for labels, _ in samples.get(f"{round_trip}_count", ())[-_MOST_PEERS:]
-            if (peer := _TO.search(labels)) and (found := durations(round_trip, peer[0]))
+            if (peer := _TO.search(labels)) and (trips := durations(round_trip, peer[0]))
         },
         leader_changes=_whole(total("etcd_server_leader_changes_seen_total")),
         proposals_pending=_whole(total("etcd_server_proposals_pending")),
@@ -338,18 +347,18 @@ def parse_metrics(page: str) -> MemberMetrics | None:
         peers=_peers(samples.get("etcd_network_active_peers", ())),
     )
     snapshots = _whole(total("etcd_snap_fsync_duration_seconds_count"))
-    if snapshots is None or found.wal_bytes is None:
-        return found
+    if snapshots is None or metrics.wal_bytes is None:
+        return metrics
     counts_twice = any(total("etcd_server_version", f'="{old}.') for old in ("3.4", "3.5"))
     reading = LogReading(
-        found.wal_bytes,
+        metrics.wal_bytes,
         snapshots,
-        found.process_start,
-        found.proposals_applied or 0,
-        found.puts or 0,
-        found.put_bytes if counts_twice else None,
+        metrics.process_start,
+        metrics.proposals_applied or 0,
+        metrics.puts or 0,
+        metrics.put_bytes if counts_twice else None,
     )
-    return replace(found, log_reading=reading)
+    return replace(metrics, log_reading=reading)
 
 
 def _whole(value: float | None) -> int | None:
@@ -358,11 +367,11 @@ def _whole(value: float | None) -> int | None:
 
 def _peers(rows: Collection[tuple[str, float]]) -> frozenset[int] | None:
     active = (_REMOTE.search(labels) for labels, value in rows if value)
-    return frozenset(int(found[1], 16) for found in active if found) if rows else None
+    return frozenset(int(match[1], 16) for match in active if match) if rows else None
 
 
 def _server_id(rows: Iterable[tuple[str, float]]) -> int | None:
     for labels, value in rows:
-        if value == 1 and (found := _SERVER_ID.search(labels)):
-            return int(found[1], 16)
+        if value == 1 and (match := _SERVER_ID.search(labels)):
+            return int(match[1], 16)
     return None

@@ -1,6 +1,6 @@
 """Finds each member's /metrics: at its client URL, at a given port, or where this host's etcd serves them.
 
-A page counts only if it has the member's own ID, so a wrong address never gives another member's figures.
+A response counts only if it has the member's own ID, so a wrong address never gives another member's figures.
 """
 
 from __future__ import annotations
@@ -16,7 +16,7 @@ from etcdmaint.etcd.metrics import MemberMetrics, read_metrics
 
 
 class MetricsFinder:
-    """Remembers where each member's page was found. `port` replaces that of the client URLs."""
+    """Reads each member's /metrics, and remembers where they were. `port` replaces the client URLs' port."""
 
     def __init__(self, access: Access, port: int | None) -> None:
         self._access = access
@@ -28,65 +28,81 @@ class MetricsFinder:
     ) -> MemberMetrics | None:
         """Return the member's metrics, or None. `timeout` is in seconds, as `read_metrics` has it."""
         loop = asyncio.get_running_loop()
-        deadline, places = loop.time() + timeout, self._places(member_id, client_urls)
-        if self._access.readable_pages.get(member_id) not in places:
+        deadline = loop.time() + timeout
+        candidates = self._candidates(member_id, client_urls)
+        if self._access.readable_pages.get(member_id) not in candidates:
             self._access.readable_pages.pop(member_id, None)
-        known = self._found_at.get(member_id)
-        if known is not None and known in places:
-            if found := await self._ask(member_id, known, timeout):
-                return found
+        last_endpoint = self._found_at.get(member_id)
+        if last_endpoint is not None and last_endpoint in candidates:
+            if metrics := await self._ask(member_id, last_endpoint, timeout):
+                return metrics
             self._found_at.pop(member_id, None)
-            places.remove(known)
+            candidates.remove(last_endpoint)
         # All at once: an address that drops packets must not use up the time of the others.
         async with asyncio.TaskGroup() as group:
-            left = deadline - loop.time()
-            tasks = [group.create_task(self._ask(member_id, p, left)) for p in places if left > 0]
+            seconds_left = deadline - loop.time()
+            tasks = [
+                group.create_task(self._ask(member_id, each, seconds_left))
+                for each in candidates
+                if seconds_left > 0
+            ]
             for earliest in asyncio.as_completed(tasks):
-                if found := await earliest:
+                if metrics := await earliest:
                     for task in tasks:
                         task.cancel()
-                    return found
+                    return metrics
         return None
 
-    async def _ask(self, member_id: int, place: Endpoint, timeout: float) -> MemberMetrics | None:
+    async def _ask(
+        self, member_id: int, endpoint: Endpoint, timeout: float
+    ) -> MemberMetrics | None:
+        """Read /metrics at one address; None unless they are this member's.
+
+        It records where they were read, and passes the scrape to the member's log counter.
+        """
         try:
-            found = await read_metrics(place, self._access, timeout=timeout)
+            metrics = await read_metrics(endpoint, self._access, timeout=timeout)
         except RPCTimeout:
             return None
         except EtcdError:
-            found = None
+            metrics = None
         readable = self._access.readable_pages
-        if found is None or found.server_id != member_id:
+        if metrics is None or metrics.server_id != member_id:
             # Behind a balancer, a new connection may lead to the right member.
             if self._access.kept_pages is not None:
-                self._access.kept_pages.drop(place)
-            if readable.get(member_id) == place:
+                self._access.kept_pages.drop(endpoint)
+            if readable.get(member_id) == endpoint:
                 del readable[member_id]
             return None
-        self._found_at[member_id] = readable[member_id] = place
-        if found.log_reading is None:
-            return found
-        counter, now = self._access.raft_logs[member_id], asyncio.get_running_loop().time()
-        return replace(found, log=counter.note(found.log_reading, now, found.put_bytes))
+        self._found_at[member_id] = readable[member_id] = endpoint
+        if metrics.log_reading is None:
+            return metrics
+        counter = self._access.raft_logs[member_id]
+        now = asyncio.get_running_loop().time()
+        return replace(metrics, log=counter.note(metrics.log_reading, now, metrics.put_bytes))
 
-    def _places(self, member_id: int, client_urls: Sequence[Endpoint]) -> list[Endpoint]:
+    def _candidates(self, member_id: int, client_urls: Sequence[Endpoint]) -> list[Endpoint]:
+        """Return every address at which this member may serve /metrics."""
         has_tls = self._access.tls is not None
         if self._port is None:
-            places = [url for url in client_urls if url.secure or not has_tls]
+            endpoints = [url for url in client_urls if url.secure or not has_tls]
         else:
             # Members commonly serve it without TLS there, and nothing secret is sent.
-            places = [
+            endpoints = [
                 Endpoint(u.host, self._port, s) for s in (has_tls, False) for u in client_urls
             ]
         listeners = self._access.metrics_listeners
         local = [each for each in listeners if each.is_local and not each.is_unspecified]
-        if not any(at in local for other, at in self._found_at.items() if other != member_id):
-            places += local
+        # The loopback listeners belong to one member, so skip them once another was found there.
+        if not any(
+            found_at in local for other, found_at in self._found_at.items() if other != member_id
+        ):
+            endpoints += local
         # The other hosts are likely to listen on the same port of their own address.
-        places += (
+        endpoints += (
             replace(each, host=url.host)
             for each in listeners
             if each not in local
             for url in client_urls
         )
-        return list(dict.fromkeys(places))
+        return list(dict.fromkeys(endpoints))

@@ -1,8 +1,9 @@
-"""Reading everything in a range of one member, at one revision and in bounded memory.
+"""Reads all keys in a range from one member, at one revision and in bounded memory.
 
-etcd 3.7 streams a range; an older one is asked for pages. With each page etcd counts what is left of the range
-that was asked for, so pages of a whole keyspace are quadratic: `Window` takes them from a part of it. What the
-keys mean, and what to do when a member or a revision goes away, is the caller's part.
+etcd 3.7 streams a range. An older one is asked for *pages*: answers with a limited number of keys. With each
+page etcd counts what is left of the requested range, so paging through a whole keyspace takes quadratic time.
+`Window` therefore requests only a part of the range at a time. The caller decides what to do when a member or a
+revision goes away.
 """
 
 from __future__ import annotations
@@ -62,12 +63,12 @@ class RangeReader:
         self._round_trip = math.inf
 
     async def newest(self, key: bytes = b"\0") -> int:
-        """The newest revision of the cluster, which this member then has; `key` may be read."""
+        """Return the cluster's newest revision, which this member then has too. `key` must be readable."""
         answer = await self.client.range(key, keys_only=True, timeout=self._timeout)
         return answer.header.revision
 
     async def count(self, start: bytes, end: bytes, revision: int = 0) -> int:
-        """How many keys there are."""
+        """Return the number of keys in the range."""
         answer = await self.client.range(
             start,
             end,
@@ -79,7 +80,7 @@ class RangeReader:
         return answer.count
 
     async def read(self, start: bytes, end: bytes, revision: int) -> AsyncGenerator[Chunk]:
-        """All keys of the range in their order, in chunks of a megabyte or a few.
+        """Yield all keys of the range in their order, in chunks of a megabyte or a few.
 
         Close it (`aclosing`). Raises RevisionCompacted, also in the middle, and other EtcdErrors.
         """
@@ -98,7 +99,8 @@ class RangeReader:
                 async with aclosing(parts):
                     async for entries in parts:
                         # etcd at most doubles the keys of a part.
-                        start, refused = entries[-1].key + b"\0", 2 * len(entries)
+                        start = entries[-1].key + b"\0"
+                        refused = 2 * len(entries)
                         yield _chunk(entries)
                 return
             except RPCUnsupported:
@@ -114,7 +116,7 @@ class RangeReader:
     ) -> AsyncGenerator[Chunk]:
         """Read pages. They stay small for the next `refused` keys, which were too large for one answer."""
         window = Window(start, end, _PART_KEYS)
-        most_bytes, most_keys = self._page
+        max_bytes, max_keys = self._page
         key_limit = _USUAL_PAGE_KEYS
         keys = _FIRST_PAGE_KEYS
         now = asyncio.get_running_loop().time
@@ -134,22 +136,23 @@ class RangeReader:
             except MessageTooLarge:
                 if keys == 1:
                     raise
-                refused, keys = max(refused, keys), max(min(keys // 8, _CAREFUL_PAGE_KEYS), 1)
+                refused = max(refused, keys)
+                keys = max(min(keys // 8, _CAREFUL_PAGE_KEYS), 1)
                 continue
             self._round_trip = min(self._round_trip, now() - began)
             if answer.kvs:
                 chunk = _chunk(list(answer.kvs))
                 window.passed([entry.key for entry in answer.kvs], answer.count)
                 refused -= len(answer.kvs)
-                fitting = most_bytes * len(answer.kvs) // chunk.size
+                fitting = max_bytes * len(answer.kvs) // chunk.size
                 yield chunk
                 # Not held while the next one is waited for.
                 del chunk
                 # The last page of a window is not full, so its time says nothing about a full one.
                 if answer.more:
-                    key_limit = min(self._keys_for_distance(keys, now() - began), most_keys)
-                most = _CAREFUL_PAGE_KEYS if refused > 0 else key_limit
-                keys = max(1, min(fitting, 4 * keys, most))
+                    key_limit = min(self._keys_for_distance(keys, now() - began), max_keys)
+                allowed_keys = _CAREFUL_PAGE_KEYS if refused > 0 else key_limit
+                keys = max(1, min(fitting, 4 * keys, allowed_keys))
             if not answer.more and not window.widen():
                 return
             del answer
@@ -171,8 +174,9 @@ def _chunk(entries: list[KeyValue]) -> Chunk:
 class Window:
     """The part of a range from `position` up to but without `bound`, of about `most` keys.
 
-    The keys themselves say where a range can be cut: those of the latest page share a prefix, and what begins
-    so is about as much again, or ten times as much. When that is read to its end, the prefix gives up a byte.
+    The keys themselves show where a range can be cut. Those of the latest page share a prefix, and the keys
+    with that prefix are about as many again, or ten times as many. When they are all read, the prefix is
+    shortened by a byte: after `/pods/a12` comes the rest of `/pods/a1`.
     """
 
     __slots__ = ("_end", "_most", "_prefix", "bound", "position")
@@ -185,20 +189,24 @@ class Window:
         self._prefix = b""
 
     def passed(self, keys: Sequence[bytes], counted: int) -> None:
-        """These have been read; `counted` is how many keys etcd found with them and behind them."""
+        """Move past the `keys` of a page, and narrow the window if etcd has counted too many in it.
+
+        `counted` is how many keys etcd found in the window, including these.
+        """
         last = keys[-1]
         self.position = last + b"\0"
         if counted <= self._most:
             return
         # The later ones alone: the first may still belong to another resource.
-        later = keys[len(keys) * 3 // 4]
-        prefix = common_prefix(later, last)
+        late_key = keys[len(keys) * 3 // 4]
+        prefix = common_prefix(late_key, last)
         narrower = prefix_end(prefix)
         if prefix and narrower != _NO_END and _before(narrower, self.bound):
-            self._prefix, self.bound = prefix, narrower
+            self._prefix = prefix
+            self.bound = narrower
 
     def widen(self) -> bool:
-        """Nothing is left below the bound: go on behind it. False when that was the end."""
+        """Move past the bound once all below it is read, and widen the window. Return False at the end."""
         if self.bound == self._end:
             return False
         self.position = self.bound
@@ -206,7 +214,8 @@ class Window:
             self._prefix = self._prefix[:-1]
             self.bound = prefix_end(self._prefix)
         if not self._prefix or not _before(self.bound, self._end):
-            self._prefix, self.bound = b"", self._end
+            self._prefix = b""
+            self.bound = self._end
         return True
 
 

@@ -48,16 +48,19 @@ class Unreachable(StrEnum):
         return _ADVICE[self]
 
     def advice_beside(self, flag: str) -> str:
-        """The same for a command whose etcd is named by this flag, which refuses some others."""
-        return _BESIDE.get(flag, {}).get(self, self.advice)
+        """Return the `advice` for a command whose etcd is named by this source flag, such as --connection.
+
+        Such a flag refuses some of the flags that the usual advice names.
+        """
+        return _ADVICE_BY_SOURCE_FLAG.get(flag, {}).get(self, self.advice)
 
     @property
     def may_be_down(self) -> bool:
         """Whether a member that does not run can look like this."""
-        return self in _SILENT
+        return self in _MAY_BE_DOWN
 
 
-_SILENT = frozenset(
+_MAY_BE_DOWN = frozenset(
     {
         Unreachable.REFUSED,
         Unreachable.NO_ROUTE,
@@ -129,7 +132,7 @@ _ADVICE = {
     "`kubectl port-forward` reaches the Pod.",
     Unreachable.UNKNOWN: "Try again, and read the member's log.",
 }
-_BESIDE = {
+_ADVICE_BY_SOURCE_FLAG = {
     "--connection": {
         **_about_addresses("check the EtcdConnection's spec.endpoints, or use --etcd-address-map."),
         **_about_certificates("in the EtcdConnection's spec.tls"),

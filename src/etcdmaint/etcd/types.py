@@ -15,7 +15,7 @@ from typing import AnyStr, NamedTuple
 
 
 def format_id(number: int) -> str:
-    """An ID as etcd logs it and etcdctl prints it: hexadecimal, here always 16 digits."""
+    """Format an ID in hexadecimal, as etcd logs it and etcdctl prints it, but always with 16 digits."""
     return f"{number:016x}"
 
 
@@ -54,7 +54,7 @@ class Member:
 
 
 class MemberList(NamedTuple):
-    """The members as one of them knows them; a learner does not tell."""
+    """The members as one of them knows them; empty from a learner."""
 
     header: Header
     members: tuple[Member, ...]
@@ -139,7 +139,7 @@ class Chunk(NamedTuple):
 
 @dataclass(frozen=True, slots=True)
 class RangeResult:
-    """`count` is of all keys in the range whatever the limit; `more`: the limit cut it."""
+    """The answer to a read. `count` is of all keys in the range, and `more` says that the limit cut it."""
 
     header: Header
     kvs: tuple[KeyValue, ...] = ()
@@ -248,20 +248,20 @@ class WatchBatch:
 
 
 def prefix_end(prefix: bytes) -> bytes:
-    r"""The `range_end` that makes a range of all keys with this prefix (`b"\0"`: no end)."""
-    kept = prefix.rstrip(b"\xff")
-    return kept[:-1] + bytes([kept[-1] + 1]) if kept else b"\0"
+    r"""Return the `range_end` that makes a range of all keys with this prefix (`b"\0"`: no end)."""
+    stem = prefix.rstrip(b"\xff")
+    return stem[:-1] + bytes([stem[-1] + 1]) if stem else b"\0"
 
 
 def common_prefix(one: AnyStr, other: AnyStr) -> AnyStr:
-    """What both begin with."""
+    """Return the longest prefix that both have."""
     pairs = zip(one, other, strict=False)
     return one[: sum(1 for _ in takewhile(lambda pair: pair[0] == pair[1], pairs))]
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class DesiredMember:
-    """A member that whoever manages the cluster says there must be."""
+    """A member that the cluster must have, according to whoever manages the cluster."""
 
     name: str
     member_id: int | None = None

@@ -38,7 +38,11 @@ _GZIP_HEADER = b"\x1f\x8b\x08" + bytes(7)
 
 @dataclass(slots=True)
 class ArchiveEntry:
-    """A file or a part of one, to be read once. `size` is 0 if unknown; `file` is set if it is on disk."""
+    """A file or a part of one, to be read once.
+
+    `size` is 0 if unknown. `file` is set if it is on disk. `ahead` has the bytes that were taken from `chunks`,
+    but are not consumed yet.
+    """
 
     name: str
     chunks: Iterator[bytes]
@@ -85,7 +89,10 @@ class ArchiveSearch:
     def _chunks(
         self, name: str, read: Callable[[int], bytes], depth: int | None, *errors: type[Exception]
     ) -> Iterator[bytes]:
-        """Read up to the end or the first damage."""
+        """Yield chunks up to the end or the first damage, which is recorded in `faults`.
+
+        They count against the limit of their `depth` of nesting, unless that is None.
+        """
         while True:
             try:
                 chunk = read(_CHUNK)
@@ -99,9 +106,9 @@ class ArchiveSearch:
             if depth is not None:
                 self._unpacked[depth] += len(chunk)
                 if self._unpacked[depth] > self.limit:
-                    told = f"{self.name} unpacks to more than {format_size(self.limit)}"
+                    message = f"{self.name} unpacks to more than {format_size(self.limit)}"
                     raise InvalidInput(
-                        FIELD, f"{told}: raise --max-unpacked-size if that is expected"
+                        FIELD, f"{message}: raise --max-unpacked-size if that is expected"
                     )
             yield chunk
 
@@ -109,6 +116,7 @@ class ArchiveSearch:
         self.faults.setdefault(name, f"the archive is damaged ({str(error) or 'it ends early'})")
 
     def _search(self, entry: ArchiveEntry, depth: int) -> Iterator[ArchiveEntry]:
+        """Yield the entry if it is a database, or else the databases inside it."""
         head = entry.peek(HEAD_BYTES)
         metas = meta_pages(entry.peek)
         module = next((name for magic, name in _COMPRESSED.items() if head.startswith(magic)), "")
@@ -180,8 +188,11 @@ class ArchiveSearch:
         yield from self._search(rest, depth + 1)
 
     def _inside(self, entry: ArchiveEntry, name: str) -> str:
+        """Return the full name of a file inside `entry`. Raises InvalidInput after too many entries."""
         self._entries += 1
         if self._entries > MOST_ENTRIES:
-            told = f"{self.name} has more than {MOST_ENTRIES:,} entries: unpack the database first"
-            raise InvalidInput(FIELD, told)
+            message = (
+                f"{self.name} has more than {MOST_ENTRIES:,} entries: unpack the database first"
+            )
+            raise InvalidInput(FIELD, message)
         return f"{entry.name}/{name.removeprefix('./')}".lstrip("/")

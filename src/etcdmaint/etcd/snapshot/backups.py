@@ -18,7 +18,7 @@ from etcdmaint.etcd.snapshot.bolt import meta_pages
 from etcdmaint.etcd.snapshot.database_file import FIELD, DatabaseFile
 from etcdmaint.files import MOST_UNPACKED
 
-# Beside a member's database: what it was sent by a leader, or has left of a defragmentation.
+# Files next to a member's database: a copy that a leader has sent, or the rest of a defragmentation.
 _LEFTOVER = re.compile(r"(^|/)snap/([0-9a-f]{16}\.snap\.db|db\.tmp[.\d]*|tmp\d+)$")
 _LISTED = 50
 
@@ -30,7 +30,7 @@ def open_backup(
 ) -> DatabaseFile:
     """Open the only database at `path` (`-`: standard input), or the one named `entry`. Raises InvalidInput.
 
-    At most `limit` bytes are unpacked. `note` is told which database was chosen, and what was passed over.
+    At most `limit` bytes are unpacked. `note` is called to say which database was chosen, and what was skipped.
     A snapshot's checksum is computed from now on, until the file is closed.
     """
     given = name = "standard input" if str(path) == "-" else str(path)
@@ -54,38 +54,41 @@ def open_backup(
 
 @contextmanager
 def _source(path: Path) -> Iterator[tuple[IO[bytes], int]]:
-    """Open a file and tell its size, which is 0 for a stream."""
+    """Open a file, and yield it with its size, which is 0 for a stream."""
     if "\0" in str(path):
         raise InvalidInput(FIELD, f"{path} cannot be read: it is no name of a file")
     with open(os.dup(sys.stdin.fileno()) if str(path) == "-" else path, "rb") as source:
         if source.isatty():
             raise InvalidInput(FIELD, "standard input is a terminal: pipe a snapshot into it")
-        found = os.fstat(source.fileno())
-        yield source, found.st_size if stat.S_ISREG(found.st_mode) else 0
+        file_status = os.fstat(source.fileno())
+        yield source, file_status.st_size if stat.S_ISREG(file_status.st_mode) else 0
 
 
 def _unpacked(
     source: IO[bytes], size: int, path: Path, name: str, entry: str | None, limit: int, note: Note
 ) -> DatabaseFile:
+    """Search an archive or a stream, and open the one database that is meant. Raises InvalidInput."""
     from etcdmaint.etcd.snapshot.archives import ArchiveSearch
 
-    search, names, copy = ArchiveSearch(name, limit), [], None
+    search = ArchiveSearch(name, limit)
+    names = []
+    copy = None
     with ExitStack() as stack:
-        for found in search.databases(source, size):
-            names.append(found.name)
-            if copy is None and _is_meant(found.name, entry):
-                copy = stack.enter_context(found.on_disk())
+        for database in search.databases(source, size):
+            names.append(database.name)
+            if copy is None and _is_meant(database.name, entry):
+                copy = stack.enter_context(database.on_disk())
         problems = {each: f"cannot be read: {why}" for each, why in search.faults.items()}
         problems |= search.skipped
-        told = {each: f"{_joined(name, each)} {why}" for each, why in problems.items()}
-        if not names and not told:
-            told[""] = (
+        messages = {each: f"{_joined(name, each)} {why}" for each, why in problems.items()}
+        if not names and not messages:
+            messages[""] = (
                 f"{name} is no database or snapshot of etcd and contains none, or its first pages are damaged"
             )
-        chosen = _chosen(name, names, entry, list(told.values()), damaged=bool(search.faults))
+        chosen = _chosen(name, names, entry, list(messages.values()), damaged=bool(search.faults))
         assert copy is not None
         file = DatabaseFile.of_descriptor(os.dup(copy.fileno()), path, _joined(name, chosen))
-    for each, text in told.items():
+    for each, text in messages.items():
         if each in search.faults and _contains(each, chosen):
             file.archive_fault = file.archive_fault or search.faults[each]
         else:
@@ -97,11 +100,12 @@ def _in_directory(folder: Path, entry: str | None, limit: int, note: Note) -> tu
     """Find the file that has the database, and the database's name inside it."""
     from etcdmaint.etcd.snapshot.archives import MOST_ENTRIES, ArchiveSearch
 
-    places: dict[str, tuple[Path, str]] = {}
+    locations: dict[str, tuple[Path, str]] = {}
     problems: list[str] = []
     damaged = False
-    above = [folder / each for each in (Path(entry), *Path(entry).parents)] if entry else []
-    named = [each for each in above if folder in each.parents and each.is_file()]
+    # An `entry` may name a file of the folder, or something inside an archive there. Search only that file.
+    entry_paths = [folder / each for each in (Path(entry), *Path(entry).parents)] if entry else []
+    named = [each for each in entry_paths if folder in each.parents and each.is_file()]
     for number, path in enumerate(named or _files(folder, problems)):
         if number >= MOST_ENTRIES:
             raise InvalidInput(FIELD, f"{folder} has more than {MOST_ENTRIES:,} files: name one")
@@ -112,19 +116,22 @@ def _in_directory(folder: Path, entry: str | None, limit: int, note: Note) -> tu
         except OSError as error:
             problems.append(f"{path} cannot be read: {error.strerror}")
             continue
-        places |= {_joined(str(path.relative_to(folder)), each): (path, each) for each in inside}
+        locations |= {_joined(str(path.relative_to(folder)), each): (path, each) for each in inside}
         if not inside:
             damaged = damaged or bool(search.faults)
-            problems += [f"{_joined(str(path), at)} {why}" for at, why in search.skipped.items()]
+            problems += [
+                f"{_joined(str(path), inner_name)} {why}"
+                for inner_name, why in search.skipped.items()
+            ]
             problems += [f"{path} cannot be read: {why}" for why in search.faults.values()]
             # k3s has metadata under the name of a snapshot, and kOps in _etcd_backup.meta.
-            named_so = r"(^|\.)db$" if size else r"(^|\.)db$|snapshot|backup"
-            if not (search.faults or search.skipped) and re.search(named_so, path.name):
+            backup_name_pattern = r"(^|\.)db$" if size else r"(^|\.)db$|snapshot|backup"
+            if not (search.faults or search.skipped) and re.search(backup_name_pattern, path.name):
                 # It may be the newest backup, which has failed.
                 problems.append(f"{path} is no database of etcd, or its first pages are damaged")
-    for text in problems if places else ():
+    for text in problems if locations else ():
         note(text)
-    return places[_chosen(str(folder), list(places), entry, problems, damaged=damaged)]
+    return locations[_chosen(str(folder), list(locations), entry, problems, damaged=damaged)]
 
 
 def _files(folder: Path, problems: list[str]) -> Iterator[Path]:
@@ -141,33 +148,47 @@ def _files(folder: Path, problems: list[str]) -> Iterator[Path]:
 
 
 def _chosen(
-    place: str, names: Sequence[str], entry: str | None, problems: Sequence[str], *, damaged: bool
+    source_name: str,
+    names: Sequence[str],
+    entry: str | None,
+    problems: Sequence[str],
+    *,
+    damaged: bool,
 ) -> str:
     """Return the one name that is meant. Raises InvalidInput, which lists the choices."""
     meant = [name for name in names if _is_meant(name, entry)]
     if len(meant) == 1:
         return meant[0]
     if not names:
-        told = "; ".join(problems[:_LISTED]) or f"{place} contains no database or snapshot of etcd"
-        raise (DamagedArchive if damaged else InvalidInput)(FIELD, told)
+        message = (
+            "; ".join(problems[:_LISTED])
+            or f"{source_name} contains no database or snapshot of etcd"
+        )
+        raise (DamagedArchive if damaged else InvalidInput)(FIELD, message)
     if not any(names):
-        raise InvalidInput("--file-entry", f"{place} is a single database, and has no entries")
+        raise InvalidInput(
+            "--file-entry", f"{source_name} is a single database, and has no entries"
+        )
     if entry and meant:
         raise InvalidInput(
-            "--file-entry", f"{place} has {len(meant)} entries of this name: unpack it first"
+            "--file-entry", f"{source_name} has {len(meant)} entries of this name: unpack it first"
         )
     # Names of backups end with their time, so the last ones are the newest.
     listed = ", ".join(map(shlex.quote, sorted(names)[-_LISTED:]))
     listed += f", and {len(names) - _LISTED} more" if len(names) > _LISTED else ""
-    found = f"{len(names)} databases" if meant else f"no database named {entry or 'db'}"
-    raise InvalidInput(FIELD, f"{place} contains {found}; choose one with --file-entry: {listed}")
+    contents = f"{len(names)} databases" if meant else f"no database named {entry or 'db'}"
+    raise InvalidInput(
+        FIELD, f"{source_name} contains {contents}; choose one with --file-entry: {listed}"
+    )
 
 
 def _is_meant(name: str, entry: str | None) -> bool:
+    """Return whether this is the named `entry`, or without one, any database but a member's leftover."""
     return name == entry.removeprefix("./") if entry else not _LEFTOVER.search(name)
 
 
 def _contains(outer: str, inner: str) -> bool:
+    """Return whether the entry `inner` is `outer`, or lies inside it. "" is the whole archive."""
     return not outer or f"{inner}/".startswith(f"{outer}/")
 
 

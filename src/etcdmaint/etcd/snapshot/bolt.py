@@ -1,4 +1,8 @@
-"""The layout of bbolt's pages, which etcd's file consists of. Source: bbolt's page and meta."""
+"""Parses the pages of bbolt, the B+tree store that etcd's file is. Source: bbolt's page and meta.
+
+A *meta page* points to the tree's root after a transaction; the file has two, which are written in alternation.
+A *branch* points to other pages, and a *leaf* has keys and values.
+"""
 
 from __future__ import annotations
 
@@ -8,7 +12,9 @@ from typing import Final, NamedTuple
 
 PAGE: Final = struct.Struct("<QHHI")
 """A page's number, its kind, its number of elements, and how many following pages belong to it."""
-BRANCH, LEAF, FREE_LIST = 1, 2, 16
+BRANCH = 1
+LEAF = 2
+FREE_LIST = 16
 NO_FREE_LIST: Final = (1 << 64) - 1
 LEAF_ELEMENT: Final = struct.Struct("<4I")
 """Flags, the distance to the key, and the sizes of the key and the value."""
@@ -17,7 +23,8 @@ IS_BUCKET: Final = 1
 # Magic number, version, page size, flags; root page and sequence of the top bucket; free list, end of the file
 # in pages, transaction, checksum.
 _META_PAGE: Final = struct.Struct("<4I6Q")
-_MAGIC, _VERSION = 0xED0CDAED, 2
+_MAGIC = 0xED0CDAED
+_VERSION = 2
 _BRANCH_ELEMENT: Final = struct.Struct("<IIQ")
 _PAGE_SIZES: Final = (4096, 8192, 16384, 32768, 65536)
 
@@ -42,7 +49,8 @@ class MetaPage(NamedTuple):
 
 def meta_pages(read: Callable[[int, int], bytes]) -> list[MetaPage]:
     """Return the intact ones of the two meta pages. `read` takes a size and an offset."""
-    found = []
+    metas = []
+    # The second one is at the page size, which is unknown if the first is damaged.
     for offset in (0, *_PAGE_SIZES):
         data = read(_META_PAGE.size, offset + PAGE.size)
         if len(data) < _META_PAGE.size:
@@ -50,21 +58,21 @@ def meta_pages(read: Callable[[int, int], bytes]) -> list[MetaPage]:
         magic, version, size, _, root, _, free, end, number, checksum = _META_PAGE.unpack(data)
         intact = (magic, version) == (_MAGIC, _VERSION) and checksum == _fnv(data[:-8])
         if intact and size and offset in (0, size):
-            found.append(MetaPage(number, size, root, end, free, offset))
-    return found
+            metas.append(MetaPage(number, size, root, end, free, offset))
+    return metas
 
 
 def elements(page: bytes) -> Iterator[tuple[int, bytes, bytes]]:
     """Yield the flags, key and value of each element of a leaf, the last first. Raises DamagedPage."""
     try:
         _, _, count, _ = PAGE.unpack_from(page)
-        for at in range(PAGE.size * count, 0, -PAGE.size):
-            flags, position, keys, values = LEAF_ELEMENT.unpack_from(page, at)
-            start = at + position
-            middle = start + keys
-            if middle + values > len(page):
+        for element_offset in range(PAGE.size * count, 0, -PAGE.size):
+            flags, position, key_size, value_size = LEAF_ELEMENT.unpack_from(page, element_offset)
+            start = element_offset + position
+            middle = start + key_size
+            if middle + value_size > len(page):
                 raise DamagedPage
-            yield flags, page[start:middle], page[middle : middle + values]
+            yield flags, page[start:middle], page[middle : middle + value_size]
         if count and position != count * LEAF_ELEMENT.size:
             raise DamagedPage
     except struct.error:
@@ -76,9 +84,9 @@ def children(page: bytes) -> tuple[list[int], bool]:
     size = PAGE.unpack_from(page)[2] * _BRANCH_ELEMENT.size
     if not 0 < size <= len(page) - PAGE.size:
         raise DamagedPage
-    found = list(_BRANCH_ELEMENT.iter_unpack(page[PAGE.size : PAGE.size + size]))
+    branch_elements = list(_BRANCH_ELEMENT.iter_unpack(page[PAGE.size : PAGE.size + size]))
     # The first key follows the last element.
-    return [each[2] for each in found], found[0][0] == size
+    return [each[2] for each in branch_elements], branch_elements[0][0] == size
 
 
 def _fnv(data: bytes) -> int:

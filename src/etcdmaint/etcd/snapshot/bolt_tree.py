@@ -44,15 +44,16 @@ class BoltTree:
 
     def buckets(self) -> dict[bytes, bytes]:
         """Return the entry of each top-level bucket, by its name."""
-        found = self.items(self._walk([self.root]))
-        return {name: value for flags, name, value in found if flags & IS_BUCKET}
+        entries = self.items(self._walk([self.root]))
+        return {name: value for flags, name, value in entries if flags & IS_BUCKET}
 
     def leaves(self, bucket: bytes) -> Iterator[Leaf]:
         """Yield the leaves of the bucket with this entry, the last first."""
         if root := int.from_bytes(bucket[:8], "little"):
             return self._walk([root])
         # A small bucket lies in its own entry, as a page without a number.
-        offset, page = self.root * self.page_size, bucket[_BUCKET_HEADER:]
+        offset = self.root * self.page_size
+        page = bucket[_BUCKET_HEADER:]
         if len(page) < PAGE.size:
             self.damaged.add(offset)
             return iter(())
@@ -72,46 +73,61 @@ class BoltTree:
 
     def is_free_list(self, number: int) -> bool:
         """Whether this page lists other pages of the file, each once. etcd overwrites what it lists."""
-        offset, listed = number * self.page_size, bytearray(self.end)
+        offset = number * self.page_size
+        listed = bytearray(self.end)
         try:
-            found, kind, count, more = PAGE.unpack(os.pread(self.descriptor, PAGE.size, offset))
-            if (found, kind) != (number, FREE_LIST) or number + more >= self.end:
+            stated_number, kind, count, overflow_pages = PAGE.unpack(
+                os.pread(self.descriptor, PAGE.size, offset)
+            )
+            if (stated_number, kind) != (number, FREE_LIST) or number + overflow_pages >= self.end:
                 return False
-            page = os.pread(self.descriptor, (1 + more) * self.page_size, offset)
+            page = os.pread(self.descriptor, (1 + overflow_pages) * self.page_size, offset)
             entries = struct.iter_unpack("<Q", page[PAGE.size :])
+            # bbolt stores a larger count as the first entry.
             if count == 0xFFFF:
                 (count,) = next(entries)
             for _ in range(count):
                 (free,) = next(entries)
-                if listed[free] or free in (0, 1, self.root) or number <= free <= number + more:
+                if (
+                    listed[free]
+                    or free in (0, 1, self.root)
+                    or number <= free <= number + overflow_pages
+                ):
                     return False
                 listed[free] = 1
         except (IndexError, OSError, OverflowError, StopIteration, struct.error):
             return False
         return True
 
-    def _walk(self, left: list[int], *, linked: bool = True) -> Iterator[Leaf]:
-        descriptor, page_size, end = self.descriptor, self.page_size, self.end
-        read, header = os.pread, PAGE.unpack_from
-        # Only branches: a circle leads through them, and they are few.
-        met = set[int]()
-        while left:
-            number = left.pop()
+    def _walk(self, pending: list[int], *, linked: bool = True) -> Iterator[Leaf]:
+        """Yield the leaves at and below the `pending` pages, the last first.
+
+        If the pages are not `linked` into the tree, it follows no branch, and records no damage.
+        """
+        descriptor = self.descriptor
+        page_size = self.page_size
+        end = self.end
+        read = os.pread
+        header = PAGE.unpack_from
+        # To detect a cycle. Only branches can form one, and they are few.
+        visited_branches = set[int]()
+        while pending:
+            number = pending.pop()
             offset = number * page_size
             try:
                 page = read(descriptor, page_size, offset)
-                found, kind, count, more = header(page)
-                if found != number or number + more >= end:
+                stated_number, kind, count, overflow_pages = header(page)
+                if stated_number != number or number + overflow_pages >= end:
                     raise DamagedPage
-                if more:
-                    page += read(descriptor, more * page_size, offset + page_size)
+                if overflow_pages:
+                    page += read(descriptor, overflow_pages * page_size, offset + page_size)
                 if kind != LEAF:
-                    if kind != BRANCH or number in met or not linked:
+                    if kind != BRANCH or number in visited_branches or not linked:
                         raise DamagedPage
-                    met.add(number)
-                    below, whole = children(page)
-                    left += below
-                    if not whole:
+                    visited_branches.add(number)
+                    below, is_whole = children(page)
+                    pending += below
+                    if not is_whole:
                         raise DamagedPage
                     self._read_ahead(below)
             except (DamagedPage, OSError, OverflowError, struct.error):

@@ -1,6 +1,7 @@
 """Compares the SHA-256 at the end of a snapshot with what comes before it, on another core.
 
-Reading and hashing both release the interpreter's lock, so the thread runs beside one that decodes the file.
+Reading and hashing both release the interpreter's lock, so the thread runs in parallel with one that decodes
+the file.
 """
 
 from __future__ import annotations
@@ -17,7 +18,7 @@ _BLOCK = 2 << 20
 
 
 class Checksum:
-    """Begins at once with the first `size` bytes of an open file. Call `stop` before the file is closed."""
+    """Hashes the first `size` bytes of an open file in a thread. Call `stop` before the file is closed."""
 
     def __init__(self, descriptor: int, size: int) -> None:
         self._matches = self._stopped = False
@@ -32,12 +33,13 @@ class Checksum:
         return self._matches
 
     def stop(self) -> None:
-        """Return when the file is no longer read."""
+        """Stop hashing, and wait until the file is no longer read."""
         self._stopped = True
         self._thread.join()
 
     def _compare(self, descriptor: int, size: int) -> None:
-        digest, position = hashlib.sha256(), 0
+        digest = hashlib.sha256()
+        position = 0
         with contextlib.suppress(OSError):
             while position < size:
                 block = os.pread(descriptor, min(_BLOCK, size - position), position)

@@ -1,4 +1,4 @@
-"""Reads what a database says of its cluster, and the raft files beside it in a member's data directory.
+"""Reads what a database says of its cluster, and the raft files next to it in a member's data directory.
 
 Source: etcd's storage/schema (the buckets), api/snap (the names of files) and RecoverSnapshotBackend.
 """
@@ -21,11 +21,11 @@ _RAFT_SNAPSHOT: Final = re.compile(r"[0-9a-f]{16}-([0-9a-f]{16})\.snap")
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class MemberFiles:
-    """A database, and the files beside it if it is `in_directory`.
+    """A database, and the files next to it if it is `in_directory`.
 
     `applied` is the last raft index that the database has, and `raft_snapshot` that of the newest raft
     snapshot. `replacement` names a database at that index, which a leader has sent. `error` says why the files
-    beside the database could not be read.
+    next to the database could not be read.
     """
 
     has_checksum: bool
@@ -48,7 +48,7 @@ class MemberFiles:
 
     @property
     def is_behind(self) -> bool:
-        """Whether the database lacks entries that the log no longer has to have."""
+        """Whether the database is older than the newest raft snapshot, so that the log may not fill the gap."""
         return self.applied < self.raft_snapshot
 
 
@@ -73,17 +73,17 @@ def read_member_files(file: DatabaseFile) -> MemberFiles:
         return files
     try:
         before = _times_written(path.parent)
-        found = _with_raft_files(files, path.parent)
-        is_torn = found.wal and found.wal.fault and _times_written(path.parent) != before
+        with_raft = _with_raft_files(files, path.parent)
+        is_torn = with_raft.wal and with_raft.wal.fault and _times_written(path.parent) != before
     except OSError as error:
         return replace(files, error=f"{error.filename or path.parent}: {error.strerror}")
-    if is_torn or (found.is_behind and _has_applied_more(file, files)):
+    if is_torn or (with_raft.is_behind and _has_applied_more(file, files)):
         return replace(files, error="etcd wrote to them while they were read")
-    return found
+    return with_raft
 
 
 def _times_written(snap: Path) -> dict[Path, int]:
-    """When each segment of the log was last written. Raises OSError."""
+    """Return when each segment of the log was last written. Raises OSError."""
     segments = snap.parent.glob("wal/*.wal")
     return {path: path.stat().st_mtime_ns for path in segments if path.exists()}
 
@@ -101,6 +101,7 @@ def _has_applied_more(file: DatabaseFile, files: MemberFiles) -> bool:
 
 
 def _with_raft_files(files: MemberFiles, snap: Path) -> MemberFiles:
+    """Return `files` with the log and the newest raft snapshot of the directory `snap`. Raises OSError."""
     wal = read_wal(snap.parent / "wal")
     indexes = {
         int(match[1], 16)
@@ -122,6 +123,7 @@ def _with_raft_files(files: MemberFiles, snap: Path) -> MemberFiles:
 
 
 def _member(value: bytes) -> Member | None:
+    """Parse an entry of the bucket `members`; None if it is damaged."""
     try:
         stored = json.loads(value)
         return Member(

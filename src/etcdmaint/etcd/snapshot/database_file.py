@@ -2,8 +2,9 @@
 
 Nothing is written, and no lock is kept. `bolt_tree` finds the pages, and `mvcc` decodes their records.
 
-A file that `may_change` is read beside its etcd. bbolt writes no page in place, so the tree stays whole until a
-later transaction uses its freed pages again. Those then look damaged, and the reader has to ask `has_changed`.
+A file that `may_change` is read while its etcd runs. bbolt writes no page in place, so the tree stays whole
+until a later transaction uses its freed pages again. Those then look damaged, and the reader has to ask
+`has_changed`.
 """
 
 from __future__ import annotations
@@ -41,7 +42,8 @@ class DatabaseFile:
 
     After `revisions` has ended, `newest` is the newest one, `in_use` is what pages with something in them take,
     and `damaged` has the byte at which each page begins that could not be read. `name` is what messages call
-    the file, and `archive_fault` is damage of the archive that it came from.
+    the file, and `archive_fault` is damage of the archive that it came from. `salvaged` is set if the tree was
+    lost, and revisions were taken from any page that has some.
     """
 
     path: Path
@@ -84,11 +86,12 @@ class DatabaseFile:
         cls, descriptor: int, path: Path, name: str, *, may_change: bool = False
     ) -> Self:
         """Take over an open file. Raises InvalidInput as `open` does."""
-        found = os.fstat(descriptor)
-        if not stat.S_ISREG(found.st_mode):
+        file_status = os.fstat(descriptor)
+        if not stat.S_ISREG(file_status.st_mode):
             os.close(descriptor)
             raise InvalidInput(FIELD, f"{path} cannot be read: it is no regular file")
-        size = found.st_size
+        size = file_status.st_size
+        # A database is whole sectors. A snapshot has its checksum after them.
         digest = DIGEST_BYTES if size % _SECTOR == DIGEST_BYTES else 0
         file = cls(path, size - digest, bool(digest), _descriptor=descriptor, name=name)
         file.may_change = may_change
@@ -116,22 +119,24 @@ class DatabaseFile:
     def revisions(self, prefix: bytes | tuple[bytes, ...] = b"") -> Iterator[Revisions]:
         """Read the revisions of keys with this prefix, the newest first. Raises InvalidInput if etcd writes.
 
-        Where a page is damaged, it goes on behind it: then a key may be missing, or seem to hold what it held
-        before. Memory is needed for each key that was written more than once.
+        Where a page is damaged, it goes on behind it: then a key may be missing, or seem to have an earlier
+        value. Memory is needed for each key that was written more than once.
         """
         tree = self._tree()
         leaves = self._revision_leaves(tree)
-        for found, newest in revisions_in(
+        for batch, newest in revisions_in(
             leaves, prefix, self.damaged, salvaged=self.salvaged, has_checksum=self.is_snapshot
         ):
-            self.newest, self.bytes_read = newest, tree.in_use
-            yield found
+            self.newest = newest
+            self.bytes_read = tree.in_use
+            yield batch
         self._refuse_if_changed()
         if self.may_change and self.has_changed():
             # The small buckets are read next, and each transaction moves their pages.
             self._read_meta()
             self.size = os.fstat(self._descriptor).st_size
-        self.in_use, self._read_whole = tree.in_use, True
+        self.in_use = tree.in_use
+        self._read_whole = True
 
     def damage(self) -> str:
         """Check the length, every page and the checksum, once; "" if all is well. Raises InvalidInput."""
@@ -149,7 +154,7 @@ class DatabaseFile:
         return self._damage
 
     def fault(self) -> str:
-        """What is missing, after `revisions` has ended; "" for nothing."""
+        """Describe what is missing or damaged, after `revisions` has ended; "" for nothing."""
         whole = self._end * self._page_size
         if self.size < whole:
             text = f"the file ends after {format_size(self.size)} of {format_size(whole)}"
@@ -193,12 +198,13 @@ class DatabaseFile:
 
     def other_buckets(self) -> dict[bytes, tuple[int, int]]:
         """Count the entries and the bytes of every bucket but `key`, such as `lease` and `authUsers`."""
-        tree, found = self._tree(), {}
+        tree = self._tree()
+        counts = {}
         for name, bucket in tree.buckets().items():
             if name != b"key":
                 tree.in_use = 0
-                found[name] = sum(1 for _ in tree.items(tree.leaves(bucket))), tree.in_use
-        return found
+                counts[name] = sum(1 for _ in tree.items(tree.leaves(bucket))), tree.in_use
+        return counts
 
     def start_checksum(self) -> None:
         """Begin to compute a snapshot's checksum, so that `damage` finds it done after other reading."""
@@ -226,7 +232,7 @@ class DatabaseFile:
         return "the list of free pages is damaged: an etcd that uses the file may overwrite data"
 
     def _read(self, size: int, offset: int) -> bytes:
-        """What the disk still gives."""
+        """Read bytes at an offset; b"" if the disk fails."""
         try:
             return os.pread(self._descriptor, size, offset)
         except OSError:
@@ -243,14 +249,15 @@ class DatabaseFile:
         return {key: value for _, key, value in tree.items(tree.leaves(bucket))} if bucket else {}
 
     def _revision_leaves(self, tree: BoltTree) -> Iterator[Leaf]:
-        """The leaves of the bucket `key`, or all leaves with revisions where the way there is lost."""
+        """Return the leaves of the bucket `key`, or all leaves with revisions if that bucket is lost."""
         bucket = tree.buckets().get(b"key")
         if bucket and any(self._tree().leaves(bucket)):
             return tree.leaves(bucket)
         if not self.damaged:
             self.damaged.add(self._root * self._page_size)
         # Pages that are free now have old revisions.
-        self.salvaged, pages = True, []
+        self.salvaged = True
+        pages = []
         for offset, _, page in self._tree().leaves_among(range(2, tree.end)):
             with contextlib.suppress(DamagedPage):
                 _, key, _ = next(elements(page), (0, b"", b""))
@@ -259,6 +266,7 @@ class DatabaseFile:
         return tree.leaves_among(number for _, number in sorted(pages))
 
     def _read_meta(self) -> None:
+        """Load the newer intact meta page. Raises InvalidInput if there is none, or the file is not etcd's."""
         metas = meta_pages(self._read)
         if not metas:
             raise InvalidInput(
@@ -266,7 +274,7 @@ class DatabaseFile:
                 f"{self.name} is no database or snapshot of etcd, or its first pages are damaged",
             )
         self._transaction, self._page_size, self._root, self._end, self._free_list, _ = max(metas)
-        # They take turns: without the newer one, the latest transaction is missing.
+        # The two are written in alternation: without the newer one, the latest transaction is missing.
         self._lost_metas = {0, self._page_size} - {offset for *_, offset in metas}
         names = self._tree().buckets().keys()
         if names and not (names & {b"key", b"alarm"} or self.damaged or self.is_snapshot):
@@ -276,7 +284,7 @@ class DatabaseFile:
             raise InvalidInput(FIELD, f"{self.name} {fault}")
 
     def _refuse_if_used(self) -> None:
-        """Look whether an etcd has locked the file. The lock is not kept: it would stop an etcd that starts."""
+        """Raise InvalidInput if an etcd has locked the file. We keep no lock: it would stop an etcd's start."""
         if self.may_change:
             return
         try:

@@ -21,9 +21,11 @@ from etcdmaint.etcd.snapshot.bolt import LEAF_ELEMENT
 from etcdmaint.etcd.snapshot.bolt_tree import Leaf
 from etcdmaint.etcd.types import KeyValue
 
+# The bytes of a key of the bucket: the main revision (8), "_", and the sub-revision (8). A deletion has one
+# more.
 _REVISION = 17
 _MAIN_REVISION: Final = struct.Struct(">Q")
-_PLACE: Final = struct.Struct(">Q9x")
+_REVISION_KEY: Final = struct.Struct(">Q9x")
 # A record begins with this byte, the length of its key (one byte below 128), and the key.
 _KEY_TAG = 0x0A
 _BATCH = 1 << 18
@@ -58,40 +60,45 @@ def revisions_in(
     """
     # Where a checksum covers them, the records of other keys need no parsing.
     skim = bool(prefix) and has_checksum and not salvaged
-    decoder, seen = _Decoder(prefix, damaged, salvaged=salvaged, skim=skim), set[int]()
+    decoder = _Decoder(prefix, damaged, salvaged=salvaged, skim=skim)
+    keys_seen = set[int]()
     for batch in _batches(leaves):
         entries = None if skim or salvaged else decoder.together(batch)
         current, old = revisions = Revisions([], [])
         for entry in decoder.one_by_one(batch) if entries is None else entries:
-            key, version = entry[0], entry[2]
+            key = entry[0]
+            version = entry[2]
             # 96 bits take less than half the memory of a key.
-            name = hash(key) << 32 | crc32(key)
-            if name in seen:
+            fingerprint = hash(key) << 32 | crc32(key)
+            if fingerprint in keys_seen:
                 old.append(entry)
             elif version == 1:
                 # A key that was created by its newest revision has at most a deletion before it.
                 current.append(entry)
             else:
                 (current if version else old).append(entry)
-                seen.add(name)
+                keys_seen.add(fingerprint)
         yield revisions, decoder.newest
 
 
 def _batches(leaves: Iterable[Leaf]) -> Iterator[list[Leaf]]:
-    batch, size = [], 0
+    batch = []
+    size = 0
     for leaf in leaves:
         batch.append(leaf)
         size += len(leaf[2])
         if size > _BATCH:
             yield batch
-            batch, size = [], 0
+            batch = []
+            size = 0
     yield batch
 
 
 class _Decoder:
     """Decodes leaves in their order, in flat loops: without a call of ours for each of millions of revisions.
 
-    `newest` is the newest revision so far, of any key.
+    `newest` is the newest revision so far, of any key. With `skim`, records of other keys than those with the
+    prefix are not parsed. A *revision key* is a record's key in the bucket; they must come in falling order.
     """
 
     def __init__(
@@ -102,8 +109,8 @@ class _Decoder:
         self._damaged = damaged
         self._salvaged = salvaged
         self._skim = skim
-        self._last = b"\xff"
-        self._met = set[bytes]()
+        self._last_revision_key = b"\xff"
+        self._seen_revisions = set[bytes]()
 
     def together(self, leaves: list[Leaf]) -> list[KeyValue] | None:
         """Return what `one_by_one` would, in half the time: all records are parsed as one message.
@@ -111,103 +118,118 @@ class _Decoder:
         Returns None, and changes nothing, where a record is damaged or lacks a field, as with an empty value.
         """
         element = LEAF_ELEMENT.unpack_from
-        places, records, deletions = [], [], []
+        revision_keys = []
+        records = []
+        deletions = []
         try:
             for _, count, page in leaves:
-                length, position = len(page), -1
+                length = len(page)
+                position = -1
                 for at in range(16 * count, 0, -16):
-                    _, position, keys, values = element(page, at)
+                    _, position, key_size, value_size = element(page, at)
                     start = at + position
-                    middle = start + keys
-                    end = middle + values
+                    middle = start + key_size
+                    end = middle + value_size
                     if end > length:
                         return None
-                    if keys == _REVISION:
+                    if key_size == _REVISION:
                         records.append(page[middle:end])
-                    elif keys == _REVISION + 1:
+                    elif key_size == _REVISION + 1:
                         deletions.append(len(records))
                         records.append(page[middle:end] + _DELETED)
                     else:
                         return None
-                    places.append(page[start:middle])
+                    revision_keys.append(page[start:middle])
                 if position != 16 * count:
                     return None
             # Each record follows a lease of 0, and the next lease is its own, or the 0 of the next record.
             columns = KeyValueColumns.FromString(_NO_LEASE.join([b"", *records, b""]))
         except (struct.error, DecodeError):
             return None
-        leases, revisions = columns.lease[:], columns.mod_revision[:]
+        leases = columns.lease[:]
+        revisions = columns.mod_revision[:]
         leases = list(compress(leases[1:], map(not_, leases)))
-        keys, values, versions = columns.key[:], columns.value[:], columns.version[:]
+        keys = columns.key[:]
+        values = columns.value[:]
+        versions = columns.version[:]
         fields = (keys, values, versions, columns.create_revision[:], revisions, leases)
-        if not places or any(len(each) != len(places) for each in fields):
+        if not revision_keys or any(len(each) != len(revision_keys) for each in fields):
             return None
-        if not all(map(gt, [self._last, *places], places)):
+        if not all(map(gt, [self._last_revision_key, *revision_keys], revision_keys)):
             return None
-        written = places.copy()
+        # A deletion takes its revision from its revision key. Every other record must agree with its own.
+        written = revision_keys.copy()
         for index in deletions:
-            (revisions[index],) = _MAIN_REVISION.unpack_from(places[index])
-            written[index] = places[index][:_REVISION]
-        if revisions != [main for (main,) in _PLACE.iter_unpack(b"".join(written))]:
+            (revisions[index],) = _MAIN_REVISION.unpack_from(revision_keys[index])
+            written[index] = revision_keys[index][:_REVISION]
+        if revisions != [main for (main,) in _REVISION_KEY.iter_unpack(b"".join(written))]:
             return None
-        self._last, self.newest = places[-1], max(self.newest, revisions[0])
+        self._last_revision_key = revision_keys[-1]
+        self.newest = max(self.newest, revisions[0])
         entries = list(map(tuple.__new__, repeat(KeyValue), zip(*fields, strict=True)))
         if (prefix := self._prefix) == b"":
             return entries
         return [entry for entry in entries if entry[0].startswith(prefix)]
 
     def one_by_one(self, leaves: list[Leaf]) -> list[KeyValue]:
-        """Return the revisions of keys with the prefix. The offset of a leaf with a bad record is `damaged`."""
-        element, revision_of = LEAF_ELEMENT.unpack_from, _MAIN_REVISION.unpack_from
-        prefix, damaged, skim = self._prefix, self._damaged, self._skim
-        last, newest, entries = self._last, self.newest, []
+        """Return the revisions of keys with the prefix. Adds the offset of a bad record's leaf to `damaged`."""
+        element = LEAF_ELEMENT.unpack_from
+        revision_of = _MAIN_REVISION.unpack_from
+        prefix = self._prefix
+        damaged = self._damaged
+        skim = self._skim
+        last = self._last_revision_key
+        newest = self.newest
+        entries = []
         # A new one for each batch: a message keeps the memory of all that it has parsed.
         kv = pb.KeyValue()
         for offset, count, page in leaves:
             position = 0
             for at in range(16 * count, 0, -16):
                 try:
-                    _, position, keys, values = element(page, at)
-                    middle = at + position + keys
-                    place = page[middle - keys : middle]
+                    _, position, key_size, value_size = element(page, at)
+                    middle = at + position + key_size
+                    revision_key = page[middle - key_size : middle]
                     if (
                         skim
                         and newest
-                        and place < last
+                        and revision_key < last
                         and page[middle] == _KEY_TAG
                         and page[middle + 1] < 128
                         and not page.startswith(prefix, middle + 2)
                     ):
-                        last = place
+                        last = revision_key
                         continue
-                    (revision,) = revision_of(place)
-                    kv.ParseFromString(page[middle : middle + values])
+                    (revision,) = revision_of(revision_key)
+                    kv.ParseFromString(page[middle : middle + value_size])
                 except (struct.error, IndexError, DecodeError):
                     damaged.add(offset)
                     continue
                 # A deletion is marked behind its revision, and has the key alone. `etcdutl snapshot restore
                 # --bump-revision` marks the revision to go on from, without a key.
-                written = keys == _REVISION
-                if middle + values > len(page) or (
-                    written and values and kv.mod_revision != revision
+                is_put = key_size == _REVISION
+                if middle + value_size > len(page) or (
+                    is_put and value_size and kv.mod_revision != revision
                 ):
                     damaged.add(offset)
                     continue
                 if self._salvaged:
-                    if place in self._met:
+                    if revision_key in self._seen_revisions:
                         continue
-                    self._met.add(place)
-                elif place >= last or not (written or keys == _REVISION + 1):
+                    self._seen_revisions.add(revision_key)
+                elif revision_key >= last or not (is_put or key_size == _REVISION + 1):
                     # Without this, a page that is in another's place would pass for what it is not.
                     damaged.add(offset)
-                last, newest = place, max(newest, revision)
+                last = revision_key
+                newest = max(newest, revision)
                 key = kv.key
-                if values and key.startswith(prefix):
-                    version = kv.version if written else 0
+                if value_size and key.startswith(prefix):
+                    version = kv.version if is_put else 0
                     fields = (key, kv.value, version, kv.create_revision, revision, kv.lease)
                     entries.append(tuple.__new__(KeyValue, fields))
             if position != 16 * count or (not count and any(page[16:32])):
                 # The first key follows the last element, so the count is wrong.
                 damaged.add(offset)
-        self._last, self.newest = last, newest
+        self._last_revision_key = last
+        self.newest = newest
         return entries

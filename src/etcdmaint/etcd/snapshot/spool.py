@@ -22,7 +22,10 @@ _RESERVE = 1 << 30
 
 @contextmanager
 def spooled(chunks: Iterable[bytes], size: int = 0) -> Iterator[IO[bytes]]:
-    """Copy a stream of `size` bytes, 0 if unknown. Raises InvalidInput where there is no room."""
+    """Copy a stream of `size` bytes (0 if unknown) to a temporary file, and yield that file.
+
+    Raises InvalidInput if the disk has no room for it.
+    """
     # Left to itself, tempfile would pass over a TMPDIR that it cannot use.
     folder = os.environ.get("TMPDIR")
     with ExitStack() as stack:
@@ -42,7 +45,8 @@ def spooled(chunks: Iterable[bytes], size: int = 0) -> Iterator[IO[bytes]]:
 
 def _check_room(folder: str, written: int, needed: int) -> None:
     disk = shutil.disk_usage(folder)
-    free, reserve = disk.free + written, min(_RESERVE, disk.total // 20)
+    free = disk.free + written
+    reserve = min(_RESERVE, disk.total // 20)
     # Some file systems report no size.
     if disk.total and needed > free - reserve:
         raise _refusal(

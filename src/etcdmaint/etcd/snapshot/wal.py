@@ -19,7 +19,8 @@ _NUMBER: Final = rb"([\x80-\xff]{0,9}[\x00-\x7f])"
 _RECORD: Final = re.compile(rb"\x08([\x01-\x05])\x10%b(?:\x1a%b|\Z)" % (_NUMBER, _NUMBER))
 _NUMBER_FIELD: Final = re.compile(rb"([\x08\x10\x18])" + _NUMBER)
 _METADATA, _ENTRY, _STATE, _CRC, _SNAPSHOT = range(1, 6)
-_FRAME_HEADER, _SECTOR = 8, 512
+_FRAME_HEADER = 8
+_SECTOR = 512
 
 
 @dataclass(slots=True)
@@ -43,7 +44,9 @@ def read_wal(folder: Path) -> WriteAheadLog | None:
     ]
     if not segments:
         return None
-    log, crc, first = WriteAheadLog(), 0, int(segments[0][1], 16)
+    log = WriteAheadLog()
+    crc = 0
+    first = int(segments[0][1], 16)
     for sequence, segment in enumerate(segments, start=first):
         if int(segment[1], 16) != sequence:
             log.fault = f"the segment before {segment[0]} is missing"
@@ -79,21 +82,28 @@ def _frame_sizes(header: int) -> tuple[int, int]:
 
 
 def _read_segment(path: Path, log: WriteAheadLog, crc: int, *, last: bool) -> int:
-    """Note what a segment has in `log`, and return the CRC at its end."""
-    end, size, state = 0, path.stat().st_size, b""
+    """Record in `log` what a segment has, and return the CRC at its end."""
+    end = 0
+    size = path.stat().st_size
+    state = b""
     with path.open("rb") as file:
         while header := int.from_bytes(file.read(_FRAME_HEADER), "little"):
             length, padding = _frame_sizes(header)
-            begin, end = end, end + _FRAME_HEADER + length + padding
+            begin = end
+            end = end + _FRAME_HEADER + length + padding
             frame = file.read(length + padding) if end <= size else b""
             if record := _RECORD.match(frame, 0, length):
-                kind, stated, data = record[1][0], _varint(record[2]), frame[record.end() : length]
+                kind = record[1][0]
+                stated = _varint(record[2])
+                data = frame[record.end() : length]
                 crc = (crc or stated) if kind == _CRC else google_crc32c.extend(crc, data)
             if not record or crc != stated:
                 # etcd cuts off a last record that a crash has left unfinished.
                 if not (last and (end > size or _is_torn(frame, begin + _FRAME_HEADER))):
                     log.fault = f"{path.name} has a damaged record at byte {begin}"
                 break
+            # Field 1 is the member's ID in the metadata, and the index in a snapshot. Field 3 of the state is
+            # the commit index.
             if kind == _STATE:
                 state = data
             elif kind == _METADATA:
@@ -112,9 +122,11 @@ def _is_torn(frame: bytes, offset: int) -> bool:
 
 def _numbers(message: bytes) -> dict[int, int]:
     """Return the numbers with which a protobuf message begins, by field."""
-    numbers, position = {}, 0
+    numbers = {}
+    position = 0
     while match := _NUMBER_FIELD.match(message, position):
-        numbers[match[1][0] >> 3], position = _varint(match[2]), match.end()
+        numbers[match[1][0] >> 3] = _varint(match[2])
+        position = match.end()
     return numbers
 
 
