@@ -1,4 +1,5 @@
-"""What the operator shows of itself: metrics, probes and logs.
+"""Serves what the operator and the gateway show of themselves: metrics, health endpoints and logs.
 
-Nothing here decides anything; the domain calls in through Protocols that it owns.
+Begin with `metrics`, which declares the operator's metrics. Nothing here decides anything: the other packages
+call in through Protocols that they own.
 """

@@ -12,9 +12,11 @@ WILDCARDS: Final = ("", "0.0.0.0", "::")  # noqa: S104 - the user chooses
 def listening_socket(host: str, port: int, backlog: int | None = None) -> socket.socket:
     """Listen at a wildcard, an address or a name. Of a name, IPv4 is preferred. Raises OSError."""
     if host in WILDCARDS:
-        both = socket.has_dualstack_ipv6()
-        family = socket.AF_INET6 if both else socket.AF_INET
-        return socket.create_server(("", port), family=family, backlog=backlog, dualstack_ipv6=both)
-    found = socket.getaddrinfo(host, port, type=socket.SOCK_STREAM)
-    family, *_, address = min(found, key=lambda each: each[0] != socket.AF_INET)
+        is_dual_stack = socket.has_dualstack_ipv6()
+        family = socket.AF_INET6 if is_dual_stack else socket.AF_INET
+        return socket.create_server(
+            ("", port), family=family, backlog=backlog, dualstack_ipv6=is_dual_stack
+        )
+    candidates = socket.getaddrinfo(host, port, type=socket.SOCK_STREAM)
+    family, *_, address = min(candidates, key=lambda each: each[0] != socket.AF_INET)
     return socket.create_server(address, family=family, backlog=backlog)

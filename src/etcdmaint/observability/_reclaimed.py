@@ -1,4 +1,7 @@
-"""The count of reclaimed bytes for each member. `cluster` is the namespace, name and kind of its object."""
+"""Counts the bytes that defragmentations reclaim from each member.
+
+`cluster` is the namespace, name and kind of the cluster's object.
+"""
 
 from __future__ import annotations
 

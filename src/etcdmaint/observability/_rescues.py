@@ -7,7 +7,7 @@ from etcdmaint.observability import metrics
 
 
 class RescueCounter(Instrumentation):
-    """Leaves out the metrics of runs: a rescue takes several sweeps, and repeats those that are refused."""
+    """Counts a rescue's work on members, but no runs: a rescue makes several, and repeats refused ones."""
 
     def member_finished(self, outcome: str, reason: str, reclaimed_bytes: int) -> None:
         """Count the bytes that a member has given back."""

@@ -1,6 +1,6 @@
 """Declares the metrics of a gateway; those of compression have the names of KEP-6264.
 
-None tells how many bytes compression saves, or a ratio: either tells what stored objects contain.
+None shows how many bytes compression saves, or a ratio: either would reveal what stored objects contain.
 """
 
 from __future__ import annotations
@@ -69,7 +69,7 @@ DECLARED: Final = (
 
 @lru_cache(maxsize=4096)
 def _series(metric: Counter | Histogram, *labels: str) -> Any:
-    """Looking a series up takes longer than counting."""
+    """Return the series with these labels, from a cache: looking it up takes longer than counting."""
     return metric.labels(*labels) if labels else metric
 
 
@@ -77,11 +77,11 @@ class GatewayMetrics:
     """Counts what a gateway does; also the `Metrics` that compression asks for."""
 
     def passed(self, method: str, seconds: float) -> None:
-        """A message was looked into, and left so many seconds after it was there."""
+        """Record that a message was inspected, and left the gateway so many seconds after it arrived."""
         _series(MESSAGE_SECONDS, method).observe(seconds)
 
     def answered(self, method: str, code: str) -> None:
-        """A call has ended with this status."""
+        """Count a call that has ended with this status."""
         _series(CALLS, method, code).inc()
 
     def begin(self, resources: Iterable[str]) -> None:
@@ -90,7 +90,7 @@ class GatewayMetrics:
             VERIFIED.labels(resource, "damaged")
 
     def verified(self, resource: str, *, intact: bool) -> None:
-        """A value was compressed, read again and compared."""
+        """Count a value that was compressed, decompressed and compared."""
         _series(VERIFIED, resource, "intact" if intact else "damaged").inc()
 
     def count(self, family: Family, *labels: str) -> None:

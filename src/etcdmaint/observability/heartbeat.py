@@ -12,7 +12,10 @@ _LIMIT = 30.0
 
 
 class Heartbeat:
-    """Beats every second, and reports to `lag` how many seconds late each beat was. Serves as a check."""
+    """Beats every second, and reports to `lag` how many seconds late each beat was.
+
+    Calling it is the check for the liveness probe.
+    """
 
     def __init__(self, clock: Clock, lag: Callable[[float], None]) -> None:
         self._clock = clock
@@ -28,7 +31,7 @@ class Heartbeat:
             self._last = now
 
     def __call__(self) -> str | None:
-        """What is wrong, or None."""
+        """Return what is wrong, or None if the last beat is recent."""
         age = self._clock.monotonic() - self._last
         if age <= _LIMIT:
             return None

@@ -1,6 +1,6 @@
 """Answers /metrics, /healthz and /readyz on one port.
 
-It must be started before kopf, which cancels every task that began after it. This module must not
+It must be started before kopf, which cancels every task that began after it. This module does not
 know what is checked or counted.
 """
 
@@ -30,7 +30,7 @@ replica could take part. Neither asks etcd: one broken cluster of two hundred mu
 
 
 def application(live: Checks, ready: Checks) -> web.Application:
-    """The three paths; /healthz fails by the checks of `live`, /readyz by those of `ready`."""
+    """Build the server. /healthz fails if a check of `live` does, and /readyz if one of `ready` does."""
     app = web.Application()
     app.router.add_get("/metrics", make_aiohttp_handler())
     app.router.add_get("/healthz", _probe(live))
@@ -40,7 +40,7 @@ def application(live: Checks, ready: Checks) -> web.Application:
 
 @asynccontextmanager
 async def serving(app: web.Application, listen_address: str) -> AsyncIterator[int]:
-    """Listen while the context is open; gives the port, which the kernel chose where 0 was asked.
+    """Listen while the context is open, and yield the port. For port 0, the kernel chooses one.
 
     Raises InvalidInput for an address that cannot be read or cannot be had.
     """
@@ -66,7 +66,7 @@ async def serving(app: web.Application, listen_address: str) -> AsyncIterator[in
 
 
 def listen_at(text: str) -> tuple[str, int]:
-    """Host and port of `0.0.0.0:8080`, `:8080` or `[::1]:8080`; raises InvalidInput."""
+    """Parse `0.0.0.0:8080`, `:8080` or `[::1]:8080` into a host and a port. Raises InvalidInput."""
     host, separator, port = text.rpartition(":")
     if not separator or not port.isascii() or not port.isdigit() or int(port) > 65535:
         raise InvalidInput(_FLAG, f"{text!r} is not host:port with a port from 0 to 65535")

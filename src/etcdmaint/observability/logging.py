@@ -1,8 +1,8 @@
-"""One line a record, as JSON for machines or as text for people, with nothing secret in it.
+"""Logs each record as one line, as JSON for machines or as text for people, with nothing secret in it.
 
 A traceback prints source lines and, by way of reprs, values; so an exception is logged by its
 class, its message and the places that it came through, never by its traceback. Nothing is masked
-by pattern: what must not be logged is not handed to a logger. This module must not know who logs.
+by pattern: what must not be logged is not handed to a logger. This module does not know who logs.
 """
 
 from __future__ import annotations
@@ -17,18 +17,18 @@ from pathlib import PurePath
 from typing import TextIO
 
 _STANDARD = frozenset(vars(logging.makeLogRecord({}))) | {"message", "asctime"}
-# Set by kopf on records about an object: the settings hold no news, the reference is shown apart.
+# Set by kopf on records about an object: the settings say nothing new, and the reference gets its own field.
 _KOPF_EXTRAS = frozenset({"settings", "k8s_skip", "k8s_ref"})
-# How kopf ends an attempt that it makes again: it calls that an error, at each restart of an API server.
-_NOT_THE_LAST = ("will retry: ", "will re-authenticate: ")
-# kopf says at each change of any CRD which kinds there are not: each controller says it once.
-_SAID_ELSEWHERE = "Unresolved resources cannot be served"
+# kopf logs an attempt that it will repeat as an error, at each restart of an API server. We make it a warning.
+_KOPF_WILL_RETRY = ("will retry: ", "will re-authenticate: ")
+# kopf lists the missing kinds at each change of any CRD. That is dropped: each controller logs it once.
+_KOPF_MISSING_KINDS = "Unresolved resources cannot be served"
 _MAX_FRAMES = 8
 _MAX_TEXT = 2000
 
-# Loggers that say too much. kopf tells of each login that went well, and what is done for an object
-# our own lines tell. `kubernetes` prints bodies of answers, Secrets among them, at DEBUG: these
-# floors hold whatever level is asked for.
+# The lowest levels of loggers that say too much, whatever level is asked for. kopf logs each successful
+# login, and what our own lines already say about an object. `kubernetes` prints bodies of answers, Secrets
+# among them, at DEBUG.
 _LEVELS = {
     "aiohttp.access": logging.CRITICAL,
     "asyncio": logging.WARNING,
@@ -54,7 +54,7 @@ def configure(
     """
     handler = _LineHandler(stream or sys.stderr)
     handler.setFormatter(_JsonLine() if log_format is LogFormat.JSON else _TextLine())
-    handler.addFilter(lambda record: not str(record.msg).startswith(_SAID_ELSEWHERE))
+    handler.addFilter(lambda record: not str(record.msg).startswith(_KOPF_MISSING_KINDS))
     root = logging.getLogger()
     for former in [each for each in root.handlers if isinstance(each, _LineHandler)]:
         root.removeHandler(former)
@@ -103,7 +103,7 @@ def _fields(record: logging.LogRecord) -> dict[str, object]:
             fields[key] = _plain(value)
     if record.exc_info and record.exc_info[1] is not None:
         fields["error"] = _describe(record.exc_info[1])
-        fields["error_at"] = _places(record.exc_info[1])
+        fields["error_at"] = _frames_of(record.exc_info[1])
     return fields
 
 
@@ -111,7 +111,7 @@ def _level(record: logging.LogRecord) -> str:
     if (
         record.levelno == logging.ERROR
         and record.name.partition(".")[0] == "kopf"
-        and any(words in str(record.msg) for words in _NOT_THE_LAST)
+        and any(words in str(record.msg) for words in _KOPF_WILL_RETRY)
     ):
         return "warning"
     return record.levelname.lower()
@@ -126,6 +126,7 @@ def _message(record: logging.LogRecord) -> str:
 
 
 def _plain(value: object) -> object:
+    """Convert a value for JSON. Bytes are replaced by their length, since they may be a stored value."""
     if value is None or isinstance(value, bool | int | float | str):
         return value
     if isinstance(value, datetime):
@@ -149,18 +150,19 @@ def _describe(error: BaseException) -> str:
     return f"{type(error).__name__}: {text}" if text else type(error).__name__
 
 
-def _places(error: BaseException) -> list[str]:
-    """Where it came through, innermost last: file, line and function, no source and no values."""
+def _frames_of(error: BaseException) -> list[str]:
+    """Return the last frames of the traceback, innermost last: file, line and function, and no values."""
     while isinstance(error, BaseExceptionGroup) and len(error.exceptions) == 1:
         error = error.exceptions[0]
     frames = traceback.walk_tb(error.__traceback__)
-    places = [
+    locations = [
         f"{PurePath(frame.f_code.co_filename).name}:{line} {frame.f_code.co_name}"
         for frame, line in frames
     ]
-    return places[-_MAX_FRAMES:]
+    return locations[-_MAX_FRAMES:]
 
 
 def _word(value: object) -> str:
+    """Format a value for `key=value`, in quotes if it is empty or has a space."""
     text = value if isinstance(value, str) else json.dumps(value, ensure_ascii=False, default=str)
     return json.dumps(text, ensure_ascii=False) if not text or " " in text else text

@@ -1,6 +1,6 @@
-"""Declares every metric of the operator; to add one, declare it here and move it where it happens.
+"""Declares every metric of the operator; to add one, declare it here and update it where it happens.
 
-Counters and histograms move when something happens. A `StateGauge` shows what exists, and is filled anew
+Counters and histograms change when something happens. A `StateGauge` shows what exists, and is filled anew
 at each scrape: what is deleted leaves no series behind. The reference page is made from this module.
 """
 
@@ -15,7 +15,7 @@ from prometheus_client import REGISTRY, Counter, Gauge, Histogram
 from prometheus_client.core import GaugeMetricFamily
 from prometheus_client.registry import Collector
 
-# They double what is stored, and promtool takes them for gauges without a unit.
+# The `_created` series double what is stored, and promtool takes them for gauges without a unit.
 prometheus_client.disable_created_metrics()  # type: ignore[no-untyped-call]  # the library has no types
 
 DEFRAGMENT = "defragment"
@@ -42,9 +42,9 @@ class StateGauge(GaugeMetricFamily):
 
 
 def _begin_at_zero(counter: Counter, *labels: str) -> None:
-    """Show series from the start: for each label its values, with a blank between them.
+    """Create a series at 0 for every combination of label values. Each argument lists values, with spaces.
 
-    Else the first failure of a kind makes a series in which `increase()` sees no increase.
+    Otherwise the first failure of a kind makes a series in which `increase()` sees no increase.
     """
     for values in product(*(each.split(" ") for each in labels)):
         counter.labels(*values)
@@ -176,7 +176,7 @@ DEFRAG_DURATION = Histogram(
     "etcdmaint_member_defrag_duration_seconds",
     "Duration of the Defragment RPCs that succeeded; the member answers no requests during that time.",
     # etcd's own buckets of etcd_disk_backend_defrag_duration_seconds, and two more, so that the
-    # longest allowed turn (30 minutes) is told apart from one that never ended.
+    # longest allowed turn (30 minutes) is distinguished from one that never ended.
     buckets=tuple(round(0.1 * 2**step, 6) for step in range(15)),
 )
 SWEEP_OVERHEAD = Histogram(
@@ -448,7 +448,7 @@ ENDED_BRAKES = Gauge(
     "EtcdBrakes that have ended and that a person has to delete. The leader counts them every five minutes.",
 )
 
-# --- what is stored: nothing by resource, and no ratio, which would tell of the content -----------
+# --- what is stored: nothing by resource, and no ratio, which would reveal the content ------------
 
 COMPRESSION_CONFIGURATIONS = StateGauge(
     "etcdmaint_storage_compression_configurations",
@@ -527,11 +527,11 @@ class StateCollector(Collector):
         REGISTRY.register(self)
 
     def describe(self) -> Iterable[StateGauge]:
-        """Nothing: registering must not read a state that may not be there yet."""
+        """Return nothing: registering must not read a state that may not be there yet."""
         return ()
 
     def collect(self) -> Iterable[StateGauge]:
-        """The gauges that have a series now."""
+        """Refill the gauges, and return those that have a series now."""
         gauges = [each for each in DECLARED if isinstance(each, StateGauge)]
         for gauge in gauges:
             gauge.samples.clear()

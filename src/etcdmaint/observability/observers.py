@@ -1,6 +1,6 @@
-"""Counts what others report: one class for each observer that the domain, etcd/ and kube/ ask for.
+"""Turns what other packages report into metrics: calls to etcd and Kubernetes, runs and compactions.
 
-They own the Protocols, so that none of them knows Prometheus.
+Those packages own the Protocols that are implemented here, so that none of them knows Prometheus.
 """
 
 from __future__ import annotations
@@ -19,7 +19,7 @@ _RESULTS = {401: "forbidden", 403: "forbidden", 404: "not_found", 409: "conflict
 
 
 def request_result(status: int | None) -> str:
-    """How a request to the Kubernetes API ended, by its HTTP status: a closed set, for alerts to name."""
+    """Return the label `result` for a request's HTTP status. It is a closed set, for alerts to name."""
     if status is None:
         return "no_answer"
     by_class = "success" if status < 400 else "client_error" if status < 500 else "server_error"
@@ -35,31 +35,31 @@ def observe_request(verb: str, resource: str, status: int | None, seconds: float
 
 
 class Defragmentations(Instrumentation):
-    """What happens to EtcdDefrags."""
+    """Counts what the runs of EtcdDefrags do."""
 
     def run_finished(self, phase: str, reason: str) -> None:
-        """A run reached its terminal phase."""
+        """Count a run that has reached its final phase."""
         metrics.RUNS_TERMINAL.labels(metrics.DEFRAGMENT, phase, reason).inc()
 
     def member_finished(self, outcome: str, reason: str, reclaimed_bytes: int) -> None:
-        """A member's row got its outcome; a counter cannot take back what a member grew by."""
+        """Count a member's outcome, and its reclaimed bytes. A member that grew counts as 0."""
         metrics.MEMBERS_PROCESSED.labels(outcome, reason).inc()
         metrics.RECLAIMED_BYTES.inc(max(0, reclaimed_bytes))
 
     def defragment_seconds(self, seconds: float) -> None:
-        """How long one successful Defragment RPC took."""
+        """Record how long one successful Defragment RPC took."""
         metrics.DEFRAG_DURATION.observe(seconds)
 
     def sweep_overhead_seconds(self, seconds: float) -> None:
-        """How long a run took from Running to its end, less its Defragment RPCs."""
+        """Record how long a run took from Running to its end, less its Defragment RPCs."""
         metrics.SWEEP_OVERHEAD.observe(seconds)
 
     def deferred(self, reason: str) -> None:
-        """The gate deferred a run, for this reason, anew."""
+        """Count that the health check has begun to defer a run for this reason."""
         metrics.GATE_DEFERRALS.labels(reason).inc()
 
     def leadership_transfer(self, result: str) -> None:
-        """`moved`, `failed`."""
+        """Count an attempt to move etcd's leadership. `result` is `moved` or `failed`."""
         metrics.LEADERSHIP_TRANSFERS.labels(result).inc()
 
 

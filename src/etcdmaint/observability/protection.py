@@ -1,4 +1,8 @@
-"""Shows quota protection on /metrics, for the operator and for `etcdmaint protect`."""
+"""Shows quota protection on /metrics, for the operator and for `etcdmaint protect`.
+
+The `show_` functions fill gauges at each scrape. `labels` are the namespace, name and kind of the cluster's
+object.
+"""
 
 from __future__ import annotations
 
@@ -37,8 +41,8 @@ def show_protection(protector: Protector, condition: Condition, *labels: str) ->
     for kind, moment in protector.acted_at.items():
         metrics.PROTECTION_LAST_ACTION.show(moment, *labels, kind)
     began = {(each.type, *_cause(each.cause)): each.first_seen_at for each in protector.incidents}
-    for which, moment in began.items():
-        metrics.PROTECTION_INCIDENT.show(moment, *labels, *which)
+    for incident_labels, moment in began.items():
+        metrics.PROTECTION_INCIDENT.show(moment, *labels, *incident_labels)
 
 
 def show_last_rescue(incidents: Iterable[Incident], now: datetime, *labels: str) -> None:
@@ -50,7 +54,10 @@ def show_last_rescue(incidents: Iterable[Incident], now: datetime, *labels: str)
 
 
 def _cause(cause: IncidentCause | None) -> tuple[str, str, str]:
-    """Another application's keys have no namespace and no writer, and stay out of the labels."""
+    """Return the labels resource, namespace and writer; all empty for keys that are not Kubernetes objects.
+
+    Such keys have no namespace and no writer.
+    """
     if cause is None or not (cause.namespace or cause.writer):
         return "", "", ""
     return cause.resource, cause.namespace or "", cause.writer or ""
@@ -65,7 +72,7 @@ def show_flood(flood: Flood | None, now: datetime, *labels: str) -> None:
 
 
 def mark_brake(scope: BrakeScope, now: datetime, *labels: str) -> None:
-    """Note that a brake was set, in place of the one before. It may be gone before the next scrape."""
+    """Record that a brake was set, in place of the one before. It may be gone before the next scrape."""
     _last_brakes[labels] = scope, now
 
 
@@ -75,10 +82,12 @@ def show_volumes(
     *labels: str,
     pages: Mapping[int, MemberMetrics | None] | None = None,
 ) -> None:
-    """Show how full the volumes are that end before the quota. `pages` are the members' /metrics."""
-    seen = sampler.observation
+    """Show how full the volumes are that fill before the quota. `pages` are the members' /metrics."""
+    observation = sampler.observation
     for member_id, sizes in sampler.sizes.items():
-        disk = disk_of(volumes, seen.status(member_id), (pages or seen.metrics).get(member_id))
+        disk = disk_of(
+            volumes, observation.status(member_id), (pages or observation.metrics).get(member_id)
+        )
         if disk and disk.ends_before(sizes.quota):
             metrics.MEMBER_VOLUME_USAGE.show(disk.usage, *labels, format_id(member_id))
 
