@@ -139,7 +139,7 @@ STATES = {
     "MetricsTimedOut": [
         Ends(
             "`MetricsTimedOut`",
-            metrics_retries._TRIES * metrics_retries._LONGER * TIMING.metrics_timeout,
+            metrics_retries._MAX_TRIES * metrics_retries._TIMEOUT_FACTOR * TIMING.metrics_timeout,
         )
     ],
     "the member in flight stays away": [STUCK, DEADLINE],
