@@ -152,7 +152,7 @@ STATES = {
         Raises("EtcdNotDefragmented", "skipped"),
         Deliberate("skip a member with less than 100 MiB free"),
     ],
-    "a policy's back-off": [Ends("A policy waits", _back_off._LONGEST.total_seconds())],
+    "a policy's back-off": [Ends("A policy waits", _back_off._LONGEST_WAIT.total_seconds())],
     "minInterval": [Deliberate("`minIntervalSeconds`")],
     "missed or forbidden ticks": [Deliberate("one or two scheduled times"), NO_SUCCESS],
     "a suspended policy, dry runs, no policy": [
