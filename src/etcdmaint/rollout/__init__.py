@@ -1,6 +1,9 @@
-"""Turns compression on and off, for the operator and the commands alike.
+"""Turns compression on and off, for the operator and the commands alike. Begin with `decision`.
 
-`decision` and `_decision` have the rules, and read only an `observation`. `report` makes the status.
+A *frame* is the stored form of a compressed value. From Kubernetes 1.38 on, API servers write frames by a
+policy file. Before that, a *gateway*, a proxy in front of etcd, does. A *migration* writes the stored objects
+again, so that they follow a new policy. `decision` and `_decision` have the rules, and read only an
+`observation`. `report` makes the status.
 
 - Which file do API servers get, and may they load it? `policy`. Which one has each loaded? `fleet`.
 - Does each read through a gateway? `routes`. Does the setup survive `kubeadm upgrade`? `kubeadm`.

@@ -1,8 +1,11 @@
-"""Names the one next step that works on this cluster, for the condition Ready.
+"""Adds to the conditions Ready and Migrated the one next step that a person can take on this cluster. Pure.
 
-Before Kubernetes 1.38 only gateways compress, and the `compression` commands refuse. An API server sees no
-stale value through a gateway, so a StorageVersionMigration writes nothing. The operator does not rewrite etcd
-unattended: it names the `gateway` command that does, and sees the result in its next audit.
+Each function gets `seen`, the observation of one reconcile of a StorageCompressionConfiguration.
+
+Before Kubernetes 1.38, only *gateways* compress: proxies between the API servers and etcd. An API server sees
+no stale value through a gateway, so a StorageVersionMigration writes nothing, and the `compression` commands
+refuse. The operator does not rewrite etcd unattended. It names the `gateway` command that does, and sees the
+result in its next *audit*, a count of the stored values by their form.
 """
 
 from __future__ import annotations
@@ -49,11 +52,11 @@ _MIGRATE: Final = (
 
 
 def with_next_step(seen: Observation, ready: Condition) -> Condition:
-    """Return Ready with what to do: for it to hold, or else for the stored values to follow the policy."""
+    """Return Ready with advice: how to make it True, or how to make the stored values follow the policy."""
     if seen.file.spec is None or not seen.file.valid.status:
         return ready
     if not ready.status:
-        return _first_obstacle(seen, ready)
+        return _with_remedy(seen, ready)
     step = _remaining_step(seen)
     return replace(ready, message=f"{ready.message} {step}.") if step else ready
 
@@ -62,58 +65,59 @@ def is_for_gateways(seen: Observation) -> bool:
     """Whether only the `gateway` commands can bring the stored values into the form of this policy."""
     if seen.file.spec is None:
         return False
-    is_way_back = bool(seen.spec.gateway and not seen.file.policy.compresses)
-    return _is_before_1_38(seen) or (is_way_back and not _have_api_servers_begun(seen))
+    is_rollback = bool(seen.spec.gateway and not seen.file.policy.compresses)
+    return _is_before_1_38(seen) or (is_rollback and not _have_api_servers_begun(seen))
 
 
 def migrated_by_command(seen: Observation, gateways: Condition | None) -> Condition:
-    """The condition Migrated where `is_for_gateways`. `gateways` is their condition Converged."""
+    """Return the condition Migrated where only gateways compress. `gateways` is their condition Converged."""
     if gateways is None and seen.file.policy.compresses:
         return Condition(False, "NotLoaded", _begin_with_gateways(seen))
     if gateways and not gateways.status:
         return gateways
     if seen.gateway_keys is None:
         return Condition(None, "GatewaysUnknown", "the keys of the gateways in etcd cannot be read")
-    if step := _write_back(seen):
+    if step := _write_back_advice(seen):
         return Condition(False, REWRITE_NEEDED, step)
     if seen.readable:
         return seen.readable
-    left = _uncompressed(seen)
+    uncompressed = _uncompressed(seen)
     if seen.audit is None and not seen.file.policy.compresses:
-        left = None  # The markers tell only of what gateways have compressed.
-    if left is None and not seen.spec.audit.interval:
+        uncompressed = None  # The gateways' markers show only what gateways have compressed.
+    if uncompressed is None and not seen.spec.audit.interval:
         message = (
             "only an audit shows whether stored values are compressed: set spec.audit.interval"
         )
         return Condition(None, "AuditOff", message)
-    if left is None:
+    if uncompressed is None:
         why = f": {seen.audit_failure}" if seen.audit_failure else ""
         return Condition(None, "AuditPending", f"waiting for an audit of the stored values{why}")
-    if left:
+    if uncompressed:
         message = (
-            f"some stored {format_list(left)} are not compressed, and Kubernetes cannot migrate them "
-            f"through a gateway: {_run(seen, f'enable {left[0]}')}"
+            f"some stored {format_list(uncompressed)} are not compressed, and Kubernetes cannot migrate them "
+            f"through a gateway: {_run(seen, f'enable {uncompressed[0]}')}"
         )
         return Condition(False, REWRITE_NEEDED, message)
     return Condition(True, "Complete", "no stored value is left to rewrite")
 
 
-def _first_obstacle(seen: Observation, ready: Condition) -> Condition:
+def _with_remedy(seen: Observation, ready: Condition) -> Condition:
+    """Return a Ready that is not True, with the remedy for its reason where one is known."""
     gateways = seen.gateways
     if seen.lacks_rights:
         return Condition(False, Forbidden.reason, GRANT_RIGHTS)
     if seen.spec.cluster_ref is None or isinstance(seen.etcd.fault, ClusterNotFound):
-        is_why = ready.reason in ("NotThisCluster", ClusterNotFound.reason)
+        is_the_reason = ready.reason in ("NotThisCluster", ClusterNotFound.reason)
         why = str(seen.etcd.fault or seen.etcd.unproven).removesuffix(HINT)
-        return replace(ready, message=f"{why}. {_REFER}") if is_why else ready
+        return replace(ready, message=f"{why}. {_REFER}") if is_the_reason else ready
     only_wildcards = gateways and not gateways.verified and seen.file.policy.compresses
     if ready.reason == UNREADABLE:
-        return replace(ready, message=f"{ready.message}. {_make_readable(seen)}")
+        return replace(ready, message=f"{ready.message}. {_readability_advice(seen)}")
     match ready.reason:
         case "ApiServerUnknown" if seen.namespaced and seen.fleet and not seen.fleet.servers:
             message = WATCH_ALL
         case "NoGateway" | "NotThroughGateways" if only_wildcards:
-            message = f"gateways ignore wildcards: {_enable_first(seen)}"
+            message = f"gateways ignore wildcards: {_enable_advice(seen)}"
         case "NotThroughGateways" if seen.namespaced and gateways and not gateways.api_servers:
             message = WATCH_ALL
         case "NotThroughGateways" if has_refusal(ready.message):
@@ -143,11 +147,12 @@ def _first_obstacle(seen: Observation, ready: Condition) -> Condition:
 
 
 def _remaining_step(seen: Observation) -> str:
+    """Return what is left to do although Ready is True, or ""."""
     taken_over = (seen.converged and seen.converged.status) or _have_api_servers_begun(seen)
     if is_for_gateways(seen) or (seen.spec.gateway and not taken_over):
         upgrade = seen.survives_upgrade
         warning = upgrade.message if upgrade and not upgrade.status else ""
-        return _write_back(seen) or _compress_more(seen) or warning
+        return _write_back_advice(seen) or _compress_advice(seen) or warning
     if seen.fleet is None:
         return ""
     if seen.survives_upgrade and not seen.survives_upgrade.status:
@@ -155,22 +160,24 @@ def _remaining_step(seen: Observation) -> str:
     had_frames = seen.fleet.framed or (seen.stored.migration and seen.stored.migration.compressed)
     if not seen.spec.migration.enabled:
         return _MIGRATE if seen.file.policy.compresses or had_frames or audited_frames(seen) else ""
-    # The status need not know every earlier policy. Of those that it knows, Migrated says the same.
-    is_told = seen.stored.migration and seen.stored.migration.unverified
-    is_hidden = seen.audit and any("encrypted" in row.forms for row in seen.audit.resources)
-    return _VERIFY if is_hidden and not (is_told or seen.file.policy.compresses) else ""
+    # After a rollback, encrypted values may be compressed by a policy that the status does not know. For
+    # those that it knows, Migrated already gives this advice.
+    is_reported = seen.stored.migration and seen.stored.migration.unverified
+    has_encrypted = seen.audit and any("encrypted" in row.forms for row in seen.audit.resources)
+    return _VERIFY if has_encrypted and not (is_reported or seen.file.policy.compresses) else ""
 
 
 def _have_api_servers_begun(seen: Observation) -> bool:
-    """Whether they compress, or have done so. The gateways' markers say nothing about their frames."""
-    fleet, migration = seen.fleet, seen.stored.migration
+    """Return whether API servers compress, or have done so. The gateways' markers do not show their work."""
+    fleet = seen.fleet
+    migration = seen.stored.migration
     if fleet and (fleet.framed or fleet.files):
         return True
     return bool(migration and (migration.compressed or migration.revision or migration.selected))
 
 
 def _is_before_1_38(seen: Observation) -> bool:
-    """During an upgrade it is not, whichever API server has answered."""
+    """Return whether no API server can compress. During an upgrade it is False, whichever one has answered."""
     if not isinstance(seen.server, ApiServerStatus) or not seen.server.version:
         return False
     others = (read_version(each.version) for each in (seen.fleet.servers if seen.fleet else ()))
@@ -178,20 +185,27 @@ def _is_before_1_38(seen: Observation) -> bool:
 
 
 def _begin_with_gateways(seen: Observation) -> str:
-    return f"before Kubernetes 1.38, only a gateway compresses: {_enable_first(seen)}"
+    return f"before Kubernetes 1.38, only a gateway compresses: {_enable_advice(seen)}"
 
 
-def _enable_first(seen: Observation) -> str:
-    """Gateways need a resource by its name, and refuse one that is encrypted."""
-    policy, rows = seen.file.policy, seen.audit.resources if seen.audit else ()
+def _enable_advice(seen: Observation) -> str:
+    """Return the `gateway enable` command for a resource that the policy selects.
+
+    Gateways need a resource by its name, and refuse one that is encrypted. For a wildcard, a usual one is
+    suggested.
+    """
+    policy = seen.file.policy
+    rows = seen.audit.resources if seen.audit else ()
     selected = [written(each) for each, rule in policy.selected.items() if rule.compresses]
     names = [name for name in selected if "*" not in name]
     has_wildcard = names != selected
     if has_wildcard:
         # ConfigMaps and custom resources, and not the Events or Leases that the audit lists first.
         usual = ("configmaps", *(row.resource for row in rows if "json" in row.forms))
-        known = (*(seen.spec.gateway.compress if seen.spec.gateway else ()), *usual)
-        names += [name for name in known if policy.rule_for(*stored_resource(name)).compresses]
+        suggestions = (*(seen.spec.gateway.compress if seen.spec.gateway else ()), *usual)
+        names += [
+            name for name in suggestions if policy.rule_for(*stored_resource(name)).compresses
+        ]
     encrypted = {row.resource for row in rows if "encrypted" in row.forms}
     name = next((name for name in names if name not in encrypted), "RESOURCE" * has_wildcard)
     if not name:
@@ -203,49 +217,57 @@ def _enable_first(seen: Observation) -> str:
     return step + others if has_wildcard else step
 
 
-def _write_back(seen: Observation) -> str:
+def _write_back_advice(seen: Observation) -> str:
+    """Return how to decompress the resources that are no longer to be compressed, or "" if none is left."""
     wanted = map(stored_name, seen.spec.gateway.compress if seen.spec.gateway else ())
-    left = sorted(seen.gateway_keys.marked.difference(wanted)) if seen.gateway_keys else ()
-    if not left:
-        found = audited_frames(seen) if seen.with_frames is None else seen.with_frames
-        if unmarked := [name for name in found if is_left_to_rewrite(seen, name)]:
-            step = _rewrite(seen, unmarked[0])
+    unwanted = sorted(seen.gateway_keys.marked.difference(wanted)) if seen.gateway_keys else ()
+    if not unwanted:
+        with_frames = audited_frames(seen) if seen.with_frames is None else seen.with_frames
+        if unmarked := [name for name in with_frames if is_left_to_rewrite(seen, name)]:
+            step = _rewrite_command(seen, unmarked[0])
             return f"etcd holds compressed {format_list(unmarked)}. To write them back, {step}"
         return ""
     return (
-        f"etcd may still hold compressed {format_list(left)}. To write them back, "
-        f"{_run(seen, f'disable {left[0]}')}"
+        f"etcd may still hold compressed {format_list(unwanted)}. To write them back, "
+        f"{_run(seen, f'disable {unwanted[0]}')}"
     )
 
 
-def _make_readable(seen: Observation) -> str:
-    step = f"Start Kubernetes 1.38 there, or {_rewrite(seen)}"
+def _readability_advice(seen: Observation) -> str:
+    """Return what to do when an API server cannot read compressed values."""
+    step = f"Start Kubernetes 1.38 there, or {_rewrite_command(seen)}"
     if seen.gateway_keys and seen.gateway_keys.records:
         step = f"For the flags that it needs, {_run(seen, 'status')}"
     return f"The objects are intact: do not delete them. {step}"
 
 
-def _rewrite(seen: Observation, name: str = "") -> str:
+def _rewrite_command(seen: Observation, name: str = "") -> str:
     flag = connection_flag(seen) or f" --connection {_DEFAULT_CONNECTION}"
     return f"run `etcdmaint storage rewrite --to bare{name and ' --resource '}{name}{flag}`"
 
 
-def _compress_more(seen: Observation) -> str:
+def _compress_advice(seen: Observation) -> str:
+    """Return how to compress the stored values that gateways have not compressed yet, or ""."""
     if seen.gateways is None:
         return ""
-    left, compressed = _uncompressed(seen), seen.gateways.compressed
-    # An audit that is to come will tell.
-    if left is None and not seen.spec.audit.interval:
-        left = list(compressed)
-    names = [*(left or ()), *(name for name in seen.gateways.verified if name not in compressed)]
+    uncompressed = _uncompressed(seen)
+    compressed = seen.gateways.compressed
+    # Wait for an audit to show what is left. If audits are off, assume that all is.
+    if uncompressed is None and not seen.spec.audit.interval:
+        uncompressed = list(compressed)
+    names = [
+        *(uncompressed or ()),
+        *(name for name in seen.gateways.verified if name not in compressed),
+    ]
     if not names:
         return ""
     return f"To compress the stored {names[0]}, {_run(seen, f'enable {names[0]}')}"
 
 
 def _uncompressed(seen: Observation) -> list[str] | None:
-    """The resources with values that gateways would compress; None until an audit has told."""
-    compressed, audit = seen.gateways.compressed if seen.gateways else (), seen.audit
+    """Return the resources with values that gateways would compress, or None without a current audit."""
+    compressed = seen.gateways.compressed if seen.gateways else ()
+    audit = seen.audit
     if not compressed:
         return []
     if audit is None or audit.uncompressed is None:
@@ -256,6 +278,7 @@ def _uncompressed(seen: Observation) -> list[str] | None:
 
 
 def _run(seen: Observation, words: str) -> str:
+    """Return the advice to run `etcdmaint gateway` with these words."""
     return f"run `etcdmaint gateway {words}{connection_flag(seen)}` on a control-plane host"
 
 

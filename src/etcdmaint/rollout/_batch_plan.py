@@ -1,4 +1,9 @@
-"""Decides when a rewrite has the members defragmented, and foretells its batches by the same rules. Pure."""
+"""Decides when a rewrite has the members defragmented, and predicts its batches by the same rules. Pure.
+
+A *rewrite* stores values again, compressed or uncompressed. Each new value takes room before a compaction frees
+the old one. So in a nearly full etcd it writes in *batches*, with a compaction after each. `_batches` carries
+that out, and the commands print the prediction before they ask. `done` is the number of values written so far.
+"""
 
 from __future__ import annotations
 
@@ -10,21 +15,22 @@ from etcdmaint.quantities import format_count, format_duration, format_size
 from etcdmaint.rollout._worklist import Worklist
 from etcdmaint.storage._read_rate import DEFAULT_BYTES_PER_SECOND
 
-# Further batches are taken to be like these.
-_MOST_FORETOLD: Final = 100
+# Any further batches are assumed to be like the simulated ones.
+_MAX_SIMULATED_BATCHES: Final = 100
 
 
 def may_shrink(work: Worklist, usage: QuotaUsage, done: int) -> bool:
-    """Whether a defragmentation may make the file smaller. It packs some values less tightly than writes do."""
+    """Return whether a defragmentation may make the file smaller. It can pack values less tightly."""
     return work.defragmented(done) < usage.quota - usage.spare
 
 
 def is_worth_defragmenting(
     work: Worklist, usage: QuotaUsage, done: int, last_batch: int = 0
 ) -> bool:
-    """Whether that doubles the room of a compacted etcd, and more than two batches are left.
+    """Return whether a defragmentation more than doubles the room, while over two batches are left.
 
-    Where sizes are only upper bounds, the number of values in the `last_batch` tells that.
+    `usage` is that of a compacted etcd. Where the new sizes are only upper bounds, the batches that are left
+    are estimated from the number of values in the `last_batch`.
     """
     shrunk = replace(usage, spare=usage.quota - max(usage.in_use, work.defragmented(done)))
     if file_room(shrunk) <= max(0, 2 * file_room(usage)):
@@ -67,13 +73,16 @@ class BatchForecast:
 
 
 def forecast_batches(work: Worklist, usage: QuotaUsage, *, defragments: bool) -> BatchForecast:
-    """Play the rewrite on a file that grows only by what is written. The list must know the whole store."""
+    """Simulate the rewrite on a file that grows only by what is written.
+
+    `work` must know all keys of the store. `defragments` says whether the rewrite may defragment.
+    """
     if work.fits_at_once(usage):
         return BatchForecast()
     total = len(work.values)
     usage = replace(usage, history=0, in_use=min(usage.in_use, work.defragmented(0)))
     done = batches = read_bytes = 0
-    while done < total and batches < _MOST_FORETOLD:
+    while done < total and batches < _MAX_SIMULATED_BATCHES:
         end = work.end_of_batch(usage, done)
         is_needed = end == done and may_shrink(work, usage, done)
         if defragments and (is_needed or is_worth_defragmenting(work, usage, done)):

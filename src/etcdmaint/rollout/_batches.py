@@ -1,7 +1,10 @@
-"""The one loop of `compression migrate` and of the rewrite in etcd: write what fits, make room, and go on.
+"""Writes values again in batches that etcd has room for, for `compression migrate` and the rewrite in etcd.
 
-A batch is the writes between two compactions. It is sent in portions, and etcd is measured before each.
-A batch that has written nothing, for example because a webhook refuses all objects, needs no compaction.
+Each new value takes room before a compaction frees the old one. So the loop writes what fits, makes room by a
+compaction and perhaps a defragmentation, and goes on. A *batch* is the writes between two compactions. It is
+sent in *portions*, and etcd is measured before each. The loop is in the base class `Portions`, which calls the
+methods here. A batch that has written nothing, for example because a webhook refuses all objects, needs no
+compaction.
 """
 
 from __future__ import annotations
@@ -18,10 +21,11 @@ from etcdmaint.rollout._worklist import Feed, Worklist, largest_count_that_fits
 from etcdmaint.rollout.plan import PendingValue
 from etcdmaint.storage._portions import Portions
 
-# For one compaction. History can grow faster than its steps remove it, and each blocks every member.
-_MOST_DEFRAGMENTATIONS: Final = 3
-# Beside a backup, each commit copies the last values again, so a portion can take several times its size.
-_MOST_PORTION_BYTES: Final = 8 << 20
+# The most defragmentations for one compaction that lacks room. History can grow faster than its steps remove
+# it, so this may never end, and each defragmentation blocks every member.
+_MAX_DEFRAGMENTATIONS: Final = 3
+# During a backup, each commit copies the last values again, so a portion can take several times its size.
+_MAX_PORTION_BYTES: Final = 8 << 20
 
 
 @dataclass(frozen=True, slots=True)
@@ -33,7 +37,7 @@ class RoomMaker:
     defragment: Callable[[], Awaitable[object]] | None = None
     """Returns when every member is defragmented."""
     feed: Feed | None = None
-    """Reads the other keys. Without it, the largest values count as the neighbors."""
+    """Reads the keys that are not rewritten. Without it, a compaction is assumed to copy the largest values."""
     announce: Callable[[Worklist, QuotaUsage], object] | None = None
     """Is called once, before the first compaction."""
 
@@ -52,9 +56,9 @@ class UnwrittenValues:
 
 @dataclass
 class Batches(Portions[PendingValue]):
-    """One rewrite. `history` is the number of revisions that are not compacted.
+    """One rewrite of the values in `work`. `history` is the number of revisions that are not compacted.
 
-    `measure` includes all that was written. `write` may return None if it has written every value.
+    `measure` must include all that was written. `write` may return None if it has written every value.
     """
 
     work: Worklist
@@ -66,13 +70,15 @@ class Batches(Portions[PendingValue]):
 
     def __post_init__(self) -> None:
         super().__init__(self.history)
+        # The number of values that were sent, and whether etcd was defragmented since the last of them.
         self._done = 0
         self._is_defragmented = False
-        self._has_shrunk = True
+        self._defragmenting_helps = True
         self._reset_batch()
 
     def _reset_batch(self) -> None:
         """Forget what the writes of the current batch have done."""
+        # The old size of the values that were sent and not written. A compaction may copy them.
         self._staying_bytes = 0
         self._changed_values = 0
         self._has_written = False
@@ -86,7 +92,8 @@ class Batches(Portions[PendingValue]):
             await work.read_other_keys(maker.feed)
             await self._refresh()
         if not work.fits_at_once(self._usage):
-            # A compaction lowers only what is in use.
+            # Refuse at once if not even a compaction that frees everything would help: it cannot shrink the
+            # file.
             compacted = replace(self._usage, in_use=0, history=0)
             if not (maker.defragment or work.end_of_batch(compacted, 0)):
                 raise self._no_room()
@@ -102,11 +109,15 @@ class Batches(Portions[PendingValue]):
         return len(item.key) + item.size
 
     def _fitting(self, items: Sequence[PendingValue]) -> int:
+        """Return how many of these values the next portion takes. At least one is tried, however large."""
         sizes = list(self._file_sizes(items))
-        most = max(1, sum(size <= _MOST_PORTION_BYTES for size in sizes))
-        return largest_count_that_fits(most, lambda number: self._fits(sizes[number - 1], number))
+        max_count = max(1, sum(size <= _MAX_PORTION_BYTES for size in sizes))
+        return largest_count_that_fits(
+            max_count, lambda number: self._fits(sizes[number - 1], number)
+        )
 
     def _room(self, size: int, items: int) -> float:
+        """Return the bytes that can be written, if this batch gains so many `items` of `size` bytes in all."""
         work = self.work
         first = self._done - self._written
         end = self._done + items
@@ -128,6 +139,7 @@ class Batches(Portions[PendingValue]):
         self._is_defragmented = False
 
     async def _make_room(self, left: Sequence[PendingValue]) -> bool:
+        """End the batch with a compaction. If there is nothing to compact, defragment once, or else raise."""
         if self._written and not self._has_written:
             self._drop_empty_batch()
             # Earlier history, or what other clients have written meanwhile, can still need a compaction.
@@ -154,40 +166,43 @@ class Batches(Portions[PendingValue]):
         self._reset_batch()
 
     async def _begin_batch(self) -> None:
+        """Compact, measure again, and defragment if that saves batches."""
         last_batch = self._written
         if self.maker.feed:
             await self.work.read_other_keys(self.maker.feed)
         await self._compact()
         self._reset_batch()
         await self._begin_round()
-        if self._has_shrunk and is_worth_defragmenting(
+        if self._defragmenting_helps and is_worth_defragmenting(
             self.work, self._usage, self._done, last_batch
         ):
             self._is_defragmented = await self._defragment()
 
     async def _compact(self) -> None:
-        for done in range(_MOST_DEFRAGMENTATIONS + 1):
+        """Compact. If no step of the compaction has room, defragment and try again, a few times at most."""
+        for attempt in range(_MAX_DEFRAGMENTATIONS + 1):
             try:
                 await self.maker.compact()
                 break
             except ClusterNotHealthy as error:
-                if error.reason != "NoRoom" or done == _MOST_DEFRAGMENTATIONS:
+                if error.reason != "NoRoom" or attempt == _MAX_DEFRAGMENTATIONS:
                     raise
                 before = self._usage
                 await self._refresh()
-                # Copies may fit into no free pages, so steps can use up the room of a defragmentation.
+                # A compaction's copies may fit into no free page, so its steps can use up the room that a
+                # defragmentation has made. Only then can another one help.
                 has_used_room = file_room(before) > 0 and self._usage.spare < before.spare / 2
-                if (done and not has_used_room) or not await self._defragment():
+                if (attempt and not has_used_room) or not await self._defragment():
                     raise
 
     async def _defragment(self) -> bool:
-        """Return False if that is not allowed, or would not help."""
+        """Have the members defragmented. Return False if that is not allowed, or would not help."""
         before = self._usage
         if self.maker.defragment is None or not may_shrink(self.work, before, self._done):
             return False
         await self.maker.defragment()
         await self._refresh()
-        self._has_shrunk = self._usage.spare > before.spare
+        self._defragmenting_helps = self._usage.spare > before.spare
         return True
 
     def _no_room(self) -> ClusterNotHealthy:

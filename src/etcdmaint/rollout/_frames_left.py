@@ -1,4 +1,8 @@
-"""Says which resources may still hold frames, whether gateways or API servers have written them. Pure.
+"""Says which resources may still contain *frames*, the stored form of compressed values. Pure.
+
+An API server before Kubernetes 1.38 cannot read frames, so a rollback has to know them all. The evidence is the
+last *audit* (a count of the stored values by their form), the markers that gateways leave in etcd, and the
+policies that API servers have had. Each function gets `seen`, the observation of one reconcile.
 
 Events never count: they are not rewritten, and expire.
 """
@@ -19,23 +23,29 @@ _FRAMED_FORMS: Final = frozenset(content.name.lower() for content in FRAMED)
 
 
 def ever_selected(seen: Observation) -> dict[str, bool] | None:
-    """Add the files that API servers have now to what the status remembers. None if nothing is known."""
-    stored, policy = seen.stored.migration or MigrationStatus(), seen.file.policy
-    selected, files = stored.selected, seen.fleet.files if seen.fleet else frozenset()
+    """Return what any policy of the API servers has selected for compression, or None if nothing is known.
+
+    It adds the files that they have loaded now to what the status remembers.
+    """
+    stored = seen.stored.migration or MigrationStatus()
+    policy = seen.file.policy
+    selected = stored.selected
+    files = seen.fleet.files if seen.fleet else frozenset()
     if not (seen.file.spec and seen.file.valid.status and isinstance(seen.server, ApiServerStatus)):
         return selected
     if selected is None and seen.spec.migration.enabled:
-        # A new object that asks only for the way back does not know what an earlier one has selected.
-        is_way_back = not (policy.compresses or seen.spec.gateway or has_old_server(seen))
-        selected = dict(ANYTHING) if is_way_back and not stored.revision else {}
+        # A new object that asks only for a rollback does not know what an earlier one has selected.
+        is_rollback = not (policy.compresses or seen.spec.gateway or has_old_server(seen))
+        selected = dict(ANYTHING) if is_rollback and not stored.revision else {}
     if seen.fleet and files - {policy.hash}:
-        # Another file is usually the last policy, and may have been written by hand.
-        counted = {each.hash for each in seen.stored.api_servers or ()}
-        is_new = stored.selected is None or files - counted - {policy.hash}
-        if is_new and not any((selected or {}).values()):
+        # An API server has another file. That is usually the previous policy, whose selection is remembered.
+        # If nothing is remembered, it may have been written by hand, and may select anything.
+        known_hashes = {each.hash for each in seen.stored.api_servers or ()}
+        has_unknown_file = stored.selected is None or files - known_hashes - {policy.hash}
+        if has_unknown_file and not any((selected or {}).values()):
             selected = merge_selected(selected, ANYTHING)
-        more = (name for name in seen.fleet.framed if not is_selected(selected, name))
-        selected = merge_selected(selected, dict.fromkeys(more, True))
+        framed_unselected = (name for name in seen.fleet.framed if not is_selected(selected, name))
+        selected = merge_selected(selected, dict.fromkeys(framed_unselected, True))
     return merge_selected(selected, selected_by(policy)) if files else selected
 
 
@@ -46,7 +56,7 @@ def has_old_server(seen: Observation) -> bool:
 
 
 def is_left_to_rewrite(seen: Observation, name: str) -> bool:
-    """Whether the policy wants no frame of this resource."""
+    """Return whether the policy stores this resource uncompressed, so that its frames must be rewritten."""
     return not seen.file.policy.rule_for(*group_and_plural(name)).compresses
 
 
@@ -64,12 +74,13 @@ def given_to_api_servers(seen: Observation) -> set[str]:
 
 
 def may_have_frames(seen: Observation) -> tuple[str, ...]:
-    """The resources of which the audit, the status or the gateways' markers say so."""
+    """The resources that may have frames, by the audit, the status or the gateways' markers."""
     marked = seen.gateway_keys.resources if seen.gateway_keys else ()
     return tuple(sorted({*audited_frames(seen), *given_to_api_servers(seen), *marked} - {EVENTS}))
 
 
 def _audited(seen: Observation) -> list[ResourceCount]:
+    """Return the rows of Kubernetes resources in the last audit, if that was of this etcd."""
     if seen.audit is None or seen.audit.cluster_id != seen.etcd.cluster_id:
         return []
     rows = (row for row in seen.audit.resources if not row.resource.endswith("/"))

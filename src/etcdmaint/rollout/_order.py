@@ -2,7 +2,8 @@
 
 kube-controller-manager begins a StorageVersionMigration only when its cache has seen a newer revision of the
 resource. For a quiet resource that takes until the next bookmark, about a minute. So small resources wait for
-that side by side. Large ones go one at a time: nothing stops a pass, and each loads the API servers.
+that side by side, as *companions* of the first. Large ones go one at a time: nothing stops a pass over a
+resource, and each loads the API servers.
 """
 
 from __future__ import annotations
@@ -16,15 +17,15 @@ from etcdmaint.rollout.plan import ResourcePlan
 MANY_OBJECTS: Final = 1000
 """From so many objects on, a resource is large."""
 MAX_COMPANION_BYTES: Final = 64 << 20
-"""Of all that begin with the next resource. Reading them must not outdate what was checked for that one."""
+"""The most bytes of all companions. Reading them must not outdate what was checked for the first resource."""
 
 
 def in_migration_order(
     rows: Sequence[ResourcePlan], usage: QuotaUsage | None
 ) -> list[ResourcePlan]:
-    """Put the largest savings first, as far as they have room together. The others keep their order.
+    """Return the rows with the largest savings first, as far as those have room together.
 
-    The saving of encrypted values is not known, so their size decides.
+    The others keep their order. The saving of encrypted values is not known, so their size decides.
     """
     first: list[ResourcePlan] = []
     for row in sorted(rows, key=lambda r: (min(0, r.then.bytes - r.now.bytes), -r.now.bytes)):
@@ -37,7 +38,7 @@ def in_migration_order(
 def companions(
     first: ResourcePlan, candidates: Sequence[ResourcePlan], usage: QuotaUsage | None
 ) -> list[str]:
-    """Name the first `candidates` that have room beside `first` and each other, without a compaction."""
+    """Return the names of the leading `candidates` that fit together with `first`, without a compaction."""
     taken: list[ResourcePlan] = []
     for row in candidates:
         if not _have_room([first, *taken, row], usage):
@@ -47,5 +48,6 @@ def companions(
 
 
 def _have_room(rows: Sequence[ResourcePlan], usage: QuotaUsage | None) -> bool:
-    size, values = sum(row.then.bytes for row in rows), sum(row.values for row in rows)
+    size = sum(row.then.bytes for row in rows)
+    values = sum(row.values for row in rows)
     return usage is not None and has_room(usage, size, values)

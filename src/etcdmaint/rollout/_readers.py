@@ -1,6 +1,8 @@
-"""Finds the running API servers that cannot read frames, for the operator and for `diagnose`.
+"""Finds the running API servers that cannot read compressed values, for the operator and for `diagnose`.
 
-From Kubernetes 1.38 on, each reads them. An older one needs a gateway in its way to that resource.
+From Kubernetes 1.38 on, each reads such *frames* itself. An older one must read that resource through a
+*gateway*, a proxy in front of etcd. A resource's `Routes` say which API servers do, and which read etcd
+directly.
 """
 
 from __future__ import annotations
@@ -22,52 +24,54 @@ UNREADABLE: Final = "FramesUnreadable"
 
 
 async def old_servers(api: KubeApi, suspects: Collection[str] = ()) -> list[str]:
-    """Return the addresses at which a release before 1.38 answers, as `Routes` has them. Raises KubeError.
+    """Return the addresses of the API servers that are older than 1.38. Raises KubeError.
 
-    With `suspects`, only those are asked, and each counts as old unless it tells a later release.
+    With `suspects`, only those are asked, and each counts as old unless it reports a later release. The address
+    "" is that of the kubeconfig, for a cluster that publishes none.
     """
-    found, faults = [], []
+    old_addresses = []
+    faults = []
     addresses = sorted(set(suspects or await api_server_addresses(api))) or [""]
     for address in addresses:
         server = api.at(address)
         try:
-            told = read_version(await server.server_version())
+            version = read_version(await server.server_version())
         except KubeError as error:
             faults.append(error)
-            told = None
+            version = None
         finally:
             await server.close()
         # The program reads frames, whichever release it emulates.
-        is_new = told and can_compress(ApiServerStatus(version=told.version))
-        if (told or suspects) and not is_new:
-            found.append(address)
+        is_new = version and can_compress(ApiServerStatus(version=version.version))
+        if (version or suspects) and not is_new:
+            old_addresses.append(address)
     if len(faults) == len(addresses) and not suspects:
         raise faults[0]
-    return found
+    return old_addresses
 
 
 async def probe_routes(
     checker: RouteChecker, cluster: ClusterClient, names: Sequence[str]
 ) -> dict[str, Routes]:
-    """Return the routes of resources that hold frames. Raises EtcdError and KubeError."""
+    """Find out how the API servers read each of these resources. Raises EtcdError and KubeError."""
     if await read_records(cluster, checker.prefix):
         await checker.refresh(cluster, names, compressed=names)
         return checker.routes
-    # Without a gateway, one resource tells of all. Each would take seconds.
+    # No gateway runs, so all resources are read directly. One probe suffices, and each would take seconds.
     unasked: dict[str, Routes] = {}
-    for at, name in enumerate(names):
+    for index, name in enumerate(names):
         await checker.refresh(cluster, [name])
-        found = checker.routes[name]
-        if not found.served:
+        routes = checker.routes[name]
+        if not routes.served:
             continue
-        if found.direct or (found.api_servers and not has_refusal(found.fault)):
-            return unasked | dict.fromkeys(names[at:], found)
-        unasked[name] = found  # Its probe was refused, or not sent.
+        if routes.direct or (routes.api_servers and not has_refusal(routes.fault)):
+            return unasked | dict.fromkeys(names[index:], routes)
+        unasked[name] = routes  # Its probe was refused, or not sent.
     return unasked
 
 
 def faults_of(routes: Collection[Routes]) -> list[str]:
-    """Say what the routes lack, and only the bypasses if there are any.
+    """Return the routes' faults, but only the bypasses of a gateway if there are any.
 
     Another fault can advise giving kubeadm the flags of the manifests, of which one is then wrong.
     """
@@ -76,16 +80,19 @@ def faults_of(routes: Collection[Routes]) -> list[str]:
 
 
 def readable_condition(routes: Mapping[str, Routes], old: Collection[str]) -> Condition | None:
-    """Judge the routes of resources that hold frames. None if every API server can read them now."""
-    blind = {name: set(each.direct).intersection(old) for name, each in routes.items()}
-    if names := [name for name, servers in blind.items() if servers]:
-        who = format_list(sorted(set[str]().union(*blind.values())))
+    """Return the condition Readable for the resources with frames, or None if every API server can read them.
+
+    `old` has the addresses of the API servers before 1.38.
+    """
+    unable = {name: set(each.direct).intersection(old) for name, each in routes.items()}
+    if names := [name for name, servers in unable.items() if servers]:
+        who = format_list(sorted(set[str]().union(*unable.values())))
         server = f"API server {who}" if who else "the API server"
         message = f"{server} cannot read the compressed {format_list(names)}"
         return Condition(False, UNREADABLE, message)
     for name, each in routes.items():
-        unseen = each.through_gateways + len(each.direct) < max(each.api_servers, 1)
-        if each.served and unseen:
+        has_unknown_route = each.through_gateways + len(each.direct) < max(each.api_servers, 1)
+        if each.served and has_unknown_route:
             message = f"etcd holds compressed {name}, and {each.fault}"
             return Condition(None, "ApiServerUnknown", message)
     return None

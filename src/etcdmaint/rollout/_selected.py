@@ -1,7 +1,8 @@
-"""Remembers what the policies of the API servers have selected.
+"""Remembers which resources any policy of the API servers has selected for compression. Pure.
 
-Encryption hides a frame, and an API server forgets at a restart which frames it has seen. So an encrypted
-resource may hold frames if any policy has selected it, also by a wildcard and before it had objects.
+Encryption hides whether a value is a compressed *frame*, and an API server forgets at a restart which frames it
+has seen. So an encrypted resource may contain frames if any policy has selected it, also by a wildcard and
+before it had objects. A migration's status stores the result.
 """
 
 from __future__ import annotations
@@ -26,7 +27,7 @@ def selected_by(policy: Policy) -> dict[str, bool]:
 
 
 def is_selected(selected: Selected | None, name: str) -> bool:
-    """Whether a resource was compressed. For a wildcard: those that no other selector names."""
+    """Return whether a resource was compressed. A wildcard means those that no other selector names."""
     selectors = map(written, covering(parse_selector(name)))
     return next((selected[each] for each in selectors if selected and each in selected), False)
 

@@ -1,7 +1,9 @@
-"""Lists the values of a rewrite in the order of their last change, with what lies between them in etcd's file.
+"""Lists the values that a rewrite stores again, and computes how many of them fit into one batch.
 
-The file is sorted by revision. So in this order a compaction frees whole pages, and copies few of the
-others. A rewritten value moves to the end of the file, so one scan serves all batches.
+A *batch* is the writes between two compactions. Its compaction *copies* the other values on the pages that it
+frees, and those copies need room too. etcd's file is sorted by revision, so the values are taken oldest first:
+a compaction then frees whole pages, and copies little. A rewritten value moves to the end of the file, so one
+scan serves all batches. `_batches` and `_batch_plan` use the list.
 """
 
 from __future__ import annotations
@@ -29,16 +31,17 @@ Feed = Callable[[ScanProgress, Callable[[Iterable[KeyValue]], object]], Awaitabl
 
 
 def largest_count_that_fits(most: int, fits: Callable[[int], bool]) -> int:
-    """Return a number up to `most` that fits while the next does not, or 0."""
+    """Return a number up to `most` that fits while the next does not, or 0. It searches by bisection."""
     if not most or fits(most):
         return most
     return bisect_left(range(1, most), True, key=lambda number: not fits(number))
 
 
 class Worklist:
-    """Is filled by a scan of the sorted `spans`, and asked only afterwards. All sizes are bytes of the file.
+    """The values to write, and their neighbors in the file. All sizes are bytes of the file.
 
-    `first` and `end` select values as in a slice. Without `is_exact`, their new sizes are upper bounds.
+    Fill it by a scan of the sorted `spans`, through `take` and `add`, before you ask anything. `first` and
+    `end` select values as in a slice. Without `is_exact`, their new sizes are upper bounds.
     """
 
     def __init__(self, spans: Sequence[Span] = ()) -> None:
@@ -52,14 +55,14 @@ class Worklist:
         self._neighbors = Neighbors(self._revisions(), slack=PAGE)
 
     def take(self, entries: Sequence[KeyValue]) -> None:
-        """Note where these values lie, whether they are to be written or not."""
+        """Record the revision and size of scanned values, whether they are to be written or not."""
         self._neighbors.take(entries)
         self._lengths.extend((kv.mod_revision, len(kv.key) + len(kv.value)) for kv in entries)
         self._sizes.update(map(size_of, entries))
         self._scanned_bytes += sum(len(kv.key) + len(kv.value) for kv in entries)
 
     def add(self, pending: Iterable[PendingValue]) -> None:
-        """Note values that are to be written again."""
+        """Record values that are to be written again."""
         self._pending.extend(pending)
 
     @property
@@ -68,7 +71,7 @@ class Worklist:
         return self.spans == (EVERYTHING,)
 
     async def read_other_keys(self, feed: Feed) -> None:
-        """Read what the first scan has left out. Raises as `feed`."""
+        """Scan the keys outside `spans`, unless that was done. Raises what `feed` raises."""
         edges = [b"\0", *(edge for span in self.spans for edge in span), b"\0"]
         others = tuple(
             span for span in zip(edges[::2], edges[1::2], strict=True) if span[0] != span[1]
@@ -92,7 +95,10 @@ class Worklist:
         return self._old_sums[end] - self._old_sums[first] if self.knows_store else 0
 
     def defragmented(self, done: int) -> int:
-        """Estimate a compacted and defragmented file after so many values are written; 0 if unknown."""
+        """Estimate the file's size after `done` values are written, a compaction and a defragmentation.
+
+        Return 0 if that is not known.
+        """
         if not self.knows_store or (done and not self.is_exact):
             return 0
         unwritten = 1 - self.old_bytes(0, done) / max(1, self._stored.bytes)
@@ -106,18 +112,24 @@ class Worklist:
         return self._scanned_bytes * self.defragmented(done) // max(1, self.defragmented(0))
 
     def room(self, usage: QuotaUsage, first: int, end: int, size: int, staying: int = 0) -> int:
-        """Return what can be written if these values are one batch, which writes `size` bytes.
+        """Return the bytes that can be written, if these values are one batch that writes `size` bytes.
 
-        Those that are not written after all are copied like any neighbor. They take `staying` bytes.
+        Values that are not written after all are copied like any neighbor. They take `staying` bytes.
         """
         if not self.knows_store:
             return room_in_batch(usage, size, end - first)
-        beside = self._neighbors.copied(first, end) + staying
-        before = self._last_page_sums[end] - self._last_page_sums[first]
-        return room_in_batch(replace(usage, values=self._stored), size, end - first, beside, before)
+        copied_neighbors = self._neighbors.copied(first, end) + staying
+        last_page_bytes = self._last_page_sums[end] - self._last_page_sums[first]
+        return room_in_batch(
+            replace(usage, values=self._stored),
+            size,
+            end - first,
+            copied_neighbors,
+            last_page_bytes,
+        )
 
     def end_of_batch(self, usage: QuotaUsage, first: int) -> int:
-        """Return how far a batch gets that begins now."""
+        """Return the index after the last value of a batch that begins now, at `first`."""
 
         def fits(number: int) -> bool:
             size = self.new_bytes(first, first + number)
@@ -139,7 +151,7 @@ class Worklist:
 
     @cached_property
     def _packed_bytes(self) -> int:
-        """Values of different sizes share pages, so the order matters."""
+        """What all scanned values take in a defragmented file. They share pages, so their order matters."""
         pages = Packer()
         pages.add_all(length for _, length in self._lengths.drain())
         return pages.bytes
@@ -150,10 +162,12 @@ class Worklist:
 
     @cached_property
     def _old_sums(self) -> Sequence[int]:
+        """Running totals of the values' present sizes."""
         return array("Q", accumulate(self._neighbors.object_sizes(), initial=0))
 
     @cached_property
     def _new_sums(self) -> Sequence[int]:
+        """Running totals of what the values take once they are written."""
         pages = Packer()
         sums = array("Q", [0])
         for value in self.values:

@@ -1,6 +1,7 @@
 """Asks one API server for its release, its policy and the number of its objects.
 
-Only metadata is listed: no object's content leaves the API server.
+`storage verify-downgrade` compares that with what it has read from etcd. Only metadata is listed: no object's
+content leaves the API server.
 """
 
 from __future__ import annotations
@@ -23,8 +24,9 @@ from etcdmaint.rollout.migrations import read_definition
 from etcdmaint.rollout.verification import ApiServer
 
 _METADATA = "application/json;as=PartialObjectMetadataList;g=meta.k8s.io;v=v1"
-_LATER = (429, 503, 504)
-_PATIENCE, _RETRY_SECONDS = 30.0, 1.0
+_RETRY_STATUSES = (429, 503, 504)
+_RETRY_FOR_SECONDS = 30.0
+_RETRY_SECONDS = 1.0
 
 
 class ListExpired(EtcdmaintError):
@@ -55,7 +57,7 @@ class ApiServerClient:
         except KubeError:
             return ApiServer(self.url, version, None)
         loaded = LoadedPolicy.parse(metrics)
-        # Two processes have not begun in the same hundredth of a second.
+        # The start time identifies the process: two are unlikely to start in the same hundredth of a second.
         return ApiServer(self.url, version, loaded.hash, loaded.started, loaded.framed)
 
     async def cluster_uid(self) -> str:
@@ -72,7 +74,10 @@ class ApiServerClient:
         return known.count if known.hosts else None
 
     async def warnings(self, *, of_all: bool) -> list[str]:
-        """Say which of the counted API servers are down, and for a proof `of_all`, what kubeadm would undo."""
+        """Return warnings of API servers that are down.
+
+        With `of_all`, for a check of all resources, also of the compression flags that kubeadm would set again.
+        """
         try:
             missing = (self._known or await known_servers(self._api)).missing
             flags = await downgrade_warnings(self._api) if of_all else []
@@ -85,23 +90,23 @@ class ApiServerClient:
 
         Raises ListExpired.
         """
-        found = await served_resource(self._api, group, resource)
-        if found is None:
+        served = await served_resource(self._api, group, resource)
+        if served is None:
             return None
         try:
-            return await self._count(found.path(), revision)
+            return await self._count(served.path(), revision)
         except KubeError:
             # A conversion webhook may be down. Objects that were just rewritten need none in this version.
             with suppress(KubeError):
-                crd = await read_definition(self._api, found)
-                if crd and crd.storage != found.version:
-                    return await self._count(replace(found, version=crd.storage).path(), revision)
+                crd = await read_definition(self._api, served)
+                if crd and crd.storage != served.version:
+                    return await self._count(replace(served, version=crd.storage).path(), revision)
             raise
 
     async def has_objects(self, group: str, resource: str) -> bool:
         """Whether any object of this resource exists, in whichever etcd."""
-        found = await served_resource(self._api, group, resource)
-        return found is not None and bool((await self._page(f"{found.path()}?limit=1"))["items"])
+        served = await served_resource(self._api, group, resource)
+        return served is not None and bool((await self._page(f"{served.path()}?limit=1"))["items"])
 
     async def _count(self, path: str, revision: int) -> int:
         query = {"resourceVersion": str(revision), "resourceVersionMatch": "Exact"}
@@ -115,13 +120,13 @@ class ApiServerClient:
 
     async def _page(self, path: str) -> Json:
         """Read a page of a list; try again for some seconds while the API server builds its cache."""
-        deadline = time.monotonic() + _PATIENCE
+        deadline = time.monotonic() + _RETRY_FOR_SECONDS
         while True:
             try:
                 return await self._api.document(path, _METADATA)
             except KubeError as error:
                 if error.status == 410:
                     raise ListExpired("the revision has been compacted away") from None
-                if error.status not in _LATER or time.monotonic() >= deadline:
+                if error.status not in _RETRY_STATUSES or time.monotonic() >= deadline:
                     raise
             await asyncio.sleep(_RETRY_SECONDS)

@@ -1,7 +1,9 @@
 """Has the API server write one object again, unless there is evidence that the write would change it.
 
-A dry run shows what admission changes, and what the conversion to the storage version and back loses. It cannot
-show what a schema removes while the object is read. Only the stored value shows that.
+`compression migrate` uses it for each object. The write is an empty patch, at which the API server stores a
+stale object in its new form. A dry run shows what admission changes, and what the conversion to the storage
+version and back loses. It cannot show what a schema removes while the object is read. Only the stored value
+shows that.
 """
 
 from __future__ import annotations
@@ -72,13 +74,15 @@ class CheckedWrite:
         return self.resource.version
 
     async def _check(self, version: str) -> Document:
-        """Return the object as the write through this version leaves it. Raises WouldChange."""
+        """Try the write as a dry run, and return its result. Raises WouldChange if the object would change."""
         definition = self.definition
         if definition and version != definition.storage:
+            # The write goes through another version. Its effect can only be checked if no webhook converts it.
             is_comparable = self.stored or definition.has_all_fields(version, definition.storage)
             if definition.by_webhook or not is_comparable:
                 raise _unchecked(definition.storage)
-        current, written = await self._get(version), await self._patch(version, dry_run=True)
+        current = await self._get(version)
+        written = await self._patch(version, dry_run=True)
         if definition:
             await self._check_stored_versions(definition, version, written)
             # An object that is stored in an older version gets the defaults of this one with any update.
@@ -90,7 +94,10 @@ class CheckedWrite:
     async def _check_stored_versions(
         self, definition: Definition, version: str, written: Document
     ) -> None:
-        """Compare with the stored value, or else with each version in which the object may be stored."""
+        """Raise WouldChange if the `written` object lacks a stored field.
+
+        It compares with the stored value, or else with each version in which the object may be stored.
+        """
         if self.stored:
             origins = [version_of(self.stored)]
         else:
@@ -114,6 +121,7 @@ class CheckedWrite:
         return obj
 
     async def _patch(self, version: str, *, dry_run: bool = False) -> Document:
+        """Send an empty patch, which fails unless the object still has our revision."""
         ref = ObjectRef(replace(self.resource, version=version), self.at.namespace, self.at.name)
         nothing = {"metadata": {"resourceVersion": str(self.revision)}}
         return await self.api.merge(ref, nothing, dry_run=dry_run)

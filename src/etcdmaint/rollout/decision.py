@@ -14,8 +14,9 @@
 5. An EtcdDefrag gives the free pages back. Only now is etcd's file smaller.
 
 In _decision/, publishing.py has the rules of steps 1 and 2, and migration.py and resource.py the others.
-Nothing here reads or writes. handlers/compression/controller.py calls `decide` and carries out its action,
-until there is none; those of a migration are in migration.py beside it. The commands ask `whose_turn`.
+Nothing here reads or writes. handlers/compression/controller.py calls `decide` with `seen`, the observation of
+one reconcile, and carries out the action. It repeats that until there is none. The actions of a migration are
+in handlers/compression/migration.py. The commands call `whose_turn` to learn whether they have to act.
 """
 
 from __future__ import annotations
@@ -61,7 +62,7 @@ from etcdmaint.rollout.report import NEEDS_A_PERSON, Report, build_report
 
 
 class Decision(NamedTuple):
-    """The next action, and the status to write before it. There is no `report` until all of it is known."""
+    """The next action, and the status to write before it. `report` is None until all its facts are known."""
 
     action: Action | None
     report: Report | None = None
@@ -70,7 +71,11 @@ class Decision(NamedTuple):
 
 
 def decide(seen: Observation) -> Decision:
-    """Return the conditions and the next action. An action that is in `seen.done` has left its result."""
+    """Return the next action, or the status, for a StorageCompressionConfiguration.
+
+    Each step either asks for an action or gives its condition. An action that is in `seen.done` has left its
+    result in `seen`, and is not asked for again.
+    """
     server = strictest_server(seen)
     publication = publish(seen, server)
     if isinstance(publication, Action):
@@ -93,6 +98,7 @@ def decide(seen: Observation) -> Decision:
 
 
 def _left_to_command(status: MigrationStatus, migrated: Condition) -> MigrationStatus:
+    """Return the status of a migration for gateways, which only mirrors the condition Migrated."""
     phase = MigrationPhase.COMPLETE if migrated.status else MigrationPhase.WAITING
     if migrated.reason == REWRITE_NEEDED:
         phase = MigrationPhase.BLOCKED
@@ -100,7 +106,7 @@ def _left_to_command(status: MigrationStatus, migrated: Condition) -> MigrationS
     return changed(unplanned, phase, migrated.reason, migrated.message)
 
 
-# When to look again
+# When to reconcile and audit again
 
 
 def is_under_way(
@@ -111,27 +117,32 @@ def is_under_way(
         return False
     if status.reason in NEEDS_A_PERSON or is_for_gateways(seen):
         return False
-    turn = whose_turn(status, receipt_of(seen.obj))
-    if turn is Turn.WAIT:
-        # No API server is asked for its metrics until one restarts.
+    actor = whose_turn(status, receipt_of(seen.obj))
+    if actor is Turn.WAIT:
+        # Frequent reconciles are cheap here: no API server is asked for its metrics until one restarts.
         return converged.status is False and not seen.fleet.fault
     # Counting what is written reads all keys of the resource, so a large one is counted less often.
-    return turn in (Turn.OPERATOR, Turn.COMPACTOR) and (status.written or 0) < MANY_OBJECTS
+    return actor in (Turn.OPERATOR, Turn.COMPACTOR) and (status.written or 0) < MANY_OBJECTS
 
 
 def outdated_before(seen: Observation, migration: MigrationStatus | None) -> int:
     """Return the revision before which an audit does not show the last rewrite."""
     if migration is None:
         return seen.gateways_changed_at
-    # A command that may be taking every resource would cause an audit for each.
-    rests = migration.reason in NEEDS_A_PERSON - {"NotAllowed", "NotServed"}
-    migrated = migration.migrated_revision if rests or not migration.pending else 0
+    # While resources are pending, only a migration that waits for a person outdates the audit. With these two
+    # reasons, a command may be taking every resource, which would cause an audit for each.
+    waits_for_person = migration.reason in NEEDS_A_PERSON - {"NotAllowed", "NotServed"}
+    migrated = migration.migrated_revision if waits_for_person or not migration.pending else 0
     return max(seen.gateways_changed_at, migrated or 0)
 
 
 def _is_audit_due(seen: Observation, migration: MigrationStatus | None) -> bool:
-    """This goes by the last audit in the status, so a restart audits nothing twice."""
-    spec, last = seen.file.spec, seen.audit
+    """Return whether to count the stored values again.
+
+    It goes by the last audit in the status, so a restart of the operator causes no audit.
+    """
+    spec = seen.file.spec
+    last = seen.audit
     if not (spec and spec.audit.interval and seen.etcd.target and seen.may_audit):
         return False
     if last is None or last.completed_at is None or last.cluster_id != seen.etcd.cluster_id:
@@ -139,7 +150,7 @@ def _is_audit_due(seen: Observation, migration: MigrationStatus | None) -> bool:
     if (last.first_revision or 0) < outdated_before(seen, migration):
         return True
     if last.uncompressed is None and seen.gateways and seen.gateways.compressed:
-        return True  # An earlier release has made it.
+        return True  # An earlier release has made this audit, without the count that gateways need.
     if _is_downgraded(seen):
         return True
     # A time in the future would keep it from auditing for ever.

@@ -1,5 +1,6 @@
 """Asks every API server which compression file it has loaded, and whether that is the wanted one.
 
+The *fleet* is all API servers of the cluster. It has *converged* when each has the policy's file.
 An API server reads the file once, when it starts, and reports its hash at /metrics. Kubernetes does not compare
 the hashes. API servers with different files undo each other's writes, and one older than 1.38 cannot read them.
 """
@@ -28,7 +29,8 @@ from etcdmaint.rollout.policy import can_compress, read_version
 from etcdmaint.rollout.routes import count_probes, read_records
 
 BEHIND_GATEWAY: Final = "BehindGateway"
-# Beside those that the policy names. Each takes seconds where no gateway is in the way.
+# How many resources are probed for a gateway, apart from those that the policy names. Without a gateway, each
+# probe takes seconds.
 _MORE_RESOURCES: Final = 3
 _LABEL: Final = re.compile(r'(\w+)="([^"]*)"')
 _STARTED: Final = re.compile(r"^process_start_time_seconds (\S+)", re.MULTILINE)
@@ -37,10 +39,11 @@ _FRAMES: Final = ("deflate", "stored")
 
 @dataclass(frozen=True, slots=True)
 class LoadedPolicy:
-    """What the metrics of one API server tell about compression.
+    """What the metrics of one API server show about compression.
 
-    `hash` is "" without a file. `started` differs after a restart. Since it started, the API server has read or
-    written frames of the resources in `framed`, and has found that its file selects those in `selected`.
+    `hash` is that of its file, or "" without one. `started` is its start time, which differs after a restart.
+    Since then, it has read or written compressed values of the resources in `framed`, and has found that its
+    file selects those in `selected`.
     """
 
     hash: str = ""
@@ -51,11 +54,13 @@ class LoadedPolicy:
     @classmethod
     def parse(cls, metrics: str) -> LoadedPolicy:
         """Read the page /metrics, with the labels of Kubernetes 1.38."""
-        framed, selected = set[str](), set[str]()
+        framed = set[str]()
+        selected = set[str]()
         for labels in _samples(metrics, "operations_total"):
             is_frame = labels.get("outcome") in _FRAMES
             if is_frame:
                 framed.add(labels["resource"])
+            # Reading a compressed value does not show that the present file selects its resource.
             if not is_frame or labels.get("operation") == "to_storage":
                 selected.add(labels["resource"])
         digest = next((each["hash"] for each in _samples(metrics, "last_config_info")), "")
@@ -187,7 +192,7 @@ def server_rows(fleet: Fleet, policy: Policy) -> tuple[ApiServerRow, ...]:
 
 
 class FleetObserver:
-    """Asks the API servers again when one has restarted or was not ready, and else after `every` seconds."""
+    """Caches the fleet. It asks again if a server has restarted or was not ready, or after `every` seconds."""
 
     def __init__(self, api: KubeApi, clock: Clock, every: float) -> None:
         self._api = api
@@ -199,20 +204,26 @@ class FleetObserver:
         self.fleet = Fleet()
 
     async def refresh(self, *, now: bool = False) -> Fleet:
-        """Ask them if that is due, or `now`, which relies on no watch cache. Raises KubeError."""
+        """Return the fleet, and ask it first if that is due. Raises KubeError.
+
+        With `now`, it always asks, and lists the API servers without the watch cache.
+        """
         known = None
-        # `read_fleet` reports it.
+        # `read_fleet` tries again, and reports a missing right.
         with suppress(Forbidden):
             known = await known_servers(self._api, needs_pods=False, cached=not now)
-        moment, marks = self._clock.monotonic(), known.restart_marks if known else frozenset()
+        moment = self._clock.monotonic()
+        marks = known.restart_marks if known else frozenset()
         if now or self.fleet.fault or marks != self._restart_marks or moment >= self._due:
-            self.fleet, self._behind = await read_fleet(self._api, known), None
+            self.fleet = await read_fleet(self._api, known)
+            self._behind = None
             self._restart_marks, self._due = marks, moment + self._every
         return self.fleet
 
     async def converged(self, cluster: ClusterClient, prefix: str, policy: Policy) -> Condition:
         """The condition Converged, as of the last `refresh`. Raises EtcdError and KubeError."""
         if self._behind is None:
+            # Gateways keep records in etcd. Without any, no API server can be behind one.
             servers = self.fleet.servers if await read_records(cluster, prefix) else ()
             self._behind = [
                 each.address
@@ -230,7 +241,8 @@ class FleetObserver:
         names = sorted(server.loaded.selected)[:_MORE_RESOURCES]
         if has_policy(server, policy):
             names += [named(*each) for each, rule in policy.selected.items() if rule.compresses]
-        api, probes = self._api.at(server.address), partial(count_probes, cluster, prefix)
+        api = self._api.at(server.address)
+        probes = partial(count_probes, cluster, prefix)
         try:
             for name in dict.fromkeys(name for name in names if "*" not in name):
                 # The keys of a built-in resource that is newer than this release are not known.

@@ -34,8 +34,8 @@ _STILL_SET: Final = (
 async def survives_upgrade(api: KubeApi, fleet: Fleet, policy: Policy) -> Condition | None:
     """Return the condition SurvivesUpgrade. Raises KubeError.
 
-    It is None without kubeadm, while the first or the last file is still to be installed, and when compression
-    has ended without leaving a flag behind.
+    It is None without kubeadm, while the API servers have yet to get their first file or to lose their last,
+    and when compression has ended without leaving a flag behind.
     """
     if policy.compresses != bool(fleet.files):
         return None
@@ -45,7 +45,8 @@ async def survives_upgrade(api: KubeApi, fleet: Fleet, policy: Policy) -> Condit
     except MaybeUnreadable as error:
         return Condition(None, "KubeadmConfigUnknown", str(error))
     except Forbidden as error:
-        settings, pods = KubeadmSettings(fault=f"kubeadm-config cannot be read: {error}"), ()
+        settings = KubeadmSettings(fault=f"kubeadm-config cannot be read: {error}")
+        pods = ()
     if settings is None or (settings.fault and not policy.compresses):
         return None
     if settings.fault:
@@ -58,29 +59,30 @@ async def survives_upgrade(api: KubeApi, fleet: Fleet, policy: Policy) -> Condit
     flags = (*ETCD_FLAGS, FILE_FLAG, VERSION_FLAG) if policy.compresses else ETCD_FLAGS
     if change := changed_flags(settings, pods, filter(settings.flags.get, flags)):
         return Condition(False, "FlagsDiffer", change)
-    kept = Condition(True, "InKubeadmConfig", "kubeadm-config has the compression flags")
-    return kept if policy.compresses else None
+    survives = Condition(True, "InKubeadmConfig", "kubeadm-config has the compression flags")
+    return survives if policy.compresses else None
 
 
 async def downgrade_warnings(api: KubeApi) -> list[str]:
     """Name the flags of compression that kubeadm would give to older API servers. Raises KubeError."""
     settings = await read_kubeadm_settings(api) or KubeadmSettings()
-    found = [_STILL_SET if settings.flags.get(FILE_FLAG) else settings.fault]
+    warnings = [_STILL_SET if settings.flags.get(FILE_FLAG) else settings.fault]
     if "1.38" in settings.flags.get(VERSION_FLAG, ""):
-        found.append(
+        warnings.append(
             f"{KUBEADM_CONFIG} still has {VERSION_FLAG}=1.38, with which an older API server does not "
             "start: remove it from apiServer.extraArgs before a downgrade"
         )
-    return list(filter(None, found))
+    return list(filter(None, warnings))
 
 
 def _find_missing(settings: KubeadmSettings, fleet: Fleet) -> Condition | None:
+    """Return the condition that names the flags or the volume that kubeadm-config lacks, or None."""
     needed = [FILE_FLAG]
     versions = (str(server.version.get("gitVersion")) for server in fleet.servers)
     if any(version.startswith(_NEEDS_VERSION_FLAG) for version in versions):
         needed.append(VERSION_FLAG)
     missing = [flag for flag in needed if not settings.flags.get(flag)]
-    # Any other folder may be one that kubeadm mounts by itself.
+    # Only our own folder needs a volume. Any other may be one that kubeadm mounts by itself.
     file = PurePosixPath(settings.flags.get(FILE_FLAG, ""))
     if file.parent.name == VOLUME and not any(map(file.is_relative_to, settings.mount_paths)):
         missing.append(f"a volume for {file.parent}")

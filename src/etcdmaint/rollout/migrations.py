@@ -88,10 +88,10 @@ def waits_for_webhook(obj: Json) -> bool:
 async def unfinished(api: KubeApi, *, ours: bool = False) -> list[str]:
     """Name the StorageVersionMigrations that have not ended: all, or those that the operator created."""
     try:
-        found = await api.list(MIGRATIONS, labels=f"{_LABEL}={FIELD_MANAGER}" if ours else "")
+        migrations = await api.list(MIGRATIONS, labels=f"{_LABEL}={FIELD_MANAGER}" if ours else "")
     except NotFound:
         return []
-    return [obj["metadata"]["name"] for obj in found if succeeded(obj) is None]
+    return [obj["metadata"]["name"] for obj in migrations if succeeded(obj) is None]
 
 
 async def delete_migration(api: KubeApi, name: str) -> None:

@@ -34,7 +34,7 @@ _MUTATORS: Final = tuple(
 
 
 def version_risk(name: str, preferred: str, definition: Definition) -> Condition | None:
-    """Say that the migrator would convert the objects to another version and back; None if it would not."""
+    """Return the risk that the migrator converts the objects to another version and back, or None."""
     if preferred == definition.storage:
         return None
     message = (
@@ -64,6 +64,7 @@ async def admission_risk(api: KubeApi, name: str, resource: Resource) -> Conditi
 
 
 def _rules(mutator: Json) -> list[Json]:
+    """Return the rules of a MutatingAdmissionPolicy, or of all webhooks of a configuration."""
     of_policy = part(mutator, "spec", "matchConstraints").get("resourceRules") or ()
     webhooks = mutator.get("webhooks") or ()
     return [*of_policy, *(rule for webhook in webhooks for rule in webhook.get("rules") or ())]
@@ -80,7 +81,7 @@ def _matches_update(rule: Json, resource: Resource) -> bool:
 
 
 class StoredFieldCheck:
-    """Looks for a stored custom object that a write through the storage version may take a field from.
+    """Looks for a stored custom object that may lose a field when it is written again.
 
     `risk` is the first finding. It names no object and no field, because it goes into a status.
     """
@@ -97,7 +98,9 @@ class StoredFieldCheck:
                 self.risk = Condition(False, MAY_LOSE_FIELDS, message)
 
     def _describe_risk(self, entry: KeyValue) -> str:
-        definition, name = self._definition, self._name
+        """Return why this value may lose a field, or ""."""
+        definition = self._definition
+        name = self._name
         plaintext = examine(entry.value, entry.key)[1]
         decoded = decoding.decode(plaintext) if plaintext else None
         if decoded is None:

@@ -1,4 +1,9 @@
-"""What one reconcile knows of a StorageCompressionConfiguration. `decision.decide` reads nothing else."""
+"""Defines what one reconcile knows of a StorageCompressionConfiguration. `decision.decide` reads nothing else.
+
+The controller in handlers/compression builds an `Observation`. Each action that `decide` asks for returns a
+copy with more fields filled. A *frame* is a compressed value, and a *gateway* is a proxy that writes frames for
+API servers before Kubernetes 1.38.
+"""
 
 from __future__ import annotations
 
@@ -38,8 +43,8 @@ NOT_READ = PolicyFile(NOT_ASKED)
 class EtcdIdentity:
     """The etcd that spec.clusterRef leads to.
 
-    `unproven` says why it may be another API server's. While a `fault` keeps it from being asked, `cluster_id`,
-    `unproven` and `by_fallback` are its last answers.
+    `unproven` says why it may not be this API server's own etcd, or is "". While a `fault` keeps it from being
+    asked, `cluster_id`, `unproven` and `by_fallback` keep their last values.
     """
 
     target: Target | None = None
@@ -79,11 +84,11 @@ class Observation:
     """What has replaced a published file with which no API server starts."""
 
     wrote_gateway_policy: bool = False
-    """Whether this process may have. The status can be behind."""
+    """Whether this process may have written the gateways' policy. The status may not show that yet."""
     gateways: GatewaysStatus | None = None
     gateways_converged: Condition | None = None
     gateway_keys: GatewayKeys | None = None
-    """From before this reconcile's actions; None if they could not be read."""
+    """The gateways' keys in etcd, from before this reconcile's actions. None if they could not be read."""
 
     may_have_frames: tuple[str, ...] = ()
     """The resources to look into, if an API server may be unable to read frames."""
@@ -92,11 +97,13 @@ class Observation:
     readable: Condition | None = None
 
     fleet: Fleet | None = None
-    """None unless the API servers can compress, or a migration is asked for."""
+    """All API servers, with their files. None unless they can compress, or a migration is asked for."""
     converged: Condition | None = None
     survives_upgrade: Condition | None = None
     fits: Condition | None = None
+    """Whether etcd has room for the values that this policy stores uncompressed."""
     fits_expired: bool = False
+    """Whether `fits` has to be measured again."""
 
     may_create_migrations: bool = False
     stuck_seconds: float = 900.0
@@ -104,16 +111,16 @@ class Observation:
     confirmed: bool = False
     """Whether the spec was still current, and loaded by all API servers, when they were asked again."""
     revision: int = 0
-    """Of etcd: before the scan for `plan`, and otherwise after all that was read."""
+    """etcd's revision: before the scan for `plan`, and otherwise after all that was read."""
     plan: tuple[ResourcePlan, ...] = ()
     served: frozenset[str] = frozenset()
-    """Those resources of the plan, or that next one, which the API server serves."""
+    """The resources that the API server serves, among those of the plan or the next pending one."""
     migrations: Mapping[str, Json] | None = None
     """All StorageVersionMigrations by name. None where the kind is not served."""
     size: ResourcePlan | None = None
-    """Of the next resource, perhaps from an earlier reconcile. None after a scan: nothing is left to write."""
+    """The size of the next resource, perhaps from an earlier reconcile. After a scan, None means it is done."""
     candidates: tuple[ResourcePlan, ...] = ()
-    """The small resources that follow it, and that a StorageVersionMigration would not change."""
+    """The small resources that follow the next one, and that a StorageVersionMigration would not change."""
     usage: QuotaUsage | None = None
     risk: Condition | None = None
     """Why a StorageVersionMigration could change objects of the next resource."""
@@ -135,13 +142,13 @@ class Observation:
 
     @property
     def spec(self) -> StorageCompressionSpec:
-        """For an action that is only chosen for a spec that could be read."""
+        """The spec. Only for actions that are chosen for a spec that could be read."""
         assert self.file.spec is not None
         return self.file.spec
 
     @property
     def target(self) -> Target:
-        """For an action that is only chosen while etcd answers."""
+        """How to reach etcd. Only for actions that are chosen while etcd answers."""
         assert self.etcd.target is not None
         return self.etcd.target
 
@@ -153,17 +160,17 @@ class Observation:
 
     @property
     def config_map_name(self) -> str:
-        """At most 253 characters: the CRD bounds the object's own name."""
+        """The ConfigMap's name. It has at most 253 characters, because the CRD limits the object's own name."""
         return f"{self.ref.name}-storage-compression"
 
 
 def receipt_of(obj: Mapping[str, Any]) -> str | None:
-    """Return what the command line has last told the operator."""
+    """Return the annotation by which `etcdmaint compression migrate` has last reported its work, or None."""
     return (obj["metadata"].get("annotations") or {}).get(MIGRATED_ANNOTATION)
 
 
 def pause_of(obj: Json, target: Target | None) -> str | None:
-    """Say who has paused the migration: the object or its cluster."""
+    """Return why the migration is paused, by the object or by its cluster, or None."""
     if is_paused(obj["metadata"].get("annotations")):
         return "the object has the annotation etcdmaint.io/paused"
     return target.paused if target else None

@@ -1,4 +1,7 @@
-"""Finds the values whose stored form may disagree with a compression policy, and the room that they need.
+"""Finds the stored values that a migration has to write again for a compression policy, and their sizes.
+
+A value is *stale* if it is a compressed *frame* where the policy wants none, or the other way round. The
+operator and `compression migrate` pass a scan of etcd to a `MigrationPlan`.
 
 The frame is inside the ciphertext. Without the keys, neither the form of an encrypted value nor its
 uncompressed size is known, so the plan counts the largest size that the value can have.
@@ -41,12 +44,12 @@ def group_and_plural(name: str) -> tuple[str, str]:
 
 
 def unchanged(min_sizes: Mapping[str, int], policy: Policy) -> dict[str, int]:
-    """Keep the resources that this policy compresses from the same size on."""
+    """Return those of the `min_sizes`, by resource, that this policy still compresses from the same size on."""
     rules = {name: policy.rule_for(*group_and_plural(name)) for name in min_sizes}
     return {
-        n: size
-        for n, size in min_sizes.items()
-        if rules[n].compresses and rules[n].min_size == size
+        resource: size
+        for resource, size in min_sizes.items()
+        if rules[resource].compresses and rules[resource].min_size == size
     }
 
 
@@ -92,11 +95,13 @@ class ResourcePlan:
 
 
 class MigrationPlan:
-    """Compares stored values with a policy. One thread at a time may add.
+    """Compares stored values with a policy, and counts them in one row for each resource.
 
-    `framed` names the resources whose encrypted values may hold frames. Those of the `settled` resources, and
-    those written after the revision `since`, follow the policy. With `keep`, rows list their `pending` values.
-    What was `selected`, and is not by this policy, may hold frames too.
+    The other arguments say what to assume of encrypted values that cannot be read. They may be frames if their
+    resource is in `framed`, or was `selected` earlier and is not now. They follow the policy if their resource
+    is `settled`, or if they were written after the revision `since`.
+
+    With `keep`, rows list their `pending` values. Only one thread at a time may call `add`.
     """
 
     def __init__(
@@ -111,12 +116,12 @@ class MigrationPlan:
         keep: bool = False,
         selected: Selected | None = None,
     ) -> None:
-        def make(name: str, found: tuple[str, str] | None) -> ResourcePlan:
-            if found is None or found in INTERNAL:
+        def make(name: str, resource: tuple[str, str] | None) -> ResourcePlan:
+            if resource is None or resource in INTERNAL:
                 return ResourcePlan(name, None)
-            rule = policy.rule_for(*found)
+            rule = policy.rule_for(*resource)
             stopped = not rule.compresses and name != EVENTS and is_selected(selected, name)
-            return ResourcePlan(name, rule, decrypt_for(*found), stopped or name in framed)
+            return ResourcePlan(name, rule, decrypt_for(*resource), stopped or name in framed)
 
         self._keyspace = keyspace
         self._table = ResourceTable(keyspace, make)
@@ -133,8 +138,8 @@ class MigrationPlan:
     @property
     def rows(self) -> list[ResourcePlan]:
         """The resources that may disagree with the policy. Those that shrink come first: they make room."""
-        found = [row for row in self._table.rows.values() if row.stale or row.unread]
-        return sorted(found, key=lambda row: (row.growth, row.then.bytes, row.name))
+        stale_rows = [row for row in self._table.rows.values() if row.stale or row.unread]
+        return sorted(stale_rows, key=lambda row: (row.growth, row.then.bytes, row.name))
 
     def add(self, entries: Iterable[KeyValue]) -> None:
         """Count these values. Raises KmsUnavailable."""
@@ -150,7 +155,7 @@ class MigrationPlan:
                 row.pending.append(PendingValue(kv.mod_revision, kv.key, size))
 
     def _migrated_size(self, row: ResourcePlan, rule: CompressionRule, kv: KeyValue) -> int | None:
-        """Count a value that may be stale, and return its size afterwards; None for any other."""
+        """Count a value that may be stale, and return its size after the migration. None for any other."""
         form, plaintext, _ = examine(kv.value, kv.key, row.decrypt)
         size = len(kv.value)
         if plaintext is not None:
@@ -159,7 +164,9 @@ class MigrationPlan:
                 return None
             row.stale += 1
             if is_frame:
-                row.may_grow, row.stale_frame = True, kv.key
+                row.may_grow = True
+                row.stale_frame = kv.key
+            # Encryption's envelope stays. Only what is inside it changes its size.
             inner = row.decrypt(kv.value, kv.key)[0] if row.decrypt and form.provider else kv.value
             return (
                 size

@@ -1,7 +1,7 @@
-"""A StorageCompressionConfiguration as the file that API servers load, and whether they may load it.
+"""Renders a StorageCompressionConfiguration as the file that API servers load, and checks that they can. Pure.
 
-Pure. A published file may stop every API server that loads it, so what is not known of their release
-counts against it (R116 to R119).
+An API server does not start with a file that its release does not understand. So a file is published in its
+ConfigMap only if the release is known to be new enough (R116 to R119).
 """
 
 from __future__ import annotations
@@ -34,7 +34,7 @@ FIRST_WITH_REWRITE: Final[Release] = (1, 39)
 
 FILE_NAME: Final = "storage-compression.yaml"
 SECRETS_SELECTED: Final = "SecretsSelected"
-"""The reason of Valid where the warning of R121 is due."""
+"""The reason of Valid, with a warning, if the policy compresses Secrets (R121)."""
 UNKNOWN_RESOURCE: Final = "UnknownResource"
 """The reason of Valid where the only warnings are of names that select nothing."""
 
@@ -43,9 +43,9 @@ _RELEASE = re.compile(r"v?([0-9]{1,4})\.([0-9]{1,4})", re.ASCII)
 
 @dataclass(frozen=True, slots=True)
 class PolicyFile:
-    """What an object says. `valid` is its condition; where it does not hold there is no file.
+    """An object's policy, with its file in `data`. Unless the condition `valid` is True, there is no file.
 
-    `spec` is None where not even the types of its fields are right.
+    `spec` is None if not even the types of its fields are right.
     """
 
     valid: Condition
@@ -56,7 +56,7 @@ class PolicyFile:
 
 
 def read_policy(obj: Mapping[str, Any]) -> PolicyFile:
-    """Read an object, whatever was stored under that name; every fault is told with its path."""
+    """Validate an object and render its file. It never raises: `valid` names each fault with its path."""
     try:
         spec = StorageCompressionConfiguration.parse(obj).spec
     except InvalidInput as error:
@@ -71,12 +71,12 @@ def render_policy(spec: StorageCompressionSpec) -> PolicyFile:
         for entry in spec.resources
     ]
     # Whether a release may load the file is asked later, and of that release.
-    policy, found = judge(
+    policy, errors = judge(
         render_draft(entries), stage=spec.stage, min_compatibility_version=ANY_RELEASE
     )
-    if found:
+    if errors:
         # The lines are those of the rendered file; the paths are the object's.
-        faults = [f"spec.{each.field or 'resources'}: {each.fault}" for each in found]
+        faults = [f"spec.{each.field or 'resources'}: {each.fault}" for each in errors]
         count = f"{len(faults)} faults: " if len(faults) > 1 else ""
         return PolicyFile(Condition(False, InvalidInput.reason, count + "; ".join(faults)), spec)
     if policy.warnings:
@@ -91,17 +91,17 @@ def render_policy(spec: StorageCompressionSpec) -> PolicyFile:
 
 
 def read_version(answer: Mapping[str, Any]) -> ApiServerStatus | None:
-    """What an API server says of itself at /version; None where that names no release.
+    """Parse an API server's answer to /version. Return None if it names no release.
 
-    Only recent releases tell which one they emulate, and their minimum compatibility version.
+    Only recent releases report which one they emulate, and their minimum compatibility version.
     """
     version = answer.get("gitVersion")
     if not isinstance(version, str) or not _RELEASE.match(version):
         return None
 
     def release(name: str) -> str | None:
-        told = f"{answer.get(f'{name}Major')}.{answer.get(f'{name}Minor')}"
-        return told if _RELEASE.fullmatch(told) else None
+        dotted = f"{answer.get(f'{name}Major')}.{answer.get(f'{name}Minor')}"
+        return dotted if _RELEASE.fullmatch(dotted) else None
 
     return ApiServerStatus(
         version=version,
@@ -119,24 +119,24 @@ def _release(text: str | None) -> Release:
     return (int(match[1]), int(match[2])) if match else (0, 0)
 
 
-def _known(server: ApiServerStatus) -> Release:
-    """The release whose fields it may be trusted to know."""
+def _effective_release(server: ApiServerStatus) -> Release:
+    """Return the older of the release that an API server runs and the one that it emulates."""
     return min(_release(server.version), _release(server.emulation or server.version))
 
 
-def _told(server: ApiServerStatus) -> str:
-    """For people; the release is only worth a word where it is another one than the program's."""
-    told = f"the API server that answered is {server.version}"
+def _describe_server(server: ApiServerStatus) -> str:
+    """Describe an API server's release for a message. The emulated one is named only if it differs."""
+    text = f"the API server that answered is {server.version}"
     if server.emulation and _release(server.emulation) != _release(server.version):
-        told += f" (emulating {server.emulation})"
+        text += f" (emulating {server.emulation})"
     if server.min_compatibility:
-        told += f", minimum compatibility version {server.min_compatibility}"
-    return told
+        text += f", minimum compatibility version {server.min_compatibility}"
+    return text
 
 
 def can_compress(server: ApiServerStatus) -> bool:
     """Whether the release that an API server runs, or emulates, has compression."""
-    return _known(server) >= FIRST_WITH_POLICY
+    return _effective_release(server) >= FIRST_WITH_POLICY
 
 
 def unreleased_field(spec: StorageCompressionSpec) -> Condition | None:
@@ -161,8 +161,8 @@ def load_refusal(
     if refusal := unreleased_field(spec):
         return refusal
     algorithms = [CompressionAlgorithm(entry.algorithm) for entry in spec.resources]
-    compresses = next((i for i, each in enumerate(algorithms) if each in FIRST_READER), None)
-    if compresses is None:
+    compressing_index = next((i for i, each in enumerate(algorithms) if each in FIRST_READER), None)
+    if compressing_index is None:
         return None
     if isinstance(server, Condition):
         message = (
@@ -170,15 +170,19 @@ def load_refusal(
             f"use this etcd is not known: {server.message}"
         )
         return Condition(None, server.reason, message)
-    refused = f"{_told(server)}; it would not start with this file: "
+    refused = f"{_describe_server(server)}; it would not start with this file: "
     others = " Behind a load balancer other replicas may differ"
-    reader = FIRST_READER[algorithms[compresses]]
-    # It can never be newer than what is emulated (R118).
-    oldest = _release(server.min_compatibility) if server.min_compatibility else _known(server)
-    if oldest < reader:
-        first = _dotted(reader)
+    first_reader = FIRST_READER[algorithms[compressing_index]]
+    # An unreported minimum compatibility version cannot be newer than the emulated release (R118).
+    oldest = (
+        _release(server.min_compatibility)
+        if server.min_compatibility
+        else _effective_release(server)
+    )
+    if oldest < first_reader:
+        first = _dotted(first_reader)
         why = (
-            f"spec.resources[{compresses}].algorithm compresses, which needs a minimum compatibility "
+            f"spec.resources[{compressing_index}].algorithm compresses, which needs a minimum compatibility "
             f"version of {first} or newer (release {first} with --min-compatibility-version={first}; "
             "the default of a later one will do)."
         )
@@ -186,7 +190,9 @@ def load_refusal(
             why += f" Before {first}, a gateway can compress instead."
         return Condition(False, "MinCompatibilityTooLow", refused + why + others)
     if not server.min_compatibility:
-        message = f"{_told(server)}, and does not report its minimum compatibility version"
+        message = (
+            f"{_describe_server(server)}, and does not report its minimum compatibility version"
+        )
         return Condition(None, "VersionUnknown", message)
     return None
 
@@ -195,8 +201,8 @@ def published(name: str, server: ApiServerStatus | Condition) -> Condition:
     """The condition Published of a ConfigMap that has the file, with what is known of who may load it."""
     message = f"ConfigMap {name} has the file"
     if isinstance(server, ApiServerStatus):
-        message += f"; {_told(server)}, "
-        if _known(server) < FIRST_WITH_POLICY:
+        message += f"; {_describe_server(server)}, "
+        if _effective_release(server) < FIRST_WITH_POLICY:
             first = _dotted(FIRST_WITH_POLICY)
             message += f"and cannot load it: KEP-6264 begins with release {first}"
         else:
@@ -212,9 +218,10 @@ def is_owned(found: Json, owner: ObjectRef) -> bool:
 
 
 def corrected(found: Json) -> PolicyFile | None:
-    """Return the replacement for a published file with which no API server starts; None for a good one.
+    """Return the replacement for a ConfigMap's file with which no API server starts, or None for a good one.
 
-    It has the same meaning. Where Kubernetes cannot express that, it is empty, and the file is withdrawn.
+    The replacement has the same meaning. Where Kubernetes cannot express that, it is empty, and the file is
+    withdrawn.
     """
     data = (found.get("data") or {}).get(FILE_NAME, "").encode()
     try:
@@ -227,7 +234,7 @@ def corrected(found: Json) -> PolicyFile | None:
 
 
 def config_map(name: str, owner: ObjectRef, file: PolicyFile, found: Json | None) -> Json:
-    """The ConfigMap as it should be, with whatever others have added to its metadata.
+    """Return the ConfigMap as it should be. `found` is the existing one, whose other metadata stays.
 
     The garbage collector deletes it with its owner.
     """

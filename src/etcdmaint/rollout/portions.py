@@ -1,6 +1,8 @@
-"""Decides whether etcd has room for a migration, and migrates in portions where it has too little.
+"""Decides whether etcd has room for the values that a policy stores uncompressed again.
 
-A migration writes each value before a compaction frees the old one, so etcd grows first, in both directions.
+`fits` makes the condition Fits. `migrate_in_portions` is the library's way to write values where there is too
+little room to write all at once. A migration writes each value before a compaction frees the old one, so etcd
+grows first, whether it compresses or decompresses.
 """
 
 from __future__ import annotations
@@ -22,7 +24,7 @@ FITS: Final = Condition(True, "Fits", "etcd has room for the current objects und
 
 
 def fits(rows: Sequence[ResourcePlan], usage: QuotaUsage) -> Condition:
-    """Say whether etcd has room for the frames that a policy stores uncompressed. The message has no size."""
+    """Return whether etcd has room for the resources that grow under a policy. The message names no size."""
     growing = [row for row in rows if row.growth]
     if growing and file_room(usage) < 0 and headroom(usage) > 0:
         message = (
@@ -32,6 +34,7 @@ def fits(rows: Sequence[ResourcePlan], usage: QuotaUsage) -> Condition:
         return Condition(False, "NoRoom", message)
     if not growing or can_hold(usage, sum(row.growth for row in growing)):
         return FITS
+    # If the resources whose growth is known do not fit by themselves, the answer is certain.
     known = [row for row in growing if not row.growth_unknown]
     if known and not can_hold(usage, sum(row.growth for row in known)):
         message = (

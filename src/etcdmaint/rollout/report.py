@@ -1,4 +1,8 @@
-"""Turns what was observed and decided into the status of a StorageCompressionConfiguration."""
+"""Builds the status of a StorageCompressionConfiguration from what was observed and decided. Pure.
+
+`decision.decide` calls `build_report` with `seen`, the observation of one reconcile. An *audit* is the
+operator's regular count of the stored values by their form.
+"""
 
 from __future__ import annotations
 
@@ -50,7 +54,8 @@ NEEDS_A_PERSON: Final = frozenset(
 )
 """Reasons of a migration that are worth a warning."""
 
-_MOST_NAMED: Final = 5
+_MAX_NAMED: Final = 5
+# The conditions that rest on an audit, each with the status that means all is well.
 _GOOD_NEWS: Final = {
     CompressionCondition.AUDITED: True,
     CompressionCondition.DAMAGED: False,
@@ -77,8 +82,12 @@ def build_report(
     migration: MigrationStatus | None,
 ) -> Report:
     """Build the status. `gateways` and `converged` are Converged of the gateways and of the API servers."""
-    file, etcd, fleet, audit = seen.file, seen.etcd, seen.fleet, seen.audit
+    file = seen.file
+    etcd = seen.etcd
+    fleet = seen.fleet
+    audit = seen.audit
     has_etcd = file.spec is not None and file.spec.cluster_ref is not None
+    # An audit of another etcd says nothing about this one.
     if not has_etcd or (audit and etcd.cluster_id not in (None, audit.cluster_id)):
         audit = None
     rollout = rollout_conditions(seen, converged, migration)
@@ -117,14 +126,17 @@ def build_report(
         api_servers=server_rows(fleet, file.policy) if fleet else None,
         migration=migration,
     )
-    # Ready repeats another condition.
-    silent = (CompressionCondition.READY, CompressionCondition.PUBLISHED if gateways else None)
+    # Ready only repeats another condition, and gateways do not need Published. Neither is worth an Event then.
+    without_event = (
+        CompressionCondition.READY,
+        CompressionCondition.PUBLISHED if gateways else None,
+    )
     warnings = (kind for kind, each in conditions.items() if is_warning(kind, each))
-    return Report(status, conditions, tuple(kind for kind in warnings if kind not in silent))
+    return Report(status, conditions, tuple(kind for kind in warnings if kind not in without_event))
 
 
 def _readable(seen: Observation) -> Condition | None:
-    """The condition Readable. What was found stands while etcd cannot be asked."""
+    """Return the condition Readable. While etcd cannot be asked, the last one stays, as False or Unknown."""
     last = find_condition(seen.stored.conditions, CompressionCondition.READABLE)
     if last and seen.etcd.fault:
         status = False if last.get("status") == "False" else None
@@ -135,7 +147,7 @@ def _readable(seen: Observation) -> Condition | None:
 def _overdue(
     seen: Observation, audit: AuditStatus | None, conditions: dict[CompressionCondition, Condition]
 ) -> dict[CompressionCondition, Condition]:
-    """Take back the good news of an audit once the next one is a day late. Bad news stands."""
+    """Return as Unknown the good conditions of an audit whose successor is a day late. Bad ones stay."""
     interval = seen.file.spec.audit.interval if seen.file.spec else 0
     if not (audit and audit.completed_at):
         return {}
@@ -153,8 +165,9 @@ def _overdue(
 def rollout_conditions(
     seen: Observation, converged: Condition | None, migration: MigrationStatus | None
 ) -> dict[CompressionCondition, Condition]:
-    """The conditions about API servers that compress. Gateways report Converged until those take over."""
-    spec, conditions = seen.file.spec, {}
+    """Return the conditions about API servers that compress. Gateways give Converged until those take over."""
+    spec = seen.file.spec
+    conditions = {}
     if seen.survives_upgrade:
         conditions[CompressionCondition.SURVIVES_UPGRADE] = seen.survives_upgrade
     if spec is None or converged is None:
@@ -181,6 +194,7 @@ def is_warning(kind: CompressionCondition, said: Condition) -> bool:
         return not said.status
     if said.reason in (SECRETS_SELECTED, UNKNOWN_RESOURCE):
         return True
+    # Damaged is bad if True. All others are bad if False.
     return said.status is (kind is CompressionCondition.DAMAGED)
 
 
@@ -190,43 +204,43 @@ def audited(
     failure: EtcdmaintError | None,
     unproven: str,
 ) -> Condition:
-    """The condition Audited: whether what is stored was counted, and how far the count is exact.
+    """Return the condition Audited: whether the stored values were counted, and whether the count is exact.
 
-    `failure` is what keeps it from being counted, `unproven` why the etcd may be another API server's.
+    `failure` is what keeps them from being counted. `unproven` says why the etcd may be another API server's.
     """
     if spec is None or spec.cluster_ref is None:
         return Condition(None, "NoClusterRef", "spec.clusterRef is left out: nothing is counted")
-    kept = ""
+    old_count = ""
     if audit is not None and audit.completed_at is not None:
-        kept = f"; the count of {format_time(audit.completed_at)} is kept"
+        old_count = f"; the count of {format_time(audit.completed_at)} is kept"
     if not spec.audit.interval:
-        return Condition(None, "AuditOff", f"spec.audit.interval is 0{kept}")
+        return Condition(None, "AuditOff", f"spec.audit.interval is 0{old_count}")
     if failure is not None:
-        return Condition(False, failure.reason, f"{failure}{kept}")
+        return Condition(False, failure.reason, f"{failure}{old_count}")
     if audit is None:
         return Condition(None, "AuditPending", "nothing has been counted yet")
-    whose = f". Another API server may use this etcd: {unproven}" if unproven else ""
+    caveat = f". Another API server may use this etcd: {unproven}" if unproven else ""
     if audit.consistent:
-        message = f"{audit.values} values at revision {audit.last_revision}{whose}"
+        message = f"{audit.values} values at revision {audit.last_revision}{caveat}"
         return Condition(True, "Consistent", message)
     return Condition(
         True,
         "SeveralRevisions",
         f"{audit.values} values, read at revisions {audit.first_revision} to {audit.last_revision}, since "
-        f"older ones were compacted away meanwhile: the counts are not exact{whose}",
+        f"older ones were compacted away meanwhile: the counts are not exact{caveat}",
     )
 
 
 def reversible(audit: AuditStatus, framed: Collection[str] = ()) -> Condition:
-    """The condition Reversible: whether etcd has room to store everything as it was.
+    """Return the condition Reversible: whether etcd has room to store everything uncompressed.
 
     `framed` names the resources that API servers have compressed.
     """
-    hidden = [
+    encrypted = [
         r.resource for r in audit.resources if r.resource in framed and "encrypted" in r.forms
     ]
-    if audit.reversible and hidden:
-        message = f"{format_list(hidden)} are encrypted: their uncompressed size is not known"
+    if audit.reversible and encrypted:
+        message = f"{format_list(encrypted)} are encrypted: their uncompressed size is not known"
         return Condition(None, "SizeUnknown", message)
     if audit.reversible:
         return Condition(True, "Fits", "etcd has room to store everything uncompressed")
@@ -238,17 +252,17 @@ def reversible(audit: AuditStatus, framed: Collection[str] = ()) -> Condition:
 
 
 def damaged(audit: AuditStatus | None) -> Condition:
-    """The condition Damaged: how many values of which resource, without a key."""
+    """Return the condition Damaged. Its message counts the values by resource, and names no key."""
     if audit is None:
         return Condition(None, "NotAudited", "nothing has been counted yet")
     if not audit.damaged:
         message = f"none of {audit.values} values is damaged; encrypted values were not decrypted"
         return Condition(False, "NoneFound", message)
-    hurt = [f"{row.resource} {row.damaged}" for row in audit.resources if row.damaged]
-    more = f" and {len(hurt) - _MOST_NAMED} more" if len(hurt) > _MOST_NAMED else ""
+    counts = [f"{row.resource} {row.damaged}" for row in audit.resources if row.damaged]
+    more = f" and {len(counts) - _MAX_NAMED} more" if len(counts) > _MAX_NAMED else ""
     return Condition(
         True,
         "DamagedValues",
-        f"{audit.damaged} of {audit.values} values cannot be read ({', '.join(hurt[:_MOST_NAMED])}{more}): "
+        f"{audit.damaged} of {audit.values} values cannot be read ({', '.join(counts[:_MAX_NAMED])}{more}): "
         "`etcdmaint storage scan` names their keys",
     )

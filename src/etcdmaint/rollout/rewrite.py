@@ -1,7 +1,10 @@
-"""Writes stored values again, compressed or as API servers wrote them.
+"""Writes stored values again directly in etcd, compressed or as API servers wrote them.
 
-A value is written only if no client has changed it since it was read. So a rewrite can run beside API servers,
-and be interrupted at any time. For compressed values, etcd also checks that the policy has not changed.
+`storage rewrite` and the `gateway` commands use it. A compressed value is a *frame*, and any other is *bare*.
+`RewritePass.scan` finds the values that miss a `Goal`, and `Rewriter.write` writes them in batches.
+
+A value is written only if no client has changed it since it was read. So a rewrite can run while API servers
+do, and be interrupted at any time. For compressed values, etcd also checks that the policy has not changed.
 """
 
 from __future__ import annotations
@@ -48,10 +51,10 @@ AT_ONCE: Final = 16
 FULL: Final = 0.7
 """Not used. Earlier releases compacted from this share of the quota on."""
 ROOM: Final = float(HEADROOM_LIMIT)
-"""Of the quota: so much may be in use when everything is stored as it was."""
+"""The share of the quota that may be in use when everything is stored uncompressed."""
 
 _RESTART_SECONDS: Final = 120.0
-_MOST_NAMED: Final = 20
+_MAX_NAMED: Final = 20
 _GROUP_BYTES: Final = 1 << 20
 
 
@@ -65,9 +68,9 @@ class UnopenedKey:
 
 @dataclass(slots=True)
 class RewriteReport:
-    """How many values were written, were changed by other clients meanwhile, and cannot be read.
+    """How many values were `written`, were `changed` by other clients meanwhile, and are `damaged`.
 
-    `unreadable` names the first of the latter. `unopened` counts encrypted values that could not be
+    `unreadable` has the first keys of the damaged ones. `unopened` counts encrypted values that could not be
     decrypted, or not encrypted again, and `unopened_keys` has the first of them with the reason.
     """
 
@@ -81,10 +84,11 @@ class RewriteReport:
 
 @dataclass(frozen=True, slots=True)
 class Goal:
-    """The form to bring values into: bare, or framed for the resources in `compress`.
+    """The form to bring values into: bare without `transformers`, else framed for the resources in `compress`.
 
-    `condition` is what etcd has to find besides, at the revision of the policy. `chain_for` gives the
-    encryption of an etcd key. Without it encrypted values are skipped, as gateways skip them.
+    `condition` is a comparison that each write also requires: that the gateways' policy is unchanged.
+    `chain_for` returns the encryption of an etcd key. Without it, encrypted values are skipped, as gateways
+    skip them.
     """
 
     transformers: Transformers | None = None
@@ -93,7 +97,7 @@ class Goal:
     chain_for: Callable[[bytes], ResourceChain] | None = None
 
     def form_of(self, kv: KeyValue) -> bytes | None:
-        """What to store in place of this value, None for the same. Raises FrameError and EncryptionError."""
+        """Return the value to store instead, or None if it can stay. Raises FrameError and EncryptionError."""
         if self.transformers is None:
             if self.chain_for and kv.value.startswith(ENCRYPTED_MAGIC):
                 return unframe_encrypted(kv.value, kv.key, self.chain_for(kv.key))
@@ -116,9 +120,9 @@ class RewritePass:
     @classmethod
     async def scan(cls, scanner: Scanner, progress: ScanProgress, goal: Goal) -> RewritePass:
         """Read all that is left of `progress`, and keep keys and sizes. Raises as `Rewriter.run`."""
-        found = cls(progress, goal, Worklist(progress.left))
-        await scanner.feed(progress, found._take)
-        return found
+        rewrite_pass = cls(progress, goal, Worklist(progress.left))
+        await scanner.feed(progress, rewrite_pass._take)
+        return rewrite_pass
 
     def _take(self, entries: Iterable[KeyValue]) -> None:
         entries = list(entries)
@@ -132,9 +136,9 @@ class _PolicyChanged(Exception):
 
 
 class Rewriter:
-    """Rewrites what a scanner reads; the scanner's rate is that of the whole.
+    """Rewrites the values that a scanner reads. Reads and writes share the scanner's rate limit.
 
-    `quota`, in bytes, is for members that do not tell theirs. `compact` returns once old revisions are gone.
+    `quota`, in bytes, is for members that do not report theirs. `compact` returns once old revisions are gone.
     """
 
     most_in_portion = 1000
@@ -162,15 +166,15 @@ class Rewriter:
         """Rewrite all that is left of `progress`. Raises EtcdError, ClusterNotHealthy and KmsUnavailable."""
         position = progress.position
         try:
-            found = await RewritePass.scan(self._scanner, progress, goal)
-            await self.write(found, RoomMaker(self._compact, feed=self._scanner.feed))
+            rewrite_pass = await RewritePass.scan(self._scanner, progress, goal)
+            await self.write(rewrite_pass, RoomMaker(self._compact, feed=self._scanner.feed))
         except BaseException:
             # Values are not written in the order of their keys, so any of them may be left.
             progress.position = position
             progress.finished = False
             progress.revisions.clear()
             raise
-        return found.report
+        return rewrite_pass.report
 
     async def write(self, found: RewritePass, maker: RoomMaker) -> None:
         """Read each value of a pass again, and write it. Raises as `run`."""
@@ -215,9 +219,10 @@ class Rewriter:
     async def _send_until_answered(
         self, found: RewritePass, values: Sequence[PendingValue]
     ) -> set[bytes]:
-        """Write these values, through a change of leader too.
+        """Write these values, and try other members after a transient error, such as a change of leader.
 
-        What was written and not answered is not the same any more: it counts as changed.
+        A value whose write got no answer may have a new revision at the next attempt. It then counts as
+        changed.
         """
         failures = 0
         while True:
@@ -238,6 +243,10 @@ class Rewriter:
     async def _read_and_write(
         self, member: MemberClient, found: RewritePass, values: Sequence[PendingValue]
     ) -> set[bytes]:
+        """Read these values again, and convert and write the unchanged ones.
+
+        Return the keys of the unchanged ones that were not converted. Raises _PolicyChanged.
+        """
         conditions = [found.goal.condition] if found.goal.condition else []
         revisions = {value.key: value.revision for value in values}
         answer = await member.txn(conditions, [RangeOp(key) for key in revisions])
@@ -258,6 +267,7 @@ class Rewriter:
     async def _write(
         self, member: MemberClient, found: RewritePass, kv: KeyValue, value: bytes
     ) -> None:
+        """Write one value with its lease, unless it or the policy has changed, and count the outcome."""
         compare = [Compare.mod_revision(kv.key, kv.mod_revision)]
         if found.goal.condition is not None:
             compare.append(found.goal.condition)
@@ -293,12 +303,12 @@ def _convert(entries: Iterable[KeyValue], found: RewritePass) -> Iterator[tuple[
             value = found.goal.form_of(kv)
         except FrameError:
             report.damaged += 1
-            if len(report.unreadable) < _MOST_NAMED:
+            if len(report.unreadable) < _MAX_NAMED:
                 report.unreadable.append(shown(kv.key))
             continue
         except (EncryptionKeyMissing, DecryptionFailed) as error:
             report.unopened += 1
-            if len(report.unopened_keys) < _MOST_NAMED:
+            if len(report.unopened_keys) < _MAX_NAMED:
                 report.unopened_keys.append(UnopenedKey(shown(kv.key), str(error)))
             continue
         if value is not None:

@@ -1,4 +1,9 @@
-"""Checks by which way API servers read each resource, and remembers the result while it is good."""
+"""Checks whether each API server reads a resource through a gateway, or directly from etcd.
+
+A *gateway* is a proxy that compresses values for API servers before Kubernetes 1.38. One that *bypasses* it
+cannot read them. To find out, an API server is asked for an object that does not exist. Each gateway counts
+such *probes* in its *record*, a key in etcd.
+"""
 
 from __future__ import annotations
 
@@ -22,7 +27,7 @@ from etcdmaint.storage.gateway_keys import stored_resource
 
 
 class RouteChecker:
-    """The routes of the API servers that store below `prefix`.
+    """Caches the `routes` of the API servers that store below `prefix`, by resource.
 
     They are checked again after `every` seconds, while one has a fault, and when an API server has started: it
     may have other flags.
@@ -41,12 +46,13 @@ class RouteChecker:
     async def refresh(
         self, cluster: ClusterClient, names: Sequence[str], compressed: Collection[str] = ()
     ) -> bool:
-        """Check these resources if that is due; whether it was. Raises EtcdError and KubeError.
+        """Check these resources if that is due, and return whether it was. Raises EtcdError and KubeError.
 
         For those that are `compressed` now, a bypass has to be seen twice: a gateway may only be late in
         reporting what it has seen.
         """
-        now, cached = self._clock.monotonic(), self.checked_at is not None
+        now = self._clock.monotonic()
+        cached = self.checked_at is not None
         proven = {name for name, each in self.routes.items() if not each.fault}
         try:
             known = await known_servers(self._api, needs_pods=False, cached=cached)
@@ -61,8 +67,10 @@ class RouteChecker:
                 if current != known:
                     routes = await self._check_all(cluster, names, compressed, current)
         except Forbidden as error:
-            routes, marks = dict.fromkeys(names, Routes(fault=str(error))), frozenset()
-        self.routes, self._restart_marks = routes, marks
+            routes = dict.fromkeys(names, Routes(fault=str(error)))
+            marks = frozenset()
+        self.routes = routes
+        self._restart_marks = marks
         self.checked_at, self._due = self._clock.now(), now + self._every
         return True
 
@@ -73,6 +81,7 @@ class RouteChecker:
         compressed: Collection[str],
         known: KnownServers,
     ) -> dict[str, Routes]:
+        """Check each resource. A flag that kubeadm would drop at its next upgrade counts as a fault too."""
         try:
             settings = await read_kubeadm_settings(self._api)
         except (MaybeUnreadable, Forbidden) as error:
@@ -81,30 +90,33 @@ class RouteChecker:
         dropped = partial(find_dropped, settings, known.pods)
         routes = {}
         for name in names:
-            found = await self._check(cluster, name, known)
-            if found.bypassed and name in compressed:
-                found = await self._check(cluster, name, known)
-            doubt = dropped() and dropped(found.direct)
-            routes[name] = replace(found, fault=found.fault or doubt, doubt=found.doubt or doubt)
+            checked = await self._check(cluster, name, known)
+            if checked.bypassed and name in compressed:
+                checked = await self._check(cluster, name, known)
+            doubt = dropped() and dropped(checked.direct)
+            routes[name] = replace(
+                checked, fault=checked.fault or doubt, doubt=checked.doubt or doubt
+            )
         return routes
 
     async def _check(self, cluster: ClusterClient, name: str, known: KnownServers) -> Routes:
+        """Probe one resource. An apparent bypass does not count while gateways cannot write their records."""
         plural, _, group = name.partition(".")
         if unmatched := why_unmatched((group, plural)):
             return Routes(fault=unmatched)
         probes = partial(count_probes, cluster, self.prefix)
         try:
             prefix = Keyspace(self.prefix.encode()).prefix(*stored_resource(name))
-            found = await check_routes(self._api, group, plural, prefix, probes, known)
+            routes = await check_routes(self._api, group, plural, prefix, probes, known)
         except (InvalidInput, Forbidden) as error:
             return Routes(fault=str(error))
-        if found.bypassed and (fault := await reporting_fault(cluster)):
-            return replace(found, fault=fault, bypassed=False, direct=())
-        return found
+        if routes.bypassed and (fault := await reporting_fault(cluster)):
+            return replace(routes, fault=fault, bypassed=False, direct=())
+        return routes
 
 
 async def reporting_fault(cluster: ClusterClient) -> str:
-    """Return why etcd takes no record of any gateway, or "". Their silence then proves nothing."""
+    """Return why gateways cannot write their records, or "". An uncounted probe then proves nothing."""
     _, alarms = await ask_any(cluster, lambda member: member.alarms())
     return f"gateways cannot report while etcd has the alarm {alarms[0].kind}" if alarms else ""
 
@@ -112,8 +124,8 @@ async def reporting_fault(cluster: ClusterClient) -> str:
 async def read_records(cluster: ClusterClient, prefix: str) -> list[GatewayRecord]:
     """Read the records of the gateways that run for this storage prefix."""
     start = records_prefix(prefix)
-    _, found = await ask_any(cluster, lambda member: member.range(start, prefix_end(start)))
-    return [record for kv in found.kvs if (record := GatewayRecord.parse(kv.value))]
+    _, answer = await ask_any(cluster, lambda member: member.range(start, prefix_end(start)))
+    return [record for kv in answer.kvs if (record := GatewayRecord.parse(kv.value))]
 
 
 async def count_probes(cluster: ClusterClient, prefix: str, key: str) -> int:

@@ -1,9 +1,11 @@
-"""Is it safe to go back to a release that reads no frames? (KEP-6264, Downgrade; R148 to R151)
+"""Decides whether it is safe to go back to a Kubernetes release that cannot read compressed values. Pure.
 
-Only what was seen counts: every value that the API server lists was read, at the same revision, and
-none of them begins with a zero byte once decrypted. Counters prove nothing (R141), and neither does a
-scan that found nothing. And no API server may go on writing frames: one that would, or of which it is not
-known, is a reason to refuse. All pure; the caller asks the API server.
+`storage verify-downgrade` reads etcd, asks the API servers, and calls this (KEP-6264, Downgrade; R148 to R151).
+A compressed value is a *frame*, and begins with a zero byte once decrypted. Two things must be proven:
+
+- No frame is stored (`judge`). Every value that the API server lists must have been read, at the same revision.
+  Counters prove nothing (R141), and neither does a scan that found nothing.
+- No API server goes on writing frames (`fleet_faults`). One of which that is not known is a reason to refuse.
 """
 
 from __future__ import annotations
@@ -30,8 +32,8 @@ _INTERNAL_NAMES: Final = frozenset(resource for _, resource in INTERNAL)
 class ApiServer:
     """One API server: its URL, its release (`v1.38.0`), and the hash of its policy file.
 
-    `policy_hash` is "" where it says that it has none, None where it does not say. `process` is the
-    same where one process answers at two URLs, and "" where it does not tell.
+    `policy_hash` is "" if it reports that it has none, and None if it does not report. `process` is equal for
+    two URLs at which one process answers, and "" if that is not known.
     """
 
     url: str
@@ -44,8 +46,8 @@ class ApiServer:
     @property
     def can_write_frames(self) -> bool | None:
         """Whether its release knows KEP-6264; None where the release cannot be told."""
-        found = _VERSION.match(self.version)
-        return None if found is None else (int(found[1]), int(found[2])) >= _FIRST_WRITER
+        match = _VERSION.match(self.version)
+        return None if match is None else (int(match[1]), int(match[2])) >= _FIRST_WRITER
 
 
 @dataclass(frozen=True, slots=True)
@@ -59,7 +61,7 @@ class DowngradeFinding:
 
     @property
     def verified(self) -> bool:
-        """Whether it may be relied on."""
+        """Whether the resource is proven to have no frame."""
         return not self.faults
 
 
@@ -69,10 +71,10 @@ def fleet_faults(
     policies: Sequence[Policy],
     resources: Sequence[tuple[str, str]],
 ) -> tuple[str, ...]:
-    """Why an API server may still write frames; nothing if none can.
+    """Return the reasons why an API server may still write frames; none if none can.
 
-    `known` is how many API servers there are (None: that is not known), `policies` the files whose
-    content is known, `resources` what is to be verified, or nothing for all.
+    `known` is how many API servers there are, or None if that is not known. `policies` are the files whose
+    content is known. `resources` are those to verify, or empty for all.
     """
     faults = []
     if known is None:
@@ -84,12 +86,12 @@ def fleet_faults(
         )
     by_hash = {policy.hash: policy for policy in policies}
     for server in servers:
-        can = server.can_write_frames
-        if can is None:
+        can_write = server.can_write_frames
+        if can_write is None:
             faults.append(f"the release of {server.url} is not known")
-        elif can and server.policy_hash is None:
+        elif can_write and server.policy_hash is None:
             faults.append(f"{server.url} ({server.version}) does not report its policy")
-        elif can and server.policy_hash:
+        elif can_write and server.policy_hash:
             policy = by_hash.get(server.policy_hash)
             if policy is None:
                 faults.append(
@@ -102,7 +104,7 @@ def fleet_faults(
 
 
 def _selected(policy: Policy, resources: Sequence[tuple[str, str]]) -> str:
-    """What of these a policy compresses; "" for nothing."""
+    """Name those of these resources that a policy compresses, or return "" for none."""
     if not resources:
         return "something" if policy.compresses else ""
     return ", ".join(
@@ -117,11 +119,11 @@ def judge(
     listed: Mapping[str, int | str | None] | None,
     asked: Sequence[str] = (),
 ) -> tuple[DowngradeFinding, ...]:
-    """A finding for each resource that was found, or `asked` for, by name.
+    """Return a finding for each resource that the scan has found, or that was `asked` for by name.
 
-    `listed` is what the API server has at the very revision of the statistics; None: it serves no such
-    resource; a text: why it cannot list them. Only what `is_to_be_listed` has to be there. Where no API server
-    is asked at all, `listed` is None.
+    `listed` has for each resource how many objects the API server lists at the revision of the scan. Instead of
+    a number it has None if the resource is not served, or a text that says why it cannot be listed. It needs
+    only the resources that `is_to_be_listed`. If no API server is asked at all, `listed` itself is None.
     """
     findings = [
         DowngradeFinding(row.name, row.total.values, None, _faults(row))
@@ -140,7 +142,7 @@ def judge(
 
 
 def _faults(row: ResourceStatistics) -> tuple[str, ...]:
-    """What is wrong with a resource whatever the API server says of it."""
+    """Return what the scan alone shows to be wrong with a resource."""
     faults = []
     if row.name == OTHERS:
         faults.append("these are of more resources than are told apart")
@@ -166,6 +168,7 @@ def is_to_be_listed(row: ResourceStatistics) -> bool:
 
 
 def _judge(row: ResourceStatistics, listed: int | str | None) -> DowngradeFinding:
+    """Return the finding for a resource, by comparing the scan's count with the API server's."""
     stored = row.total.values
     faults = _faults(row)
     if is_to_be_listed(row):

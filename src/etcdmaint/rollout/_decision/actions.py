@@ -1,4 +1,9 @@
-"""Lists what the operator can do for a rollout, and says whose turn it is in a migration."""
+"""Lists the operator's actions for a StorageCompressionConfiguration, and says who acts in a migration.
+
+A *migration* writes the stored objects again, one resource after another. The operator does that where it is
+safe. Otherwise `etcdmaint compression migrate` does, and then reports back by a *receipt*: an annotation whose
+value says whether it has rewritten the whole resource.
+"""
 
 from __future__ import annotations
 
@@ -14,7 +19,7 @@ from etcdmaint.rollout.observation import (
     Observation,
 )
 
-# Between the clocks of the process that audited last and of this one.
+# How far a time in the status may lie ahead of our clock. Another process may have written it.
 CLOCK_SKEW_SECONDS: Final = 300.0
 
 
@@ -27,7 +32,7 @@ class Action(StrEnum):
     REMOVE_GATEWAY_POLICY = auto()
     CHECK_READABLE = auto()  # Look for frames, and for an API server that cannot read them.
     CHECK_CONVERGED = auto()  # Compare the loaded files, and probe for a gateway in the way.
-    DELETE_STALE_MIGRATIONS = auto()  # Ours that are not waited for. All while paused.
+    DELETE_STALE_MIGRATIONS = auto()  # Ours that are no longer awaited; all of ours while paused.
     CHECK_FITS = auto()  # Measure the room for values that are no longer compressed.
     CONFIRM = auto()  # Read the object again, and ask every API server again.
     PLAN = auto()  # Scan etcd for resources whose stored form may disagree with the policy.
@@ -47,7 +52,7 @@ class Action(StrEnum):
 
 
 class Turn(Enum):
-    """Who moves a migration on."""
+    """The actor that has to take a migration's next step."""
 
     WAIT = auto()  # Nothing may be written: API servers differ, etcd is away, or it is paused.
     OPERATOR = auto()
@@ -62,8 +67,9 @@ Step = tuple[MigrationStatus, Action | None]
 
 
 def whose_turn(status: MigrationStatus, receipt: str | None) -> Turn:
-    """Say who acts next. With `receipt`, an annotation, the command line hands the turn back."""
+    """Return who acts next. `receipt` is the annotation by which the command reports its work."""
     if status.has_ended:
+        # The command can ask for another attempt at the objects that were left.
         asked_again = status.reason == OBJECTS_LEFT and receipt == status.retry_request
         return Turn.OPERATOR if asked_again else Turn.ENDED
     match status.phase:
@@ -79,13 +85,14 @@ def whose_turn(status: MigrationStatus, receipt: str | None) -> Turn:
 
 
 def is_handed_back(status: MigrationStatus, receipt: str | None) -> bool:
+    """Return whether the command has finished the next resource, wholly or in part."""
     return receipt in (status.receipt, status.incomplete_receipt)
 
 
 def changed(
     status: MigrationStatus, phase: MigrationPhase, reason: str, message: str, **fields: Any
 ) -> MigrationStatus:
-    """Return the status in another phase."""
+    """Return the status with this phase, reason, message and `fields`, and its progress counted again."""
     new = status.model_copy(update={"phase": phase, "reason": reason, "message": message, **fields})
     progress = f"{len(new.migrated)}/{len(new.migrated) + len(new.incomplete) + len(new.pending)}"
     return new.model_copy(update={"progress": progress if new.revision else None})
@@ -94,10 +101,14 @@ def changed(
 def enter_phase(
     status: MigrationStatus, phase: MigrationPhase, reason: str, message: str, **fields: Any
 ) -> Step:
-    """End this reconcile's work on the migration, in a phase."""
+    """Return the status in a phase, with no action. That ends this reconcile's work on the migration."""
     return changed(status, phase, reason, message, **fields), None
 
 
 def confirm(seen: Observation, status: MigrationStatus) -> Step:
-    """The observation may be minutes old. If it no longer holds, the next reconcile says why."""
+    """Ask for the action CONFIRM, because the observation may be minutes old.
+
+    Call it while `seen.confirmed` is False. If the action was done and has not confirmed, it returns no action,
+    and the next reconcile reports what has changed.
+    """
     return status, None if Action.CONFIRM in seen.done else Action.CONFIRM

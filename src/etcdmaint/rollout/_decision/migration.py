@@ -1,4 +1,10 @@
-"""Takes a migration from its plan to a smaller etcd, and decides when it starts over."""
+"""Decides a migration's next step, from its plan to a smaller etcd, and when it starts over. Pure.
+
+A *migration* writes the stored objects again, so that they follow the compression policy. It plans which
+resources need that, has `resource.migrate` take one after another, waits for a compaction, and has etcd
+defragmented. `decide` calls `roll_out` with `seen`, the observation of one reconcile. Each function returns the
+migration's new status, and the action that the operator has to take first, or None.
+"""
 
 from __future__ import annotations
 
@@ -42,9 +48,13 @@ from etcdmaint.rollout.plan import unchanged
 def roll_out(
     seen: Observation, converged: Condition | None
 ) -> tuple[MigrationStatus | None, Action | None]:
-    """Go on from the stored migration, as far as the API servers allow."""
-    spec, stored = seen.file.spec, seen.stored.migration
-    # Which resources may have frames is kept also while no migration is carried out.
+    """Return the migration's status and next action, going on from the stored status.
+
+    `converged` says whether all API servers follow the policy. Objects are only migrated while they do.
+    """
+    spec = seen.file.spec
+    stored = seen.stored.migration
+    # The status remembers which resources may have compressed values, also while no migration is enabled.
     selected = ever_selected(seen)
     if selected is not None:
         stored = (stored or MigrationStatus()).model_copy(update={"selected": selected})
@@ -64,7 +74,8 @@ def roll_out(
             status = changed(status, MigrationPhase.WAITING, error.reason, str(error))
         return status, None
     if status and Action.DELETE_STALE_MIGRATIONS not in seen.done:
-        # Kubernetes retries one for ever. Under another policy it would write more than there was room for.
+        # Kubernetes retries a StorageVersionMigration for ever. Under another policy, it could write more
+        # than there was room for.
         return status, Action.DELETE_STALE_MIGRATIONS
     if seen.fits_expired and not seen.fleet.fault:
         return status, Action.CHECK_FITS
@@ -74,17 +85,18 @@ def roll_out(
 
 
 def started_over(status: MigrationStatus, **fields: Any) -> MigrationStatus:
-    """Return a status that keeps only which resources may have frames."""
+    """Return a new status with these `fields`. It keeps only which resources may have compressed values."""
     return MigrationStatus(compressed=status.compressed, selected=status.selected, **fields)
 
 
 def _restart(status: MigrationStatus, message: str) -> Step:
+    """Begin the migration again for the same policy."""
     status = started_over(status, hash=status.hash, min_sizes=status.min_sizes)
     return enter_phase(status, MigrationPhase.MIGRATING, "Restarted", message)
 
 
 def _is_contradicted(seen: Observation, status: MigrationStatus) -> bool:
-    """Whether an audit after a complete migration has found frames that it should have rewritten."""
+    """Return whether an audit after a complete migration has found compressed values that should be gone."""
     if status.phase is not MigrationPhase.COMPLETE or seen.audit is None:
         return False
     is_later = (seen.audit.first_revision or 0) > (status.migrated_revision or status.revision or 0)
@@ -97,11 +109,11 @@ def resumed(
     """Return the status to go on from. It starts over if any API server has followed another policy."""
     status = status or MigrationStatus()
     if status.hash != policy.hash:
-        kept = unchanged(status.min_sizes, policy)
-        status = started_over(status, hash=policy.hash, min_sizes=kept)
+        min_sizes = unchanged(status.min_sizes, policy)
+        status = started_over(status, hash=policy.hash, min_sizes=min_sizes)
     elif converged.status is False and status.revision is not None:
         status = started_over(status, hash=policy.hash)
-    # What was complete for gateways has no plan, and says nothing about API servers that take over.
+    # A migration that has ended without a plan was one for gateways. API servers that take over need their own.
     unplanned = status.has_ended and status.revision is None
     if status.phase is None or unplanned or not (converged.status or status.has_ended):
         return changed(status, MigrationPhase.WAITING, converged.reason, converged.message)
@@ -124,7 +136,7 @@ def next_step(seen: Observation, status: MigrationStatus) -> Step:
 
 
 def _plan(seen: Observation, status: MigrationStatus) -> Step:
-    """List the resources to migrate. What is written after this revision follows the policy."""
+    """List the resources to migrate, and store etcd's revision. What is written after it follows the policy."""
     if not seen.confirmed:
         return confirm(seen, status)
     if Action.PLAN not in seen.done:
@@ -132,13 +144,13 @@ def _plan(seen: Observation, status: MigrationStatus) -> Step:
     pending = [
         row.name for row in in_migration_order(seen.plan, seen.usage) if row.name in seen.served
     ]
-    # What is not served may stay uncompressed. Its frames must not be forgotten.
+    # A resource that is not served may stay uncompressed. But one that must be decompressed stays pending.
     pending += [row.name for row in seen.plan if row.may_grow and row.name not in pending]
     fields: dict[str, Any] = {"revision": seen.revision, "pending": tuple(pending)}
-    # What earlier policies have left is pending now.
+    # What earlier policies have compressed is pending now, so only this policy's selection is remembered.
     fields["selected"] = selected_by(seen.file.policy)
-    hidden = (row.name for row in seen.plan if row.unread and is_left_to_rewrite(seen, row.name))
-    fields["unverified"] = tuple(sorted(hidden)) or None
+    encrypted = (row.name for row in seen.plan if row.unread and is_left_to_rewrite(seen, row.name))
+    fields["unverified"] = tuple(sorted(encrypted)) or None
     if not pending:
         message = "no resource needs a migration"
         return enter_phase(status, MigrationPhase.COMPLETE, "Complete", message, **fields)
@@ -149,7 +161,8 @@ def _plan(seen: Observation, status: MigrationStatus) -> Step:
 
 def _reclaim(seen: Observation, status: MigrationStatus) -> Step:
     """Wait until the old revisions are compacted, and have the members defragmented."""
-    run, name = seen.defrag, child_name(seen.obj, status)
+    run = seen.defrag
+    name = child_name(seen.obj, status)
     if run is None:
         if Action.CHECK_COMPACTED not in seen.done:
             return status, Action.CHECK_COMPACTED

@@ -1,4 +1,9 @@
-"""Decides whether the policy is given to API servers and gateways, and whether they follow it."""
+"""Decides whether the compression policy is given to API servers and gateways, and if they follow it. Pure.
+
+API servers get it as a file in a ConfigMap, and gateways as a key in etcd. They have *converged* when all apply
+it. `decide` calls these functions with `seen`, the observation of one reconcile. Each returns either the action
+that the operator has to take first, or the resulting condition.
+"""
 
 from __future__ import annotations
 
@@ -30,8 +35,9 @@ from etcdmaint.rollout.policy import (
 def publish(
     seen: Observation, server: ApiServerStatus | Condition
 ) -> Action | tuple[Condition, str | None]:
-    """Return what the ConfigMap needs, or else the condition Published and the hash of the file in it."""
-    name, existing = seen.config_map_name, seen.config_map
+    """Return the action that the ConfigMap needs, or else the condition Published and the hash of its file."""
+    name = seen.config_map_name
+    existing = seen.config_map
     if error := seen.config_map_error:
         message = f"{GRANT_RIGHTS} ({error})" if seen.lacks_rights else str(error)
         return Condition(
@@ -41,6 +47,7 @@ def publish(
     if refusal := _refuse_file(seen, server):
         if not owned:
             return refusal, None
+        # Our earlier file stays. But it may have the draft's format, with which no API server starts.
         if Action.CORRECT_FILE not in seen.done:
             return Action.CORRECT_FILE
         message = f"{refusal.message}. ConfigMap {name} keeps the file that it has"
@@ -56,8 +63,13 @@ def publish(
 
 
 def _refuse_file(seen: Observation, server: ApiServerStatus | Condition) -> Condition | None:
-    """Say why the file is not published: R116 to R119, R127."""
-    file, fault = seen.file, seen.etcd.fault
+    """Return why the file must not be published, or None.
+
+    The policy may be invalid, another object may be for the same etcd, or an API server may not start with the
+    file (R116 to R119, R127).
+    """
+    file = seen.file
+    fault = seen.etcd.fault
     if file.spec is None or not file.data:
         return Condition(False, "InvalidSpec", "the policy is not valid")
     if conflict := _find_conflict(seen):
@@ -65,14 +77,17 @@ def _refuse_file(seen: Observation, server: ApiServerStatus | Condition) -> Cond
     if fault is None:
         return load_refusal(file.spec, server)
     if seen.etcd.cluster_id is not None and seen.stored.hash == file.hash:
-        # It was right to write it, and nothing is known that has changed.
+        # etcd does not answer now, but this file was published for it before. It stays.
         return None
     message = f"the etcd of spec.clusterRef cannot be identified: {fault}"
     return Condition(None, fault.reason, message)
 
 
 def strictest_server(seen: Observation) -> ApiServerStatus | Condition:
-    """Behind a load balancer any API server may have answered: one that would refuse the file counts."""
+    """Return the release of an API server that would refuse the file, or else of the one that has answered.
+
+    Behind a load balancer, any of them may have answered.
+    """
     if seen.fleet and seen.file.spec and not hold_reason(seen):
         for each in reversed(seen.fleet.servers):
             if (version := read_version(each.version)) and load_refusal(seen.file.spec, version):
@@ -81,6 +96,7 @@ def strictest_server(seen: Observation) -> ApiServerStatus | Condition:
 
 
 def _find_conflict(seen: Observation) -> Condition | None:
+    """Return the condition Conflict if an object that takes precedence is for the same etcd."""
     for ref, etcd in seen.preceding.items():
         if _is_same_etcd(seen.etcd, etcd, same_namespace=ref.namespace == seen.ref.namespace):
             message = (
@@ -94,7 +110,11 @@ def _find_conflict(seen: Observation) -> Condition | None:
 
 
 def _is_same_etcd(one: EtcdIdentity, other: EtcdIdentity, *, same_namespace: bool) -> bool:
-    """The same cluster ID is not enough: both must be this API server's own etcd, or share an address."""
+    """Return whether two objects lead to the same etcd.
+
+    Two etcds can have the same cluster ID. So both must also be this API server's own etcd, or be in one
+    namespace and share an address.
+    """
     if one.cluster_id is None or one.cluster_id != other.cluster_id:
         return False
     if not (one.unproven or other.unproven):
@@ -107,12 +127,18 @@ def _is_same_etcd(one: EtcdIdentity, other: EtcdIdentity, *, same_namespace: boo
 
 
 def steer_gateways(seen: Observation) -> Action | Condition | None:
-    """Return what the gateways' policy needs, or else their condition Converged. None without gateways."""
-    spec, valid, etcd = seen.file.spec, seen.file.valid, seen.etcd
+    """Return the action that the gateways' policy needs, or their condition Converged. None without them."""
+    spec = seen.file.spec
+    valid = seen.file.valid
+    etcd = seen.etcd
     has_policy = seen.wrote_gateway_policy or seen.gateways is not None
     if spec is None or not valid.status:
-        kept = "Gateways keep the last valid policy, and API servers are not checked"
-        return Condition(None, "InvalidSpec", f"{valid.message}. {kept}") if has_policy else None
+        consequence = "Gateways keep the last valid policy, and API servers are not checked"
+        return (
+            Condition(None, "InvalidSpec", f"{valid.message}. {consequence}")
+            if has_policy
+            else None
+        )
     if spec.gateway is None and not has_policy:
         return None
     if etcd.target is None or etcd.unproven or _find_conflict(seen):
@@ -124,20 +150,20 @@ def steer_gateways(seen: Observation) -> Action | Condition | None:
 
 
 def hold_reason(seen: Observation) -> Condition | None:
-    """Say why this object may not ask the API servers for their files, or migrate anything."""
+    """Return why this object may neither ask the API servers for their files nor migrate, or None."""
     if isinstance(seen.server, Condition):
         return seen.server
     return _find_conflict(seen) or (unreleased_field(seen.file.spec) if seen.file.spec else None)
 
 
 def converge(seen: Observation) -> Action | Condition | None:
-    """Return the API servers' condition Converged: whether all have loaded the file."""
+    """Return the API servers' condition Converged, or the action that checks it. None if they are not asked."""
     if seen.fleet is None:
         return None
-    if known := hold_reason(seen) or seen.converged:
-        return known
+    if condition := hold_reason(seen) or seen.converged:
+        return condition
     if not (error := seen.migration_error):
         return Action.CHECK_CONVERGED
-    # Files that differ are known without etcd. That no gateway is in the way is not.
+    # Without etcd, differing files can still be reported. But True would need etcd, to rule out a gateway.
     files = files_converged(seen.fleet, seen.file.policy)
     return Condition(None, error.reason, str(error)) if files.status else files

@@ -1,4 +1,12 @@
-"""Decides who rewrites the next resource of a migration, and when that is done."""
+"""Decides who rewrites the next resource of a migration, and when that is done. Pure.
+
+The operator uses Kubernetes' StorageVersionMigration, but only if all of the resource fits into etcd at once,
+and no object can change. Otherwise the migration is blocked until a person runs `etcdmaint compression
+migrate`. *Companions* are small resources whose StorageVersionMigrations start together with the next one.
+
+`migration.next_step` calls `migrate` with `seen`, the observation of one reconcile. Each function returns the
+migration's new status, and the action that the operator has to take first, or None.
+"""
 
 from __future__ import annotations
 
@@ -34,13 +42,15 @@ _WEBHOOK_WAIT_SECONDS: Final = 60.0
 
 
 def migrate(seen: Observation, status: MigrationStatus) -> Step:
-    """Find out who migrates the next resource, and whether that is done."""
-    resource, receipt = status.pending[0], receipt_of(seen.obj)
+    """Return the next step for the first pending resource."""
+    resource = status.pending[0]
+    receipt = receipt_of(seen.obj)
     if is_handed_back(status, receipt):
         return _finish_resource(seen, status, whole=receipt == status.receipt)
-    name, started = child_name(seen.obj, status, resource), _started_companions(seen, status)
+    name = child_name(seen.obj, status, resource)
+    started = _started_companions(seen, status)
     if started and name not in (seen.migrations or ()):
-        # Their writes have taken the room, so neither a command nor another migration may begin.
+        # Companions are still running, and need the room. They go first, before a command or another migration.
         pending = (*started, *(each for each in status.pending if each not in started))
         fields = {"pending": pending, "written": None, "written_at": None}
         message = f"StorageVersionMigrations migrate {format_list(started)}"
@@ -68,16 +78,21 @@ def migrate(seen: Observation, status: MigrationStatus) -> Step:
 
 
 def _started_companions(seen: Observation, status: MigrationStatus) -> dict[str, Json]:
-    """The StorageVersionMigrations of the resources after the next one, unless those are deferred."""
-    found = seen.migrations or {}
+    """Return the StorageVersionMigrations of the later pending resources by resource, except deferred ones."""
+    migrations = seen.migrations or {}
     names = {each: child_name(seen.obj, status, each) for each in status.pending[1:]}
     return {
-        r: found[name] for r, name in names.items() if name in found and r not in status.deferred
+        resource: migrations[name]
+        for resource, name in names.items()
+        if name in migrations and resource not in status.deferred
     }
 
 
 def _begin(seen: Observation, status: MigrationStatus, name: str) -> Step:
-    """Start a StorageVersionMigration only if all of it fits and it changes no object: nothing stops it."""
+    """Start a StorageVersionMigration, but only if all of it fits and it changes no object.
+
+    Once it runs, nothing stops its pass over the objects.
+    """
     resource = status.pending[0]
     if risk := seen.risk:
         message = f"{risk.message}. Run {_command(seen)}, which checks each object"
@@ -85,12 +100,14 @@ def _begin(seen: Observation, status: MigrationStatus, name: str) -> Step:
     if seen.size and seen.usage is None:
         return status, Action.MEASURE_ROOM
     if seen.size and _lacks_room(seen):
-        reason, why = "NoRoom", f"etcd has no room to write all {resource} at once"
+        reason = "NoRoom"
+        why = f"etcd has no room to write all {resource} at once"
         if seen.size.unread:
             reason = "SizeUnknown"
             why = f"{resource} are encrypted, and etcd may have no room to write all at once"
         return enter_phase(status, MigrationPhase.BLOCKED, reason, f"{why}: {_by_hand(seen)}")
-    # A remembered size is good enough to refuse, and not to begin. After a scan, the room is measured again.
+    # A size from an earlier reconcile suffices to refuse, but not to begin.
+    # After a scan, the room is measured again.
     if Action.SCAN_RESOURCE not in seen.done:
         return status, Action.SCAN_RESOURCE
     if seen.size is None:
@@ -108,15 +125,16 @@ def _begin(seen: Observation, status: MigrationStatus, name: str) -> Step:
 
 
 def _follow(seen: Observation, status: MigrationStatus, name: str, migration: Json) -> Step:
-    """Report how far the StorageVersionMigration is, and notice when it is stuck."""
-    resource, result = status.pending[0], succeeded(migration)
+    """Report how far the StorageVersionMigration is, and handle one that has ended or is stuck."""
+    resource = status.pending[0]
+    result = succeeded(migration)
     # Its own message is not repeated: it may quote an object.
-    see = f"see `kubectl describe storageversionmigration {name}`"
+    hint = f"see `kubectl describe storageversionmigration {name}`"
     if result:
         return _verify(seen, status, name)
     if result is False:
         message = (
-            f"the migration of {resource} has failed: {see}, and delete it to try again. "
+            f"the migration of {resource} has failed: {hint}, and delete it to try again. "
             f"{_lists_refused(seen)}"
         )
         return _defer(status, MigrationPhase.FAILED, "MigrationFailed", message)
@@ -124,19 +142,24 @@ def _follow(seen: Observation, status: MigrationStatus, name: str, migration: Js
         return status, Action.COUNT_WRITTEN
     written, values = seen.written
     message = f"StorageVersionMigration {name}: {written} of {values} {resource} are written"
-    latest = seen.now + timedelta(seconds=CLOCK_SKEW_SECONDS)
-    if status.written_at is None or status.written_at > latest or written > (status.written or 0):
+    latest_plausible = seen.now + timedelta(seconds=CLOCK_SKEW_SECONDS)
+    if (
+        status.written_at is None
+        or status.written_at > latest_plausible
+        or written > (status.written or 0)
+    ):
         progress = {"written": written, "written_at": seen.now}
         return enter_phase(status, MigrationPhase.MIGRATING, "Running", message, **progress)
     at_webhook = waits_for_webhook(migration)
     limit = min(seen.stuck_seconds, _WEBHOOK_WAIT_SECONDS) if at_webhook else seen.stuck_seconds
     if (seen.now - status.written_at).total_seconds() <= limit:
         return enter_phase(status, MigrationPhase.MIGRATING, "Running", message)
-    # From now on only its own room is watched. The others begin again when theirs is measured.
-    has_company = any(
+    # It is stuck. From now on only its own room is watched, so its companions are stopped. They begin again
+    # when their room is measured.
+    has_running_companions = any(
         succeeded(each) is None for each in _started_companions(seen, status).values()
     )
-    if has_company and Action.STOP_COMPANIONS not in seen.done:
+    if has_running_companions and Action.STOP_COMPANIONS not in seen.done:
         return status, Action.STOP_COMPANIONS
     # It may go on at any time, so it is deleted once the room that it began with is gone.
     if seen.size is None and Action.SCAN_RESOURCE not in seen.done:
@@ -146,17 +169,21 @@ def _follow(seen: Observation, status: MigrationStatus, name: str, migration: Js
     if _lacks_room(seen) and Action.STOP_MIGRATION not in seen.done:
         return status, Action.STOP_MIGRATION
     if at_webhook:
-        message = f"a webhook fails for {resource}: {see}. {_lists_refused(seen)}"
+        message = f"a webhook fails for {resource}: {hint}. {_lists_refused(seen)}"
         return _defer(status, MigrationPhase.FAILED, "WebhookFailed", message)
     message = (
         f"the migration of {resource} has written nothing for {format_duration(seen.stuck_seconds)}: "
-        f"{see} and the log of kube-controller-manager; `etcdmaint storage scan` finds damaged objects"
+        f"{hint} and the log of kube-controller-manager; `etcdmaint storage scan` finds damaged objects"
     )
     return enter_phase(status, MigrationPhase.MIGRATING, "MigrationStuck", message)
 
 
 def _verify(seen: Observation, status: MigrationStatus, name: str) -> Step:
-    """Kubernetes skips an object whose update is answered 404 or 409, as admission can do, and succeeds."""
+    """Check that a StorageVersionMigration that has succeeded has left no compressed value that should be gone.
+
+    Kubernetes skips an object whose update is answered with 404 or 409, as admission can do, and still
+    succeeds.
+    """
     resource = status.pending[0]
     if seen.file.policy.rule_for(*group_and_plural(resource)).compresses:
         return _finish_resource(seen, status)  # Every release reads what stays uncompressed.
@@ -181,14 +208,19 @@ def _lists_refused(seen: Observation) -> str:
 
 
 def _lacks_room(seen: Observation) -> bool:
-    """Each value is written before a compaction frees the old one, so etcd grows first."""
-    size, usage = seen.size, seen.usage
+    """Return whether etcd is known to lack room to write all of the resource at once.
+
+    Each value is written before a compaction frees the old one, so etcd grows first.
+    """
+    size = seen.size
+    usage = seen.usage
     return bool(size and usage and not has_room(usage, size.then.bytes, size.values))
 
 
 def _finish_resource(seen: Observation, status: MigrationStatus, *, whole: bool = True) -> Step:
-    """Go on to the next resource. One that is not `whole` stays in `compressed`: it may still have frames."""
-    resource, pending = status.pending[0], status.pending[1:]
+    """Go on to the next resource. One that is not `whole` counts as incomplete, and may still be compressed."""
+    resource = status.pending[0]
+    pending = status.pending[1:]
     fields: dict[str, Any] = {"pending": pending, "migrated_revision": seen.revision}
     fields |= {"written": None, "written_at": None}
     if not whole:
@@ -208,7 +240,7 @@ def _finish_resource(seen: Observation, status: MigrationStatus, *, whole: bool 
 
 
 def _defer(status: MigrationStatus, phase: MigrationPhase, reason: str, message: str) -> Step:
-    """Put the next resource after the others. Enter the phase only when all others are deferred too."""
+    """Move the next resource behind the others. Enter `phase` only if all others are deferred too."""
     resource, *others = status.pending
     deferred = tuple(dict.fromkeys([*status.deferred, resource]))
     if set(others) <= set(deferred):
