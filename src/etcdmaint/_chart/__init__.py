@@ -1,1 +1,6 @@
-"""Applies the chart's values to the objects of `connect`, and leaves the fields of other owners alone."""
+"""The Helm chart's Job: applies the chart's `connect` values to an EtcdConnection and its EtcdDefragPolicy.
+
+Begin with `job`. People and GitOps tools edit the same objects, so the Job tracks who owns each field, and
+leaves the fields of other owners alone. `decision` has the rules, `writes` sends the result, and `model` has
+the record that the Job leaves on each object for its next run.
+"""

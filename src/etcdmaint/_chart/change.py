@@ -1,4 +1,9 @@
-"""One object as the Job finds it, and the change that the Job decides for it."""
+"""Defines one object as the chart's Job finds it, and the change that the Job decides for it.
+
+A *field* is a path below `spec`, such as `schedule.cron`. Its *owners* are its field managers. The *record* is
+an annotation in which the Job remembers what it has applied. `decision.decide` turns a `WantedObject` into an
+`ObjectChange`.
+"""
 
 from __future__ import annotations
 
@@ -31,14 +36,20 @@ ACCESS_FIELDS = ("endpoints", "tls", "kubernetesStorage")
 
 @dataclass(frozen=True, slots=True)
 class WantedObject:
-    """One object. `preset` is what `connect --policy` gives it. `before` is empty for a new one."""
+    """An object that the Job manages, with each source of its fields."""
 
     header: Json
+    """Its apiVersion, kind and metadata."""
     before: Json
+    """The object as the API server has it now. Empty for a new one."""
     preset: Fields
+    """The fields that `connect --policy` gives it."""
     values: Fields
+    """The fields that the chart's values ask for."""
     found: Fields | None = None
+    """The fields read from the host, such as endpoints. None for a policy, or if etcd was not reached."""
     flags: Fields = field(default_factory=dict)
+    """The fields that `connect.extraArgs` sets."""
 
     @property
     def is_policy(self) -> bool:
@@ -53,7 +64,12 @@ class WantedObject:
 
 @dataclass(frozen=True, slots=True)
 class ObjectChange:
-    """The Job takes the fields in `taken_over` from their owners, and applies `applied` to get `result`."""
+    """What the Job writes to one object.
+
+    It takes the fields in `taken_over` from the listed owners, applies the fields in `applied`, and stores
+    `record`. `result` is the whole spec afterwards. A change with `conflicts`, one sentence each, must not be
+    written.
+    """
 
     wanted: WantedObject
     record: AppliedValues
@@ -62,34 +78,43 @@ class ObjectChange:
     result: Fields
     conflicts: list[str]
     restored_owners: dict[str, list[Owner]] = field(default_factory=dict)
-    """The owners that applied fields get afterwards."""
+    """The fields that go back to their earlier owners after the mode `off`, with those owners."""
     interim_record: AppliedValues | None = None
     """The record to write with `taken_over`, so that an interrupted change does not forget their owners."""
     kept_patches: dict[str, str] = field(default_factory=dict)
-    """The later patches that stay against the values, with a sentence for each."""
+    """The fields that another owner has set after the value was applied. They stay, each with a sentence."""
 
 
 def is_action_on(value: object) -> bool:
-    """Whether a field of ACTIONS is on."""
+    """Return whether this value turns one of the ACTION_FIELDS on. An interval of 0 does not."""
     return bool(value) and value not in ("0", "0s")
 
 
 def last_applied(
-    it: WantedObject, values: ChartValues, main: AppliedValues | None
+    wanted: WantedObject, values: ChartValues, main: AppliedValues | None
 ) -> AppliedValues:
-    """The object's record, or one that changes nothing. `main` is the record of the main connection."""
-    if record := AppliedValues.of(it.before):
-        if record.host_pending and it.found is not None:
-            known = {"found": it.found, "flags": it.flags, "host_pending": False}
-            return record.model_copy(update=known)
+    """Return the object's record. For an object without one, return a record that changes nothing by itself.
+
+    `main` is the record of the main EtcdConnection, if that has one.
+    """
+    if record := AppliedValues.of(wanted.before):
+        # The mode `off` wrote this record before the host was read. Complete it now.
+        if record.host_pending and wanted.found is not None:
+            host_fields = {"found": wanted.found, "flags": wanted.flags, "host_pending": False}
+            return record.model_copy(update=host_fields)
         return record
-    if not it.before:
-        return AppliedValues(policy=main.policy if main else None, on_request=it.is_policy)
+    if not wanted.before:
+        return AppliedValues(policy=main.policy if main else None, on_request=wanted.is_policy)
     if main:
-        return AppliedValues(policy=main.policy, found=it.found or {})
+        return AppliedValues(policy=main.policy, found=wanted.found or {})
+    # The first Job with records finds an existing setup. Remember what `etcdmaint connect` has set.
     return AppliedValues(
         policy=values.policy,
-        found=it.found or {},
-        flags=it.flags,
-        inherited={p: v for p, v in it.live.items() if owners(it.before, p) == {FIELD_MANAGER}},
+        found=wanted.found or {},
+        flags=wanted.flags,
+        inherited={
+            path: value
+            for path, value in wanted.live.items()
+            if owners(wanted.before, path) == {FIELD_MANAGER}
+        },
     )

@@ -1,9 +1,15 @@
-"""Decides what the Job changes in one object. Pure functions.
+"""Decides what the chart's Job changes in one EtcdConnection or EtcdDefragPolicy. Pure.
 
-The base is what holds without `connect.mode` and the values for the spec: what was there, what the host
-says, and what `connect.policy` added when it became true. The base yields to every other owner. The mode
-and the values lie over it and do not yield, so another owner's different setting is a conflict.
-`off` overrides such a setting, and gives it back when it ends. A setting that is newer than its value stays.
+The spec has two layers. The *base* is what holds without `connect.mode` and the chart's values for the spec:
+what was there, what the host says, and what `connect.policy` added when it became true. The base yields to
+every other *owner*, that is, to a person or a tool that has set a field. The fields that the mode and the
+values *require* lie over it and do not yield, so another owner's different setting is a conflict. There are two
+exceptions:
+
+- The mode `off` overrides such a setting, and gives it back when it ends.
+- A setting that was made after its value was applied is a *patch*, and stays.
+
+In a set of fields, None means that the field is unset. Begin with `decide`.
 """
 
 from __future__ import annotations
@@ -42,12 +48,16 @@ from etcdmaint._chart.other_owners import (
 )
 from etcdmaint.kube.resources import FIELD_MANAGER
 
+# These are taken from the host only for a new connection.
 _ONLY_NEW = ("maxTurn", "controlPlane.enforce")
 
 
 @dataclass(frozen=True, slots=True)
 class _Inputs:
-    """What every step reads. `others` has the fields of other owners, with their managers."""
+    """What every step reads: the object `it`, the values, the `last` record, and the fields of other owners.
+
+    `others` has each such field with its managers.
+    """
 
     it: WantedObject
     values: ChartValues
@@ -56,31 +66,40 @@ class _Inputs:
 
     @property
     def turns_on(self) -> bool:
+        """Whether `connect.policy` has just become true, while no mode is set."""
         return self.last.turns_on(self.values)
 
     @property
     def protects(self) -> bool:
+        """Whether quota protection is asked for."""
         return self.turns_on or self.values.mode is ConnectMode.PROTECT
 
     @property
     def keeps_mode(self) -> bool:
-        """connect.policy=false removes nothing, also where it follows a mode."""
+        """Whether the last mode's settings stay, because the values now only say `connect.policy=false`.
+
+        That value removes nothing, also where it follows a mode.
+        """
         asks = self.values.mode or self.values.policy
         return bool(self.last.mode and not asks and self.last.policy is not False)
 
     @property
     def on_request(self) -> bool:
+        """Whether the policy exists only because a mode or a value has asked for it."""
         return self.last.on_request and not (self.turns_on or self.keeps_mode)
 
     @property
     def found(self) -> Fields:
+        """The host's fields, or the remembered ones if the host was not read."""
         return self.last.found if self.it.found is None else self.it.found
 
     @property
     def new_flags(self) -> Fields:
+        """The fields of `connect.extraArgs` that differ from those before the first record."""
         return {p: v for p, v in self.it.flags.items() if self.last.flags.get(p) != v}
 
     def contested(self, fields: Fields) -> Fields:
+        """Return those of the fields that another owner has set to a different value."""
         return {p: v for p, v in fields.items() if p in self.others and v != self.it.live[p]}
 
     def without_others(self, fields: Fields) -> Fields:
@@ -88,14 +107,15 @@ class _Inputs:
 
 
 def decide(it: WantedObject, values: ChartValues, last: AppliedValues) -> ObjectChange:
-    """Work out the change. It must not be written if it has conflicts."""
+    """Return the change for one object, given its `last` record. It must not be written if it has conflicts."""
     given = _Inputs(it, values, last, other_owners(it, last))
     base = _base(given)
     asked = _with_mode(given, _required(given, base))
     yielding = _yielding(given, base, asked)
-    kept = given.contested(yielding)
-    required = {path: value for path, value in asked.items() if path not in kept}
-    required |= displaced_by_rule(it, kept, yielding)
+    # Patches of other owners stay, so their fields are no longer required.
+    patches = given.contested(yielding)
+    required = {path: value for path, value in asked.items() if path not in patches}
+    required |= displaced_by_rule(it, patches, yielding)
     contested = given.contested(required)
     returned, overridden = _overridden(given, required, contested)
     restored = {path: last.overridden[path].value for path in returned}
@@ -110,14 +130,16 @@ def decide(it: WantedObject, values: ChartValues, last: AppliedValues) -> Object
         result={path: value for path, value in (it.live | wanted).items() if value is not None},
         conflicts=_conflicts(given, contested, overridden),
         restored_owners=returned,
-        kept_patches={p: describe_conflict(it, given.others[p], p, v) for p, v in kept.items()},
+        kept_patches={p: describe_conflict(it, given.others[p], p, v) for p, v in patches.items()},
     )
 
 
 def _base(given: _Inputs) -> Fields:
-    """What holds without the mode and the values; None for unset."""
-    it, last = given.it, given.last
+    """Return the fields as they would be without the mode and the values."""
+    it = given.it
+    last = given.last
     kept = ACTION_FIELDS + POLICY_STOP_FIELDS if given.keeps_mode else ()
+    # Begin with the live fields, but for the CRD's defaults. Then undo what the last Job has laid over them.
     base = {path: value for path, value in it.live.items() if owners(it.before, path)}
     base |= {path: value for path, value in last.replaced.items() if path not in kept}
     base |= it.preset if it.is_policy and not it.before else _from_host(it, last)
@@ -125,7 +147,10 @@ def _base(given: _Inputs) -> Fields:
 
 
 def _from_host(it: WantedObject, last: AppliedValues) -> Fields:
-    """Only a change on the host changes an existing connection, so a removed field stays removed."""
+    """Return the fields that the host has changed since the last record. A new connection gets all.
+
+    So a field that a person has removed stays removed.
+    """
     if it.found is None or not it.before:
         return it.found or {}
     changed: Fields = {p: None for p in last.found.keys() - it.found.keys() if is_below(p, "tls")}
@@ -139,7 +164,7 @@ def _from_host(it: WantedObject, last: AppliedValues) -> Fields:
 
 
 def _protected(it: WantedObject, base: Fields) -> Fields:
-    """The setup of `connect --policy`, which keeps an existing schedule, rule and interval."""
+    """Return the base with the setup of `connect --policy`. An existing schedule, rule and interval stay."""
     if it.is_policy:
         return base | dict.fromkeys(POLICY_STOP_FIELDS)
     return base | {
@@ -148,29 +173,36 @@ def _protected(it: WantedObject, base: Fields) -> Fields:
 
 
 def _required(given: _Inputs, base: Fields) -> Fields:
-    """The fields that protection, the flags and the values ask for; None for one that must be unset."""
+    """Return the fields that protection, `connect.extraArgs` and the values ask for."""
     it = given.it
     required: Fields = (
         dict.fromkeys(PROTECTION_FIELDS, True) if given.protects and not it.is_policy else {}
     )
     required |= given.new_flags
+    # An empty string in the values removes that field, and all below it.
     removed = [path for path, value in it.values.items() if value == ""]
     if it.values.get("rule.all"):
         removed.append("rule")  # it excludes the thresholds
     elif it.live.get("rule.all") or base.get("rule.all"):
+        # A threshold in the values excludes an existing `rule.all`.
         removed += ["rule.all"] * any(v for p, v in it.values.items() if is_below(p, "rule"))
     required |= {p: None for p in (*it.live, *base, *it.preset, *required) if is_below(p, *removed)}
     return required | {path: value for path, value in it.values.items() if value != ""}
 
 
 def _with_mode(given: _Inputs, required: Fields) -> Fields:
-    """Add what stops the object: in a trial, under `off`, and where nothing asks for a policy any more."""
-    it, mode = given.it, given.values.mode
+    """Return the required fields, with those that keep the object from changing etcd where that is wanted.
+
+    That is in the modes `observe` and `off`, and for a policy that nothing asks for any more.
+    """
+    it = given.it
+    mode = given.values.mode
     if not mode.is_passive:
         unwanted = given.on_request and not (mode or (given.values.policy and it.values))
         return required | given.without_others({"suspend": True} if unwanted else {})
     if it.is_policy:
         return required | {"dryRun" if mode is ConnectMode.OBSERVE else "suspend": True}
+    # A field that another owner has turned off is left to that owner.
     off_already = [
         path for path in ACTION_FIELDS if path in given.others and not is_action_on(it.live[path])
     ]
@@ -180,12 +212,15 @@ def _with_mode(given: _Inputs, required: Fields) -> Fields:
 
 
 def _yielding(given: _Inputs, base: Fields, asked: Fields) -> Fields:
-    """The fields that the last Job has applied too. Another owner's setting there is a later patch.
+    """Return the asked fields that yield to another owner, because the last Job has applied them already.
 
-    A failure for it would block every unrelated upgrade, and its rollback. But a trial and `off` promise
-    that etcd is not changed, so the fields that they set never yield.
+    A different setting there is a later patch. A failure for it would block every unrelated upgrade, and its
+    rollback. But the modes `observe` and `off` promise that etcd is not changed, so the fields that they set
+    never yield.
     """
-    it, values, last = given.it, given.values, given.last
+    it = given.it
+    values = given.values
+    last = given.last
     if values.force_conflicts:
         return {}
     earlier = replace(
@@ -201,7 +236,7 @@ def _yielding(given: _Inputs, base: Fields, asked: Fields) -> Fields:
 def _overridden(
     given: _Inputs, required: Fields, contested: Fields
 ) -> tuple[dict[str, list[Owner]], dict[str, OverriddenField]]:
-    """The fields that go back to their owners after `off`, and those that are overridden from now on."""
+    """Return the fields that go back to their owners after `off`, and those that it overrides from now on."""
     if given.keeps_mode:
         return {}, {}
     returned, overridden = restorable(given.last, given.others, required)
@@ -211,7 +246,7 @@ def _overridden(
 
 
 def _wanted(given: _Inputs, base: Fields, required: Fields) -> Fields:
-    """The required fields laid over the base."""
+    """Return the required fields laid over the base."""
     live = given.it.live
     wanted = given.without_others(_protected(given.it, base) if given.protects else base) | required
     if "schedule.cron" in live.keys() - required.keys() - given.others.keys() and any(
@@ -232,7 +267,7 @@ def _conflicts(given: _Inputs, contested: Fields, overridden: Collection[str]) -
 
 
 def _inherited(given: _Inputs, wanted: Fields, required: Fields) -> Fields:
-    """The settings from before the first record that stay with the field manager of `connect`."""
+    """Return the settings from before the first record that stay with the manager of `connect`."""
     it = given.it
     return {
         path: value
@@ -244,7 +279,7 @@ def _inherited(given: _Inputs, wanted: Fields, required: Fields) -> Fields:
 
 
 def _taken(given: _Inputs, inherited: Fields, contested: Fields) -> dict[str, set[str]]:
-    """The owners that lose each field. Server-side apply removes a field only for its last owner."""
+    """Return the owners that lose each field. Server-side apply removes a field only for its last owner."""
     it = given.it
     taken = {
         path: {FIELD_MANAGER}
@@ -255,10 +290,10 @@ def _taken(given: _Inputs, inherited: Fields, contested: Fields) -> dict[str, se
 
 
 def _applied(given: _Inputs, wanted: Fields, asked: Fields, inherited: Fields) -> Fields:
-    """The fields that the Job owns afterwards. It gives up the rest."""
+    """Return the fields that the Job owns afterwards. It gives up the rest."""
     live = given.it.live
     applied = {p: v for p, v in wanted.items() if v is not None and p not in inherited}
-    # What the host says stays when another owner of the same value gives it up.
+    # Share the ownership of how etcd is reached, so that the field stays if the other owner gives it up.
     return applied | {
         path: live[path]
         for path in given.others
@@ -269,7 +304,7 @@ def _applied(given: _Inputs, wanted: Fields, asked: Fields, inherited: Fields) -
 
 
 def _undone(given: _Inputs, required: Fields, contested: Fields, restored: Fields) -> Fields:
-    """What the fields that change their owner become when the mode and the values are removed."""
+    """Return what the fields that change their owner become again, once the mode and the values are removed."""
     undone = {path: given.it.live[path] for path in contested}
     undone |= {path: None if path in required else value for path, value in restored.items()}
     if given.turns_on:
@@ -287,8 +322,10 @@ def _record(
     inherited: Fields,
     overridden: dict[str, OverriddenField],
 ) -> AppliedValues:
-    """What the next Job must know. After a rollback, that Job can be of an earlier release."""
-    it, values, last = given.it, given.values, given.last
+    """Return the record for the next Job. After a rollback, that Job can be of an earlier release."""
+    it = given.it
+    values = given.values
+    last = given.last
     return AppliedValues(
         mode=values.mode,
         policy=last.policy if values.mode else values.policy,

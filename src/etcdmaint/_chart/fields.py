@@ -1,4 +1,8 @@
-"""A spec as single fields, and who owns each of them by `metadata.managedFields`."""
+"""Handles a spec as single fields, and reads and rewrites their owners in `metadata.managedFields`. Pure.
+
+Server-side apply records which field manager *owns* each field. The chart's Job uses that to leave other
+owners' settings alone, and edits it to take a field over, or to give it back.
+"""
 
 from __future__ import annotations
 
@@ -51,7 +55,7 @@ def owners(obj: Json, path: str) -> set[str]:
 
 
 def owners_with_operations(obj: Json, path: str) -> list[Owner]:
-    """The same, as `handed_back` takes them."""
+    """Return the managers of a field, each with its operation, as `handed_back` takes them."""
     return [_owner(entry) for entry in _entries(obj) if _has(entry, path)]
 
 
@@ -80,6 +84,7 @@ def handed_back(obj: Json, manager: str, returned: Mapping[str, Collection[Owner
 
 
 def _entries(obj: Json) -> list[Json]:
+    """Return the entries of managedFields. If there are none, return one that owns all of the spec."""
     entries: list[Json] = obj["metadata"].get("managedFields") or []
     if not entries:
         # The API server gives this name to the owner of an object whose managers were cleared.
@@ -100,6 +105,7 @@ def _has(entry: Json, path: str) -> bool:
 
 
 def _add(entries: list[Json], obj: Json, owner: Owner, path: str) -> None:
+    """Add a field to an owner's entry, in place. The entry is created if it is missing."""
     entry = next((e for e in entries if _owner(e) == owner and not e.get("subresource")), None)
     if entry is None:
         manager, operation = owner
@@ -116,7 +122,10 @@ def _keys(path: str) -> list[str]:
 
 
 def _remove(part: Json, keys: list[str]) -> None:
-    """A parent goes with its last field: its owner would keep an empty map in the spec."""
+    """Remove a field from an entry's `fieldsV1`, in place.
+
+    A parent goes with its last field, because its owner would otherwise keep an empty map in the spec.
+    """
     first, *rest = keys
     if rest and first in part:
         _remove(part[first], rest)

@@ -1,4 +1,9 @@
-"""The chart's Job: reads the objects, checks every change, and only then writes them."""
+"""Runs the Helm chart's Job: reads the objects, decides and checks every change, and only then writes them.
+
+The objects are an EtcdConnection and an EtcdDefragPolicy for the main etcd, and the same for a separate etcd of
+Events. Each carries a *record*: an annotation with what the last Job has applied. `etcdmaint connect` calls
+`apply_values`.
+"""
 
 from __future__ import annotations
 
@@ -49,7 +54,10 @@ _REMEDY = (
 
 @dataclass(frozen=True, slots=True)
 class EtcdObjects:
-    """What `connect --policy` would create for one etcd. It has no ID if it was not reached."""
+    """What `connect --policy` would create for one etcd. `cluster_id` is None if that etcd was not reached.
+
+    `flags` are the connection's fields that come from `connect.extraArgs`.
+    """
 
     connection: Json
     policy: Json
@@ -60,15 +68,21 @@ class EtcdObjects:
 async def apply_values(
     api: KubeApi, log: JobLog, values: ChartValues, main: EtcdObjects, events: EtcdObjects
 ) -> list[tuple[Json, Json]]:
-    """Return each object before and after. Bad or conflicting values raise InvalidInput before any write."""
+    """Apply the values, and return each object before and after.
+
+    Bad or conflicting values raise InvalidInput before any write. It starts over if an object changes
+    meanwhile.
+    """
     return await retry_on_conflict(lambda: _attempt(api, log, values, main, events))
 
 
 async def _attempt(
     api: KubeApi, log: JobLog, values: ChartValues, main: EtcdObjects, events: EtcdObjects
 ) -> list[tuple[Json, Json]]:
+    """Plan, check and write all changes once. Raises Conflict if an object has changed since it was read."""
     changes, notes = await _plan(api, values, main, events)
     faults = [f"{title(each.wanted.header)}: {text}" for each in changes for text in each.conflicts]
+    # These modes promise that etcd is not changed, so other objects that would change it matter.
     if values.mode.is_passive:
         ids = [each.cluster_id for each in (main, events) if each.cluster_id]
         active = await active_objects(api, log, changes, ids)
@@ -89,13 +103,15 @@ async def _attempt(
     for change in changes:
         await _validate(api, change, outcome)
 
-    # The main connection's record says that all is done, so it is written last.
+    # The main connection's record says that all is done, so it is written last. A new connection is also
+    # created first, with a record that does not say so yet.
     first, *rest = changes
     if not first.wanted.before:
         await write(api, replace(first, record=first.record.model_copy(update={"policy": None})))
     written = []
     for change in (*rest, first):
-        before, after = change.wanted.before, await write(api, change)
+        before = change.wanted.before
+        after = await write(api, change)
         print_change(log, change, after)
         notes += [f"{title(after)}: {text}" for text in describe_differences(change, values, after)]
         notes += describe_kept_patches(change)
@@ -108,74 +124,90 @@ async def _attempt(
 async def _plan(
     api: KubeApi, values: ChartValues, main: EtcdObjects, events: EtcdObjects
 ) -> tuple[list[ObjectChange], list[str]]:
-    """The changes, the main connection's first, and a note for each object that is left out."""
-    own = flatten(values.connection)
-    shared = {path: value for path, value in own.items() if is_below(path, *_SHARED)}
-    first = await _connection(api, main, own)
-    record = AppliedValues.of(first.before)
-    last = last_applied(first, values, None)
+    """Return the changes, with the main connection's first, and a note for each object that is left out."""
+    connection_values = flatten(values.connection)
+    shared = {path: value for path, value in connection_values.items() if is_below(path, *_SHARED)}
+    main_connection = await _connection(api, main, connection_values)
+    record = AppliedValues.of(main_connection.before)
+    last = last_applied(main_connection, values, None)
     creates = last.turns_on(values) or values.mode in (ConnectMode.OBSERVE, ConnectMode.PROTECT)
     follows_policy = values.policy and not values.mode
-    wanted, notes = [first], []
+    wanted = [main_connection]
+    notes = []
 
     def stays_absent(obj: Json) -> None:
         notes.append(f"{title(obj)} stays absent. To create it, set connect.mode=protect")
 
-    async def add_policy(made: Json) -> None:
+    async def add_policy(manifest: Json) -> None:
         try:
-            before = await stored(api, made)
+            before = await stored(api, manifest)
         except Forbidden:
             # Earlier releases needed no right on policies with connect.policy=false.
             if values.policy or values.mode or values.defrag_policy:
                 raise
             return
-        it = WantedObject(
-            header_of(made), before, flatten(made["spec"]), flatten(values.defrag_policy)
+        candidate = WantedObject(
+            header_of(manifest), before, flatten(manifest["spec"]), flatten(values.defrag_policy)
         )
-        if before or creates or (follows_policy and it.values):
-            wanted.append(it)
-        elif follows_policy or it.values:
-            stays_absent(made)
+        if before or creates or (follows_policy and candidate.values):
+            wanted.append(candidate)
+        elif follows_policy or candidate.values:
+            stays_absent(manifest)
 
     await add_policy(main.policy)
     try:
-        second = await _connection(api, events, shared | flatten(values.events_connection))
-        if second.before or (second.found and (creates or not first.before)):
-            wanted.append(second)
+        events_connection = await _connection(
+            api, events, shared | flatten(values.events_connection)
+        )
+        if events_connection.before or (
+            events_connection.found and (creates or not main_connection.before)
+        ):
+            wanted.append(events_connection)
             await add_policy(events.policy)
-        elif second.found:
+        elif events_connection.found:
             stays_absent(events.connection)
     except Forbidden as error:
         notes.append(f"warning: the objects of an etcd for Events are not written: {error}")
     return [
-        decide(it, values, last_applied(it, values, record if it.before else last)) for it in wanted
+        decide(
+            candidate, values, last_applied(candidate, values, record if candidate.before else last)
+        )
+        for candidate in wanted
     ], notes
 
 
 async def _connection(api: KubeApi, etcd: EtcdObjects, values: Fields) -> WantedObject:
-    made = flatten(etcd.connection["spec"])
-    found = {
-        path: value for path, value in made.items() if path not in (*ACTION_FIELDS, *etcd.flags)
+    """Read an EtcdConnection, and sort its fields by their source."""
+    fields = flatten(etcd.connection["spec"])
+    host_fields = {
+        path: value for path, value in fields.items() if path not in (*ACTION_FIELDS, *etcd.flags)
     }
     return WantedObject(
         header_of(etcd.connection),
         await stored(api, etcd.connection),
-        {path: made[path] for path in ACTION_FIELDS},
+        {path: fields[path] for path in ACTION_FIELDS},
         values,
-        found if etcd.cluster_id else None,
+        host_fields if etcd.cluster_id else None,
         etcd.flags,
     )
 
 
 async def _validate(api: KubeApi, change: ObjectChange, outcome: str) -> None:
-    """Have the API server check the result by the CRD's rules, which cannot read a schedule."""
-    it, spec, ref = change.wanted, nest(change.result), ref_of(change.wanted)
+    """Have the API server check the result in a dry run. Raises InvalidInput.
+
+    The CRD's rules cannot parse a schedule, so that is checked here.
+    """
+    wanted = change.wanted
+    spec = nest(change.result)
+    ref = ref_of(change.wanted)
     try:
-        if it.before:
-            await api.merge(ref, {"spec": merge_patch(nest(it.live), spec)}, dry_run=True)
+        if wanted.before:
+            await api.merge(ref, {"spec": merge_patch(nest(wanted.live), spec)}, dry_run=True)
         else:
-            await api.apply(ref.resource, ref.namespace, {**it.header, "spec": spec}, dry_run=True)
-        if "schedule" in spec and any(is_below(path, "schedule") for path in it.values):
+            await api.apply(
+                ref.resource, ref.namespace, {**wanted.header, "spec": spec}, dry_run=True
+            )
+        if "schedule" in spec and any(is_below(path, "schedule") for path in wanted.values):
             parse_schedule(spec["schedule"].get("cron", ""), spec["schedule"].get("timezone", ""))
     except (Rejected, InvalidInput) as error:
-        raise InvalidInput("", f"{outcome}. {title(it.header)}: {error}") from None
+        raise InvalidInput("", f"{outcome}. {title(wanted.header)}: {error}") from None

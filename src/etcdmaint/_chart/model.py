@@ -1,4 +1,8 @@
-"""The values that the Job is given, and its record of those that it has applied."""
+"""Defines the chart's values as its Job gets them, and the Job's *record* of what it has applied.
+
+The record is an annotation on each object, and later releases read it. A *field* is a path below `spec`, such
+as `schedule.cron`.
+"""
 
 from __future__ import annotations
 
@@ -35,7 +39,10 @@ class ConnectMode(StrEnum):
 
 
 class ChartRevision(BaseModel):
-    """The Deployment of the Job's release, and the hash that it has in the Job's revision."""
+    """The operator's Deployment, and the `hash` that labels it in the chart's revision that has made this Job.
+
+    With `custom_roles`, the user provides the Job's rights.
+    """
 
     model_config = ConfigDict(frozen=True, extra="forbid", alias_generator=to_camel)
 
@@ -80,7 +87,7 @@ class ChartValues(BaseModel):
 
 
 class AppliedValues(BaseModel):
-    """The record on each object. It tells a changed value from an unchanged one, and undoes a removed one."""
+    """The record on each object. By it, the next Job sees which value has changed, and undoes a removed one."""
 
     model_config = ConfigDict(frozen=True)
 
@@ -91,16 +98,17 @@ class AppliedValues(BaseModel):
     replaced: Fields = {}
     """What each field would be without the mode and the values; None for unset."""
     on_request: bool = False
-    """The policy would not exist without the mode or the values."""
+    """Whether this policy would not exist without the mode or the values."""
     found: Fields = {}
-    """What the host said."""
+    """The fields that were read from the host, such as the endpoints."""
     inherited: Fields = {}
     """What `connect` or an earlier release's Job had set before the first record."""
     flags: Fields = {}
-    """The fields of `connect.extraArgs` before the first record, which are no new values."""
+    """The fields that `connect.extraArgs` had before the first record. They are not applied again."""
     applied_flags: Fields = {}
     """The other fields of `connect.extraArgs`, which count as values."""
     overridden: dict[str, OverriddenField] = {}
+    """The settings of other owners that the mode `off` has replaced."""
     host_pending: bool = False
     """`off` wrote the first record before the host was read, so `found` and `flags` are not known."""
 
@@ -115,5 +123,5 @@ class AppliedValues(BaseModel):
             return None
 
     def turns_on(self, values: ChartValues) -> bool:
-        """Whether `connect.policy` decides, and has become true."""
+        """Return whether `connect.policy` has become true since this record, while no mode is set."""
         return not values.mode and values.policy and not self.policy

@@ -1,6 +1,7 @@
-"""Turns the chart's objects off before the Job does anything else.
+"""For `connect.mode=off`, stops the chart's objects from changing etcd, before the Job does anything else.
 
-That needs only the Kubernetes API. No unreachable etcd, invalid value or other owner can hold it up.
+That needs only the Kubernetes API. So no unreachable etcd, invalid value or other owner of a field can delay
+it.
 """
 
 from __future__ import annotations
@@ -31,16 +32,19 @@ from etcdmaint.kube.client import Forbidden, Json, KubeApi
 
 
 async def turn_off(api: KubeApi, log: JobLog, values: ChartValues, objects: Sequence[Json]) -> None:
-    """Turn off those that exist; the first is the main connection. One failure does not stop the rest."""
+    """Turn off those of the objects that exist. The first must be the main connection.
+
+    One failure does not stop the rest. The first failure is raised at the end.
+    """
     first, *rest = map(header_of, objects)
     main = AppliedValues.of(await stored(api, first))
 
     async def attempt(header: Json) -> None:
         try:
-            it = WantedObject(header, await stored(api, header), {}, {})
+            wanted = WantedObject(header, await stored(api, header), {}, {})
         except Forbidden:
             return  # The Job reports that when it applies the other values.
-        if it.before and (change := _switched_off(it, last_applied(it, values, main))):
+        if wanted.before and (change := _switched_off(wanted, last_applied(wanted, values, main))):
             print_change(log, change, await write(api, change))
 
     failures = []
@@ -53,28 +57,33 @@ async def turn_off(api: KubeApi, log: JobLog, values: ChartValues, objects: Sequ
         raise failures[0]
 
 
-def _switched_off(it: WantedObject, last: AppliedValues) -> ObjectChange | None:
-    """The change of only the fields that are on, if there are any."""
-    live = it.live
+def _switched_off(wanted: WantedObject, last: AppliedValues) -> ObjectChange | None:
+    """Return the change that turns off the fields that are on, or None if none is.
+
+    Its record remembers their values and owners, so that a later Job can restore them.
+    """
+    live = wanted.live
     switched: Fields = {
         path: OFF_VALUES[path] for path in ACTION_FIELDS if is_action_on(live.get(path))
     }
-    if it.is_policy and not live.get("suspend"):
+    if wanted.is_policy and not live.get("suspend"):
         switched["suspend"] = OFF_VALUES["suspend"]
     if not switched:
         return None
-    overridden = overrides(it, switched.keys() & other_owners(it, last).keys())
+    overridden = overrides(wanted, switched.keys() & other_owners(wanted, last).keys())
     replaced = {path: live.get(path) for path in switched} | last.replaced
     record = last.model_copy(
         update={
             "mode": ConnectMode.OFF,
             "replaced": replaced | {path: live[path] for path in overridden},
             "overridden": last.overridden | overridden,
-            "host_pending": last.host_pending or AppliedValues.of(it.before) is None,
+            "host_pending": last.host_pending or AppliedValues.of(wanted.before) is None,
         }
     )
     result = {path: value for path, value in (live | switched).items() if value is not None}
-    own = {path for path in live if CHART_MANAGER in owners(it.before, path)} | switched.keys()
-    applied = {path: value for path, value in result.items() if path in own}
-    taken = {path: owners(it.before, path) for path in switched if path in live}
-    return ObjectChange(it, record, taken, applied, result, [], interim_record=record)
+    our_paths = {
+        path for path in live if CHART_MANAGER in owners(wanted.before, path)
+    } | switched.keys()
+    applied = {path: value for path, value in result.items() if path in our_paths}
+    taken = {path: owners(wanted.before, path) for path in switched if path in live}
+    return ObjectChange(wanted, record, taken, applied, result, [], interim_record=record)

@@ -1,4 +1,8 @@
-"""Finds the objects beside the Job's own that make the operator change the same etcd."""
+"""Finds the objects, other than the chart's own, that make the operator change the same etcd.
+
+The modes `observe` and `off` promise that etcd is not changed. So the chart's Job refuses or warns if there are
+any.
+"""
 
 from __future__ import annotations
 
@@ -19,39 +23,48 @@ from etcdmaint.kube.targets._resolver import ClusterResolver
 async def active_objects(
     api: KubeApi, log: JobLog, changes: Sequence[ObjectChange], cluster_ids: Collection[int]
 ) -> list[str]:
-    """One sentence for each such object, with its field."""
+    """Return one sentence for each such object, which names its field.
+
+    A connection is for the same etcd if it has one of the `cluster_ids`, or shares an endpoint.
+    """
     headers = [each.wanted.header for each in changes]
-    own, namespace = set(map(title, headers)), headers[0]["metadata"]["namespace"]
+    our_titles = set(map(title, headers))
+    namespace = headers[0]["metadata"]["namespace"]
     endpoints = {url for each in changes for url in each.result.get("endpoints", ())}
     ids = {f"{each:016x}" for each in cluster_ids}
     clusters = {(namespace, each["metadata"]["name"], each["kind"]) for each in headers}
 
     async def others(resource: Resource) -> list[Json]:
         return [
-            each for each in await _list(api, log, resource, namespace) if title(each) not in own
+            each
+            for each in await _list(api, log, resource, namespace)
+            if title(each) not in our_titles
         ]
 
-    found = []
+    sentences = []
     for each in await others(ETCD_CONNECTIONS):
         same_id = part_of(each, "status").get("clusterID") in ids
         if same_id or endpoints.intersection(each["spec"]["endpoints"]):
             clusters.add((each["metadata"]["namespace"], each["metadata"]["name"], each["kind"]))
-            found += [f"{title(each)}: {path} is on for this etcd" for path in actions_of(each)]
+            sentences += [f"{title(each)}: {path} is on for this etcd" for path in actions_of(each)]
     resolver = ClusterResolver(api)
     for each in await others(DEFRAG_POLICIES):
         if makes_real_runs(each) and await resolver.resolve(each, max_age=math.inf) in clusters:
-            found.append(f"{title(each)}: it defragments this etcd, as spec.dryRun is not true")
+            sentences.append(f"{title(each)}: it defragments this etcd, as spec.dryRun is not true")
     for each in await others(COMPRESSIONS):
         has_etcd = "clusterRef" in each["spec"]
         if has_etcd and await resolver.resolve(each, max_age=math.inf) in clusters:
             if part_of(each, "spec", "migration").get("enabled"):
-                found.append(f"{title(each)}: spec.migration.enabled rewrites objects in this etcd")
+                sentences.append(
+                    f"{title(each)}: spec.migration.enabled rewrites objects in this etcd"
+                )
             if "gateway" in each["spec"]:
-                found.append(f"{title(each)}: spec.gateway writes keys to this etcd")
-    return found
+                sentences.append(f"{title(each)}: spec.gateway writes keys to this etcd")
+    return sentences
 
 
 async def _list(api: KubeApi, log: JobLog, resource: Resource, namespace: str) -> list[Json]:
+    """List a resource in all namespaces, or without that right only in this one. Empty if it is not served."""
     try:
         try:
             return await api.list(resource)

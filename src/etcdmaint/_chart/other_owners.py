@@ -1,4 +1,9 @@
-"""The fields that a person or another tool has set, and those of them that `off` overrides."""
+"""Finds the fields that a person or another tool has set in the chart's objects. Pure.
+
+Those are the *other owners*, by `metadata.managedFields`. The chart's Job leaves their settings alone, or
+reports a conflict. Only the mode `off` overrides them, and it gives them back when it ends. `it` is the object,
+and `last` the record of the last Job.
+"""
 
 from __future__ import annotations
 
@@ -26,20 +31,21 @@ from etcdmaint.kube.resources import FIELD_MANAGER
 def other_owners(it: WantedObject, last: AppliedValues) -> dict[str, set[str]]:
     """The fields that a person or another tool has set, with their managers."""
     return {
-        path: who
+        path: managers
         for path, value in it.live.items()
-        if (who := _other_owners(path, value, owners(it.before, path), last))
+        if (managers := _other_owners(path, value, owners(it.before, path), last))
     }
 
 
-def _other_owners(path: str, value: object, held: set[str], last: AppliedValues) -> set[str]:
-    """Earlier Jobs wrote under the name of a person's `connect`, and also applied other owners' fields.
+def _other_owners(path: str, value: object, managers: set[str], last: AppliedValues) -> set[str]:
+    """Return those of a field's managers that count as other owners.
 
-    So that name is another owner only of a setting that it alone has made since the first record.
+    Earlier Jobs wrote under the same manager's name as a person's `etcdmaint connect`, and also applied other
+    owners' fields. So that name counts only for a setting that it alone has made since the first record.
     """
-    if held == {FIELD_MANAGER} and last.inherited.get(path) != value and path != "endpoints":
-        return held
-    return held - {FIELD_MANAGER, CHART_MANAGER}
+    if managers == {FIELD_MANAGER} and last.inherited.get(path) != value and path != "endpoints":
+        return managers
+    return managers - {FIELD_MANAGER, CHART_MANAGER}
 
 
 def describe_conflict(it: WantedObject, managers: set[str], path: str, value: object) -> str:
@@ -50,7 +56,10 @@ def describe_conflict(it: WantedObject, managers: set[str], path: str, value: ob
 
 
 def displaced_by_rule(it: WantedObject, kept: Fields, fields: Fields) -> Fields:
-    """The removed fields that must stay unset beside a kept patch: `rule.all` excludes the thresholds."""
+    """Return the fields of a rule that must stay unset, because a patch in `kept` has replaced them.
+
+    `rule.all` and the thresholds exclude each other, so a patch that sets one has removed the other.
+    """
     removed = [path for path in fields if is_below(path, "rule") and path not in it.live]
     patched = [path for path in kept if is_below(path, "rule")]
     return {path: None for path in removed for other in patched if "rule.all" in (path, other)}
@@ -70,8 +79,12 @@ def overrides(it: WantedObject, paths: Iterable[str]) -> dict[str, OverriddenFie
 def restorable(
     last: AppliedValues, others: dict[str, set[str]], required: Fields
 ) -> tuple[dict[str, list[Owner]], dict[str, OverriddenField]]:
-    """Of the overridden fields that no other owner has set since: those that return, and those that wait."""
-    returned, waiting = {}, {}
+    """Sort the fields that `off` has overridden into those that go back to their owners, and those that wait.
+
+    A field waits while the values require another setting. One that another owner has set since is dropped.
+    """
+    returned = {}
+    waiting = {}
     for path, earlier in last.overridden.items():
         if path in others:
             continue

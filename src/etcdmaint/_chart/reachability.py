@@ -1,4 +1,4 @@
-"""Waits until the operator reports that it reaches etcd.
+"""Makes the chart's Job wait until the operator reports that it reaches etcd.
 
 The Job connects from the host's network, which proves nothing for the operator's Pods.
 """
@@ -43,9 +43,10 @@ class _Report:
 async def wait_for_operator(
     api: KubeApi, log: JobLog, values: ChartValues, connections: Sequence[Json], clock: Clock
 ) -> None:
-    """Raises ClusterNotReady only if the operator reaches no member of the first connection.
+    """Wait for the operator's report on each connection, and print it.
 
-    An etcd for Events gets a warning: a rollback for its sake would leave the main one unprotected.
+    Raises ClusterNotReady only if the operator reaches no member of the first connection. An etcd for Events
+    gets a warning: a rollback for its sake would leave the main one unprotected.
     """
     if values.mode is ConnectMode.OFF or values.revision is None or not connections:
         return
@@ -88,7 +89,10 @@ async def _has_operator(api: KubeApi, revision: ChartRevision) -> bool:
 
 
 async def _wait(api: KubeApi, connections: Sequence[Json], clock: Clock) -> list[_Report | None]:
-    """A bad report does not end the wait: it can be from a Pod or for a Secret that this upgrade replaces."""
+    """Poll the connections until all are reached, or the time is up. Return the last reports.
+
+    A bad report does not end the wait: it can be from a Pod or for a Secret that this upgrade replaces.
+    """
     deadline = clock.monotonic() + _PATIENCE
     reports: list[_Report | None] = [None] * len(connections)
     while True:
@@ -100,14 +104,15 @@ async def _wait(api: KubeApi, connections: Sequence[Json], clock: Clock) -> list
 
 
 def _report(connection: Json) -> _Report | None:
-    """None until an operator has measured the present spec."""
+    """Read the operator's report from a connection's status. None until it has measured the present spec."""
     status = EtcdConnectionStatus.of(connection)
     reachable = find_condition(status.conditions, ConnectionCondition.REACHABLE) or {}
     if reachable.get("status") not in ("True", "False"):
         return None
     if reachable.get("observedGeneration") != generation_of(connection):
         return None
-    # Reachable is False for one silent member too. Without a measurement, the members are remembered ones.
+    # Reachable is also False if only one member does not answer.
+    # Without a measurement, the members are remembered ones.
     healthy = find_condition(status.conditions, ConnectionCondition.HEALTHY) or {}
     answers = healthy.get("reason") != "NotMeasured" and any(each.role for each in status.members)
     return _Report(reachable["status"] == "True" or answers, reachable.get("message", ""))

@@ -1,4 +1,4 @@
-"""Says what is on after the Job, and where that differs from the values or from the host."""
+"""Builds the log of the chart's Job: what is on now, and where that differs from the values or the host."""
 
 from __future__ import annotations
 
@@ -36,7 +36,7 @@ def title(obj: Json) -> str:
 
 
 def makes_real_runs(policy: Json) -> bool:
-    """Whether a policy makes real runs."""
+    """Return whether a policy defragments, that is, it is not suspended, paused or a dry run."""
     annotations = part_of(policy, "metadata", "annotations")
     stopped = is_dry_run(annotations) or is_paused(annotations)
     return not (stopped or any(policy["spec"].get(name) for name in POLICY_STOP_FIELDS))
@@ -52,14 +52,14 @@ def describe_overridden_fields(change: ObjectChange) -> Iterator[str]:
     """One sentence for each field that this change takes from other owners for `off`, and what follows."""
     taken = {p: each for p, each in change.record.overridden.items() if p in change.taken_over}
     for path, earlier in taken.items():
-        who = " and ".join(sorted({manager for manager, _ in earlier.owners}))
-        yield f"{who} had set spec.{path} to {json.dumps(earlier.value)}; connect.mode=off overrides that"
+        managers = " and ".join(sorted({manager for manager, _ in earlier.owners}))
+        yield f"{managers} had set spec.{path} to {json.dumps(earlier.value)}; connect.mode=off overrides that"
     if taken:
         yield "a GitOps tool can put its fields back, which turns them on again. Change them in Git too"
 
 
 def describe_kept_patches(change: ObjectChange) -> Iterator[str]:
-    """One warning for each patch that stays against the values."""
+    """Yield a warning for each setting of another owner that stays although the values differ."""
     for text in change.kept_patches.values():
         yield (
             f"warning: {title(change.wanted.header)}: {text}. That setting stays, because it was made "
@@ -70,29 +70,35 @@ def describe_kept_patches(change: ObjectChange) -> Iterator[str]:
 
 def describe_differences(change: ObjectChange, values: ChartValues, after: Json) -> Iterator[str]:
     """One sentence for each setting that a reader of the values would not expect."""
-    it, now = change.wanted, flatten(after["spec"])
-    stated = [*it.values, *change.kept_patches, *(["rule"] if it.values.get("rule.all") else [])]
+    wanted = change.wanted
+    fields = flatten(after["spec"])
+    stated = [
+        *wanted.values,
+        *change.kept_patches,
+        *(["rule"] if wanted.values.get("rule.all") else []),
+    ]
 
     def differing(expected: Json, source: str) -> Iterator[str]:
+        """Describe each field that is not as `expected`, unless the values or a warning already explain it."""
         for path, value in expected.items():
-            if now.get(path, False) != value and not is_below(path, *stated):
-                kept = json.dumps(now[path]) if path in now else "unset"
-                yield f"spec.{path} stays {kept}; {source} {json.dumps(value)}"
+            if fields.get(path, False) != value and not is_below(path, *stated):
+                actual = json.dumps(fields[path]) if path in fields else "unset"
+                yield f"spec.{path} stays {actual}; {source} {json.dumps(value)}"
 
-    yield from differing(it.found or {}, "this host gives")
-    yield from differing(it.flags, "connect.extraArgs gives")
+    yield from differing(wanted.found or {}, "this host gives")
+    yield from differing(wanted.flags, "connect.extraArgs gives")
     if values.mode.is_passive:
         return
     if values.mode or values.policy:
-        running = dict.fromkeys(POLICY_STOP_FIELDS, False) if it.is_policy else {}
-        yield from differing(it.preset | running, "a new installation has")
-        protected = any(is_action_on(now.get(path)) for path in ACTION_FIELDS[1:])
-        if not (it.is_policy or protected or values.mode):
+        running = dict.fromkeys(POLICY_STOP_FIELDS, False) if wanted.is_policy else {}
+        yield from differing(wanted.preset | running, "a new installation has")
+        protected = any(is_action_on(fields.get(path)) for path in ACTION_FIELDS[1:])
+        if not (wanted.is_policy or protected or values.mode):
             yield "quota protection stays off. To turn it on, set connect.mode=protect"
-    elif on := (
-        ["defragmentation"] * makes_real_runs(after) if it.is_policy else actions_of(after)
+    elif still_on := (
+        ["defragmentation"] * makes_real_runs(after) if wanted.is_policy else actions_of(after)
     ):
         yield (
-            f"connect.policy=false removes nothing, so this stays on: {', '.join(on)}. "
+            f"connect.policy=false removes nothing, so this stays on: {', '.join(still_on)}. "
             "To turn it off, set connect.mode=off"
         )

@@ -1,4 +1,8 @@
-"""Keeps the Job of a withdrawn or refused upgrade from applying its values."""
+"""Keeps the chart's Job from applying the values of an upgrade that was withdrawn or refused.
+
+Each revision of the release puts a hash of its values on its Job, on a ConfigMap and on the operator's
+Deployment. The Job goes on only if all three agree.
+"""
 
 from __future__ import annotations
 
@@ -17,11 +21,11 @@ _WHO_AM_I = Resource(
 
 
 async def is_release_at_job_revision(api: KubeApi, log: JobLog, values: ChartValues) -> bool:
-    """Whether the release is at the Job's revision. Raises ClusterNotReady while it is there only in part.
+    """Return whether the release is at the Job's revision. Raises ClusterNotReady if it is only in part.
 
-    A tool that fails to update the Deployment creates the new Job all the same, and may not prune the
-    last one. That one does not run again after a rollback, so its settings must stay. Where it is
-    pruned, `off` does not wait for the Deployment.
+    A tool that fails to update the Deployment still creates the new Job, and may keep the previous Job. That
+    one does not run again after a rollback, so its settings must stay. If the previous Job is gone, the mode
+    `off` does not wait for the Deployment.
     """
     revision = values.revision
     if revision is None:
@@ -37,7 +41,7 @@ async def is_release_at_job_revision(api: KubeApi, log: JobLog, values: ChartVal
                 f"This Job applies no values: Job {part_of(wanted, 'data').get('job')} has superseded it."
             )
             return False
-        # In a Role, kustomize renames a ConfigMap, but no Deployment.
+        # kustomize updates a ConfigMap's name in the Job's Role, but not a Deployment's. So it cannot be read.
         if prefix or suffix:
             return True
         deployment = await api.get(DEPLOYMENTS, revision.namespace, revision.name)
@@ -75,6 +79,7 @@ async def _affixes(api: KubeApi, account: str) -> tuple[str, str]:
 
 
 async def _is_only_job(api: KubeApi, account: str) -> bool:
+    """Return whether no other Job of this release exists."""
     jobs = await api.list(JOBS, "kube-system", labels="app.kubernetes.io/component=connect")
     pods = (part_of(job, "spec", "template", "spec") for job in jobs)
     return [pod.get("serviceAccountName") for pod in pods].count(account) == 1

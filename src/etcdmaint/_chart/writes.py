@@ -1,4 +1,9 @@
-"""Writes one decided change, with the owners of its fields."""
+"""Writes the objects of the Helm chart's Job to the API server, and manages who owns their fields.
+
+The Job first decides an `ObjectChange` for each object, and `write` then carries it out by server-side apply. A
+field's *owners* are its field managers in `managedFields`. The *record* is an annotation in which the Job
+remembers what it has applied.
+"""
 
 from __future__ import annotations
 
@@ -18,11 +23,11 @@ from etcdmaint.kube.resources import SECRETS, ObjectRef
 KINDS = {each.kind: each for each in (SECRETS, ETCD_CONNECTIONS, DEFRAG_POLICIES)}
 _T = TypeVar("_T")
 _RETRIES = 8
-"""The operator's status writes change the objects' versions too."""
+"""Conflicts are expected, because the operator's status writes also change the resourceVersion."""
 
 
 async def stored(api: KubeApi, wanted: Json) -> Json:
-    """Read the object of the same kind and name; empty if there is none."""
+    """Read the live object with the kind, namespace and name of `wanted`. Return {} if there is none."""
     metadata = wanted["metadata"]
     try:
         return await api.get(KINDS[wanted["kind"]], metadata["namespace"], metadata["name"])
@@ -31,38 +36,47 @@ async def stored(api: KubeApi, wanted: Json) -> Json:
 
 
 async def retry_on_conflict(attempt: Callable[[], Awaitable[_T]]) -> _T:
-    """Repeat an attempt that reads objects and writes them at the versions that it has read."""
+    """Call `attempt` until it raises no Conflict, nine times at most. Each call must read its objects again."""
     for _ in range(_RETRIES):
         with suppress(Conflict):
             return await attempt()
     return await attempt()
 
 
-def header_of(made: Json) -> Json:
+def header_of(manifest: Json) -> Json:
     """An object without its spec."""
-    return {key: value for key, value in made.items() if key != "spec"}
+    return {key: value for key, value in manifest.items() if key != "spec"}
 
 
-def ref_of(it: WantedObject) -> ObjectRef:
-    """The object's name in the API."""
-    resource = KINDS[it.header["kind"]]
-    return ObjectRef(resource, it.header["metadata"]["namespace"], it.header["metadata"]["name"])
+def ref_of(wanted: WantedObject) -> ObjectRef:
+    """Return the resource, namespace and name of the wanted object."""
+    resource = KINDS[wanted.header["kind"]]
+    return ObjectRef(
+        resource, wanted.header["metadata"]["namespace"], wanted.header["metadata"]["name"]
+    )
 
 
 async def write(api: KubeApi, change: ObjectChange) -> Json:
-    """Raises Conflict if the object is no longer the one that the change was decided for."""
-    it, ref, current = change.wanted, ref_of(change.wanted), change.wanted.before
+    """Apply one change, and return the object as the apply has left it.
+
+    Raises Conflict if an existing object has changed since the Job read it.
+    """
+    wanted = change.wanted
+    ref = ref_of(change.wanted)
+    current = change.wanted.before
     annotations = {RECORD_ANNOTATION: change.record.model_dump_json(exclude_defaults=True)}
+    # First make the Job the owner of the fields that it takes over from other owners.
     if change.taken_over:
-        taking: Json = {"managedFields": handed_over(current, CHART_MANAGER, change.taken_over)}
+        takeover: Json = {"managedFields": handed_over(current, CHART_MANAGER, change.taken_over)}
         if change.interim_record:
-            taking["annotations"] = {
+            # Record the earlier owners in the same request, in case the Job dies before the apply.
+            takeover["annotations"] = {
                 RECORD_ANNOTATION: change.interim_record.model_dump_json(exclude_defaults=True)
             }
-        current = await api.merge(ref, {"metadata": taking | _version(current)})
-    metadata = {**it.header["metadata"], "annotations": annotations, **_version(current)}
+        current = await api.merge(ref, {"metadata": takeover | _precondition(current)})
+    metadata = {**wanted.header["metadata"], "annotations": annotations, **_precondition(current)}
     spec = {"spec": nest(change.applied)} if change.applied else {}
-    body = {**it.header, "metadata": metadata, **spec}
+    body = {**wanted.header, "metadata": metadata, **spec}
     after = await api.apply(ref.resource, ref.namespace, body, manager=CHART_MANAGER)
     if change.restored_owners:
         await retry_on_conflict(lambda: _hand_back(api, change))
@@ -71,7 +85,8 @@ async def write(api: KubeApi, change: ObjectChange) -> Json:
 
 def print_change(log: JobLog, change: ObjectChange, after: Json) -> None:
     """Name the fields that a write has changed, and the owners that it has overridden."""
-    old, new = change.wanted.live, flatten(after["spec"])
+    old = change.wanted.live
+    new = flatten(after["spec"])
     changed = ", ".join(path for path in sorted(old | new) if old.get(path) != new.get(path))
     outcome = f"changed: {changed}" if changed else "unchanged"
     log.print_line(f"{title(after)} {outcome if change.wanted.before else 'created'}")
@@ -80,7 +95,10 @@ def print_change(log: JobLog, change: ObjectChange, after: Json) -> None:
 
 
 async def _hand_back(api: KubeApi, change: ObjectChange) -> None:
-    """Otherwise a GitOps tool could neither change nor remove its restored fields."""
+    """Give the fields that the Job has restored after the mode `off` back to their earlier owners.
+
+    Otherwise a GitOps tool could neither change nor remove those fields.
+    """
     if current := await stored(api, change.wanted.header):
         returned = {
             path: earlier
@@ -88,9 +106,10 @@ async def _hand_back(api: KubeApi, change: ObjectChange) -> None:
             if CHART_MANAGER in owners(current, path)
         }
         managers = handed_back(current, CHART_MANAGER, returned)
-        metadata = {"managedFields": managers, **_version(current)}
+        metadata = {"managedFields": managers, **_precondition(current)}
         await api.merge(ref_of(change.wanted), {"metadata": metadata})
 
 
-def _version(obj: Json) -> Json:
+def _precondition(obj: Json) -> Json:
+    """Return the metadata that makes a write fail if `obj` has changed, or {} for a new object."""
     return {"resourceVersion": obj["metadata"]["resourceVersion"]} if obj else {}

@@ -1,1 +1,5 @@
-"""What runs beside an etcd and reacts when it stands still: liveness probes, and controllers."""
+"""Finds what runs on an etcd's hosts and reacts when a member does not answer for a while.
+
+A member is blocked while it is defragmented. Liveness `probes` then restart containers, and Kubernetes'
+`controllers` exit when they cannot renew their Leases. Both limit how long a defragmentation may take.
+"""

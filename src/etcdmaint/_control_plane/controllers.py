@@ -1,6 +1,6 @@
-"""The controllers around an etcd: those that exit when it stands still, and those that defragment it too.
+"""Finds the controllers around an etcd: those that exit while it is blocked, and those that defragment it too.
 
-etcd's own keys are the evidence, so it needs no Kubernetes API and no rights there.
+etcd's own keys are the evidence, so this needs no Kubernetes API and no rights there.
 """
 
 from __future__ import annotations
@@ -20,7 +20,7 @@ if TYPE_CHECKING:
 
 _RANCHER = b"/bootstrap/"
 """Where k3s and RKE2 keep what a joining server needs."""
-_MOST_CRON_JOBS = 10_000
+_MAX_CRON_JOBS = 10_000
 
 
 def renew_deadline_of(flags: Mapping[str, str]) -> float:
@@ -35,25 +35,29 @@ def renew_deadline_of(flags: Mapping[str, str]) -> float:
 
 
 async def is_stacked(client: MemberClient, member: Member, prefix: str, *, timeout: float) -> bool:
-    """Whether an API server has the member's address, or k3s or RKE2 runs this etcd. Raises EtcdError."""
+    """Return whether the control plane runs on this member's host. Raises EtcdError.
+
+    It does if an API server has registered the member's address, or if k3s or RKE2 runs this etcd.
+    """
     for host in sorted(hosts_of((*member.client_urls, *member.peer_urls))):
-        if await _has(client, f"{prefix.rstrip('/')}/masterleases/{host}".encode(), timeout):
+        if await _has_key(client, f"{prefix.rstrip('/')}/masterleases/{host}".encode(), timeout):
             return True
-    return await _has(client, _RANCHER, timeout)
+    return await _has_key(client, _RANCHER, timeout)
 
 
 async def other_defragmenters(client: MemberClient, prefix: str, *, timeout: float) -> list[str]:
-    """Say what else defragments this etcd, without etcdmaint's lock. Raises EtcdError."""
-    root, found = prefix.rstrip("/").encode(), []
-    if await _has(client, _RANCHER, timeout):
-        found.append(
+    """Describe each other program that may defragment this etcd, without our lock. Raises EtcdError."""
+    root = prefix.rstrip("/").encode()
+    warnings = []
+    if await _has_key(client, _RANCHER, timeout):
+        warnings.append(
             "k3s and RKE2 also defragment a member, each time its server starts: do not restart "
             "servers during a run"
         )
     switch = "openshift-etcd-operator/etcd-disable-defrag"
-    openshift = await _has(client, root + b"/namespaces/openshift-etcd-operator", timeout)
-    if openshift and not await _has(client, root + f"/configmaps/{switch}".encode(), timeout):
-        found.append(
+    openshift = await _has_key(client, root + b"/namespaces/openshift-etcd-operator", timeout)
+    if openshift and not await _has_key(client, root + f"/configmaps/{switch}".encode(), timeout):
+        warnings.append(
             "OpenShift's etcd operator also defragments this etcd: use no policy, or create the "
             f"ConfigMap {switch}"
         )
@@ -61,21 +65,22 @@ async def other_defragmenters(client: MemberClient, prefix: str, *, timeout: flo
     jobs = await client.range(
         start,
         prefix_end(start),
-        limit=_MOST_CRON_JOBS,
+        limit=_MAX_CRON_JOBS,
         keys_only=True,
         serializable=True,
         timeout=timeout,
     )
     names = (each.key.removeprefix(start).decode(errors="replace") for each in jobs.kvs)
-    found += (
+    warnings += (
         f"by its name, CronJob {name} may also defragment this etcd: if so, suspend it"
         for name in names
         if "defrag" in name
     )
-    return found
+    return warnings
 
 
-async def _has(client: MemberClient, key: bytes, timeout: float) -> bool:
+async def _has_key(client: MemberClient, key: bytes, timeout: float) -> bool:
+    """Return whether a key exists. One that ends in a slash stands for any key below it."""
     end = prefix_end(key) if key.endswith(b"/") else b""
-    found = await client.range(key, end, count_only=True, serializable=True, timeout=timeout)
-    return found.count > 0
+    answer = await client.range(key, end, count_only=True, serializable=True, timeout=timeout)
+    return answer.count > 0

@@ -1,4 +1,8 @@
-"""Finds the liveness probes of etcd and of the API server beside it in their Pods (D25)."""
+"""Reads from Pods the liveness probes of an etcd member, and of the API server on its node (D25). Pure.
+
+Both fail while the member is defragmented, and the kubelet restarts a container whose probe fails too often. So
+the shortest probe limits how long that defragmentation may take.
+"""
 
 from __future__ import annotations
 
@@ -29,18 +33,19 @@ class Probe:
 
     @property
     def budget(self) -> float:
-        """Seconds for which the process may give no answer, `inf` for ever.
+        """The seconds for which the process may give no answer without being restarted; `inf` for ever.
 
-        The first failure may come at once, and the last one a second after its probe began.
+        The first failure may come at once, and the last one a second after its probe began. So 8 failures with
+        a period of 10 s allow 71 s.
         """
         return math.inf if self.connects_only else (self.failures - 1) * self.period + 1.0
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Probes:
-    """The liveness probes that fail while one member defragments; `found` None where nobody can tell.
+    """The liveness probes that fail while one member defragments. `found` is None if they are not known.
 
-    `api_server`: an API server runs beside the member, and stands still together with it.
+    `api_server` says that an API server runs on the member's node, and is blocked together with it.
     """
 
     found: tuple[Probe, ...] | None = None
@@ -60,30 +65,31 @@ def pod_probes(pod: Json) -> Probes:
 
 
 def control_plane_probes(pods: Collection[Json], client_urls: Collection[str]) -> Probes:
-    """The probes on the node of the etcd member that advertises one of these URLs.
+    """Return the probes on the node of the etcd member that advertises one of these URLs.
 
-    Unknown where neither that member nor an API server with its address is among the Pods.
+    They are unknown if neither that member nor an API server with its address is among the Pods.
     """
-    own = member_pod(pods, client_urls)
+    member = member_pod(pods, client_urls)
     hosts = hosts_of(client_urls)
     servers = (p for p in pods if _containers(p, "kube-apiserver") and _has_address(p, hosts))
-    if (anchor := own or next(servers, None)) is None:
+    if (anchor := member or next(servers, None)) is None:
         return Probes()
     node = part_of(anchor, "spec").get("nodeName")
-    beside = [pod for pod in pods if part_of(pod, "spec").get("nodeName") == node]
-    return _probes([own] if own else [], beside)
+    on_node = [pod for pod in pods if part_of(pod, "spec").get("nodeName") == node]
+    return _probes([member] if member else [], on_node)
 
 
 def host_probes(pods: Collection[Json], client_urls: Collection[str]) -> Probes:
     """The probes among the static Pods of a host that is known to run the member with these URLs."""
-    own = member_pod(pods, client_urls)
+    member = member_pod(pods, client_urls)
     unnamed = [pod for pod in pods if _containers(pod, "etcd") and not _advertised(pod)]
-    return _probes([own] if own else unnamed, pods)
+    return _probes([member] if member else unnamed, pods)
 
 
 def member_pod(pods: Collection[Json], urls: Collection[str]) -> Json | None:
     """Find the Pod of the member with these URLs: by what it advertises, else by its address or DNS name."""
-    members, hosts = [pod for pod in pods if _containers(pod, "etcd")], hosts_of(urls)
+    members = [pod for pod in pods if _containers(pod, "etcd")]
+    hosts = hosts_of(urls)
     for pod in members:
         if not _advertised(pod).isdisjoint(urls):
             return pod
@@ -91,15 +97,18 @@ def member_pod(pods: Collection[Json], urls: Collection[str]) -> Json | None:
     return next((p for p in members if _has_address(p, hosts) and not _advertised(p)), None)
 
 
-def _probes(members: list[Json], beside: Collection[Json]) -> Probes:
-    servers = [pod for pod in beside if _containers(pod, "kube-apiserver")]
+def _probes(members: list[Json], on_node: Collection[Json]) -> Probes:
+    """Collect the probes of the `members`, and of the API servers among the Pods `on_node`."""
+    servers = [pod for pod in on_node if _containers(pod, "kube-apiserver")]
     if not members and not servers:
         return Probes()
-    found = [probe for pod in members for probe in _liveness(pod, "etcd")]
-    found += (probe for pod in servers for probe in _liveness(pod, "kube-apiserver"))
-    deadlines = (renew_deadline_of(f) for p in beside for f in _flags(p, "kube-controller-manager"))
+    probes = [probe for pod in members for probe in _liveness(pod, "etcd")]
+    probes += (probe for pod in servers for probe in _liveness(pod, "kube-apiserver"))
+    deadlines = (
+        renew_deadline_of(f) for p in on_node for f in _flags(p, "kube-controller-manager")
+    )
     return Probes(
-        found=tuple(found), api_server=bool(servers), renew_deadline=min(deadlines, default=None)
+        found=tuple(probes), api_server=bool(servers), renew_deadline=min(deadlines, default=None)
     )
 
 
@@ -122,19 +131,22 @@ def _flags(pod: Json, program: str) -> Iterator[dict[str, str]]:
 
 
 def _advertised(pod: Json) -> set[str]:
+    """Return the client URLs that an etcd Pod advertises. Those with an unexpanded variable are left out."""
     given = [flags.get("--advertise-client-urls", "") for flags in _flags(pod, "etcd")]
     given.append(str(part_of(pod, "metadata", "annotations").get(_ADVERTISED) or ""))
     return {url for urls in given if "$" not in urls for url in urls.split(",") if url}
 
 
 def _has_address(pod: Json, hosts: Collection[str]) -> bool:
+    """Return whether one of the hosts is this Pod, by its IP address, its node or its DNS name."""
     status, spec, metadata = (part_of(pod, part) for part in ("status", "spec", "metadata"))
     if status.get("phase") in ("Succeeded", "Failed"):
         return False
     addresses = {status.get("podIP"), *(each.get("ip") for each in status.get("podIPs") or ())}
     if spec.get("hostNetwork"):
         addresses.add(spec.get("nodeName"))
-    name, namespace = spec.get("hostname") or metadata.get("name"), metadata.get("namespace")
+    name = spec.get("hostname") or metadata.get("name")
+    namespace = metadata.get("namespace")
     # Behind a headless Service, or behind a Service of the Pod's own name.
     names = (f"{name}.{spec.get('subdomain')}.{namespace}.svc.", f"{name}.{namespace}.svc.")
     return any(
