@@ -1,3 +1,9 @@
+{{/*
+The templates of the Jobs that run `etcdmaint connect` on a control-plane node. They read etcd's addresses and
+certificates from the host. The "connector" Job then applies the values below `connect`, and "renew" copies renewed
+certificates. A profile says where one kind of installation, such as kubeadm, keeps those files.
+*/}}
+
 {{/* The entry of files/profiles.yaml for connect.profile, as YAML; empty without a profile. */}}
 {{- define "etcdmaint.profile" -}}
 {{- get (.Files.Get "files/profiles.yaml" | fromYaml) (.Values.connect.profile | default "") | default dict | toYaml -}}
@@ -107,7 +113,7 @@ spec:
 {{- end -}}
 {{- end -}}
 
-{{/* YAML reads an unquoted off as false. */}}
+{{/* connect.mode as text. YAML reads an unquoted off as false. */}}
 {{- define "etcdmaint.mode" -}}
 {{- if kindIs "bool" .Values.connect.mode }}off{{ else }}{{ .Values.connect.mode | default "" }}{{ end -}}
 {{- end -}}
@@ -137,8 +143,8 @@ The mode is not considered. A part is on unless it is false, or "" removes it or
 {{- end -}}
 
 {{/*
-Identifies what the Job does. It includes the values at which the API server may refuse the Deployment: the Job
-then gives up, and their correction needs a new one.
+A hash of all that the Job does, so that a change gets a new Job. It also covers the values for which the API server
+may refuse the Deployment: the Job then gives up, and a correction of those values needs a new Job too.
 */}}
 {{- define "etcdmaint.connectHash" -}}
 {{- $flags := list (include "etcdmaint.connectValues" .) .Values.connect.policy .Values.rbac.create (include "etcdmaint.namespace" .) -}}
@@ -147,6 +153,7 @@ then gives up, and their correction needs a new one.
 {{- print (include "etcdmaint.connectPod" (list . "connector" $flags)) (toJson $deployment) | sha256sum | trunc 8 -}}
 {{- end -}}
 
+{{/* The Pod template of the Job that applies the values. It gets the hash, to see whether a later upgrade has superseded it. */}}
 {{- define "etcdmaint.connectJobPod" -}}
 {{- $revision := dict "namespace" (include "etcdmaint.namespace" .) "name" (include "etcdmaint.fullname" .) "hash" (include "etcdmaint.connectHash" .) -}}
 {{- if not .Values.rbac.create }}{{ $_ := set $revision "customRoles" true }}{{ end -}}
@@ -158,7 +165,7 @@ then gives up, and their correction needs a new one.
 {{- include "etcdmaint.connectPod" (list . "connector" $flags) -}}
 {{- end -}}
 
-{{/* With these the Job finds other objects that would change etcd in a trial. */}}
+{{/* The RBAC rules with which the Job finds other objects that would change etcd in the modes observe and off. */}}
 {{- define "etcdmaint.otherObjectRules" -}}
 - apiGroups: [etcdmaint.io]
   resources: [etcdconnections, storagecompressionconfigurations]
@@ -168,19 +175,21 @@ then gives up, and their correction needs a new one.
   verbs: [list]
 {{- end -}}
 
+{{/* The beginning of the Job's name. With a hash of 8 characters, the name has at most 63. */}}
 {{- define "etcdmaint.connectJobPrefix" -}}
 {{- include "etcdmaint.fullname" . | trunc 46 }}-connect-
 {{- end -}}
 
-{{/* The name is chosen once, because a Job can fail between two lookups. */}}
+{{/* The Job's name. It is chosen once for all templates, because a Job can fail between two lookups. */}}
 {{- define "etcdmaint.connectJobName" -}}
 {{- if not (hasKey . "connectJobName") }}{{ $_ := set . "connectJobName" (include "etcdmaint.chooseJobName" .) }}{{ end -}}
 {{- .connectJobName -}}
 {{- end -}}
 
 {{/*
-A Job runs once, and its Pod template cannot be changed. So values that are not in effect get a Job of a new name.
-So does a retry, also while the last Job still backs off: that can take longer than Helm waits.
+Chooses the Job's name: that of the last Job if its values are in effect, and else a new one. A Job runs once, and
+its Pod template cannot be changed. A Job that has failed is replaced too, also while it still backs off: that can
+take longer than Helm waits.
 */}}
 {{- define "etcdmaint.chooseJobName" -}}
 {{- $prefix := include "etcdmaint.connectJobPrefix" . -}}

@@ -16,15 +16,18 @@ had is left alone: if it is missing, the user has removed it with null.
 {{- include "etcdmaint.checkSections" .Values -}}
 {{- /* No chart up to 0.5.0 has operator.logLevel, and null means its default. */ -}}
 {{- include "etcdmaint.fill" (list .Values.operator $added.operator) -}}
-{{- /* The same holds for these, up to 0.10.0. */ -}}
+{{- /* No chart up to 0.10.0 has these, and null means their defaults. */ -}}
 {{- include "etcdmaint.fill" (list .Values.serviceMonitor (pick $added.serviceMonitor "job")) -}}
 {{- include "etcdmaint.fill" (list .Values.prometheusRule (pick $added.prometheusRule "excludeAlerts")) -}}
 {{- include "etcdmaint.fill" (list .Values (dict "compression" (pick $added.compression "probedResources" "configMaps"))) -}}
-{{- /* And for this one, up to 0.11.0. */ -}}
+{{- /* No chart up to 0.11.0 has this one. */ -}}
 {{- include "etcdmaint.fill" (list .Values.serviceMonitor (pick $added.serviceMonitor "relabelings")) -}}
 {{- end -}}
 
-{{/* A key with only comments below it is null, and Helm then drops the defaults of that whole section. */}}
+{{/*
+Fails if a section of the values is null. A key with only comments below it is null, and Helm then drops the
+defaults of that whole section.
+*/}}
 {{- define "etcdmaint.checkSections" -}}
 {{- $sections := list "image" "connect" "features" "operator" "leaderElection" "uninstallHook" "serviceAccount" "rbac"
   "service" "serviceMonitor" "prometheusRule" "grafanaDashboard" "networkPolicy" "podDisruptionBudget"
@@ -39,7 +42,7 @@ had is left alone: if it is missing, the user has removed it with null.
 {{- end -}}
 {{- end -}}
 
-{{/* Unlike `merge`, this keeps false, 0 and empty lists. */}}
+{{/* Takes values and their defaults, and adds the missing keys in place. Unlike `merge`, it keeps false, 0 and empty lists. */}}
 {{- define "etcdmaint.fill" -}}
 {{- $values := first . -}}
 {{- range $key, $default := last . -}}

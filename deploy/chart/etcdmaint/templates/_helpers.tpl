@@ -1,7 +1,10 @@
+{{/* The names, labels and RBAC rules that several templates share. */}}
+
 {{- define "etcdmaint.name" -}}
 {{- default .Chart.Name .Values.nameOverride | trunc 63 | trimSuffix "-" -}}
 {{- end -}}
 
+{{/* The name of the release's objects. It has at most 50 characters, so that suffixes fit. */}}
 {{- define "etcdmaint.fullname" -}}
 {{- if .Values.fullnameOverride -}}
 {{- .Values.fullnameOverride | trunc 50 | trimSuffix "-" -}}
@@ -84,6 +87,7 @@ annotations: {{- toYaml . | nindent 2 }}
 {{- default (include "etcdmaint.fullname" .) .Values.leaderElection.leaseName -}}
 {{- end -}}
 
+{{/* The Pods' security context. OpenShift assigns the user and the groups itself. */}}
 {{- define "etcdmaint.podSecurityContext" -}}
 {{- if .Values.openshift -}}
 {{- omit (.Values.podSecurityContext | default dict) "runAsUser" "runAsGroup" "fsGroup" | toYaml -}}
@@ -103,7 +107,7 @@ annotations: {{- toYaml . | nindent 2 }}
 {{- ceil $seconds | int -}}
 {{- end -}}
 
-{{/* Not empty on a release without the fix of kubernetes/kubernetes#135359, which 1.30 and 1.31 did not get. */}}
+{{/* A warning for the notes, if brakes are on and Kubernetes lacks the fix of kubernetes/kubernetes#135359, which 1.30 and 1.31 did not get. */}}
 {{- define "etcdmaint.brakeWarning" -}}
 {{- $version := .Capabilities.KubeVersion.Version -}}
 {{- if and .Values.brake.enabled (semverCompare "<1.32.11-0 || >=1.33.0-0 <1.33.7-0 || >=1.34.0-0 <1.34.3-0" $version) -}}

@@ -24,6 +24,7 @@ of image.registry, and no registry that the user has chosen. `make publish` chan
 {{- list (trimSuffix "/" $registry) $repository | compact | join "/" -}}
 {{- end -}}
 
+{{/* The whole name of the image. A digest wins over a tag. */}}
 {{- define "etcdmaint.image" -}}
 {{- if .Values.image.digest -}}
 {{- printf "%s@%s" (include "etcdmaint.imageName" .) .Values.image.digest -}}
@@ -40,7 +41,10 @@ of image.registry, and no registry that the user has chosen. `make publish` chan
 {{- end -}}
 {{- end -}}
 
-{{/* The Pods get etcd's keys: whoever registers that account must not be able to supply their image. */}}
+{{/*
+The pull policy: Never for an unpublished image. The Pods get etcd's keys, so whoever registers that account must
+not be able to supply their image.
+*/}}
 {{- define "etcdmaint.pullPolicy" -}}
 {{- if include "etcdmaint.unpublished" . }}Never{{ else }}{{ .Values.image.pullPolicy }}{{ end -}}
 {{- end -}}

@@ -4,7 +4,7 @@
 {{- end -}}
 
 {{/*
-Whether it makes its ServiceMonitor. Without a value, it does so to feed the rules. A monitor of the same name that
+Whether the chart makes its ServiceMonitor. Without a value, it does so to feed the rules. A monitor of the same name that
 is not this release's is then left alone, because Helm would refuse the whole upgrade for it.
 */}}
 {{- define "etcdmaint.makesMonitor" -}}
@@ -19,14 +19,15 @@ is not this release's is then left alone, because Helm would refuse the whole up
 {{- end -}}
 
 {{/*
-The label job. etcd's own alerts take every job that contains "etcd" for an etcd cluster. The name of a Service has no
-capitals, so two Services never get the same job.
+The value of Prometheus' label job. By default, "etcd" is written "Etcd" in it, because etcd's own alerts take
+every job that contains "etcd" for an etcd cluster. The name of a Service has no capitals, so two
+Services never get the same job.
 */}}
 {{- define "etcdmaint.job" -}}
 {{- .Values.serviceMonitor.job | default (printf "%s-metrics" (include "etcdmaint.fullname" .) | replace "etcd" "Etcd") -}}
 {{- end -}}
 
-{{/* Takes the text of a rule file, and the names of the alerts to leave out. */}}
+{{/* Takes the text of a rule file and a list of alerts, and returns the file without those. It fails on an unknown name. */}}
 {{- define "etcdmaint.withoutAlerts" -}}
 {{- $excluded := last . -}}
 {{- $unknown := $excluded -}}
