@@ -1,4 +1,8 @@
-"""Holds more rows than fit into memory as Python objects, without a file: its host's disk may be full."""
+"""Keeps many rows compressed in memory, where Python objects would not fit.
+
+It uses no temporary file, because the host's disk may be full. `PackedRows` sorts as an external merge sort
+does: in sorted *runs*, which are merged when they are read.
+"""
 
 from __future__ import annotations
 
@@ -39,7 +43,10 @@ class PackedRows:
 
     def drain(self) -> Iterator[Row]:
         """Yield the rows in order for the last time, and free each block that is read."""
-        runs, rows, self._runs, self._rows = self._runs, self._rows, [], []
+        runs = self._runs
+        rows = self._rows
+        self._runs = []
+        self._rows = []
         return iter(heapq.merge(sorted(rows), *(_unpack(_popped(run)) for run in runs)))
 
 
@@ -68,9 +75,10 @@ class PackedList(Sequence[Item]):
 
 
 def _pack(rows: Iterable[Row]) -> list[bytes]:
-    left, blocks = iter(rows), []
+    remaining = iter(rows)
+    blocks = []
     # Columns compress better than rows.
-    while columns := list(zip(*islice(left, _BLOCK), strict=True)):
+    while columns := list(zip(*islice(remaining, _BLOCK), strict=True)):
         blocks.append(zlib.compress(marshal.dumps(columns), 1))
     return blocks
 

@@ -1,7 +1,8 @@
-"""Writes in portions that etcd has room for: the loop of a migration, a rewrite and a purge.
+"""Writes many items without filling etcd: the loop that a migration, a rewrite and a purge share.
 
-A portion is what is written at once. A round is the portions between two compactions. Each kind of work says
-how it measures, writes and makes room; health/room.py says what fits.
+A *portion* is what is written between two measurements of etcd. A *batch* (in the names here: a round) is the
+portions between two compactions. Each subclass says how it measures, writes and makes room; health/room.py says
+what fits.
 """
 
 from __future__ import annotations
@@ -21,10 +22,11 @@ COMMIT_SECONDS: Final = 0.2
 
 
 class Portions(ABC, Generic[Item]):
-    """The state of one piece of work.
+    """Writes items in portions that fit into the quota, and makes room when none does.
 
-    `history` is the number of revisions that were not compacted when it began. Any compactor may come for
-    them, so their copies need room until the first round ends. `_written` counts the items of this round.
+    `history` is the number of revisions that were not compacted when the work began. Any compactor may compact
+    them, so the pages that it would copy need room until the first batch ends. `_written` counts the items of
+    this batch, and `_grown` the bytes in use that they have added.
     """
 
     most_in_portion = 500
@@ -68,7 +70,7 @@ class Portions(ABC, Generic[Item]):
         return has_room(self._usage, sum(map(self._size_of, items)), len(items))
 
     async def _refresh(self) -> None:
-        """Measure again."""
+        """Measure etcd again, and add what it has grown by to `_grown`."""
         usage = replace(await self._measure(), history=self._history)
         if self._written:
             # The sizes of items may be only upper bounds.
@@ -77,7 +79,7 @@ class Portions(ABC, Generic[Item]):
         self._is_measured = True
 
     async def _begin_round(self) -> None:
-        """Measure again after a compaction."""
+        """Begin a new batch after a compaction: reset the counts, and measure again."""
         self._history = self._written = self._grown = 0
         await self._refresh()
 
@@ -89,7 +91,8 @@ class Portions(ABC, Generic[Item]):
                 await self._refresh()
             if number := self._fitting(items[done : done + self.most_in_portion]):
                 await self._send(items[done : done + number])
-                done, self._written = done + number, self._written + number
+                done = done + number
+                self._written = self._written + number
                 self._is_measured = False
             elif not await self._make_room(items[done:]):
                 return False
@@ -103,5 +106,8 @@ class Portions(ABC, Generic[Item]):
         return len(items)
 
     def _fits(self, size: int, items: int) -> bool:
-        """Half is left to other clients until the next measurement, unless not even one item fits then."""
+        """Whether so many items of `size` bytes in all fit into the room.
+
+        Half of the room is left to other clients until the next measurement. A single item may take all of it.
+        """
         return size <= self._room(size, items) / min(items, 2)

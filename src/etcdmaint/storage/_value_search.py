@@ -1,4 +1,4 @@
-"""Looks for one value of a kind below a prefix, in a way that is cheap to repeat."""
+"""Searches below a prefix for one compressed or encrypted value, so that repeating the search is cheap."""
 
 from __future__ import annotations
 
@@ -32,15 +32,16 @@ class ValueSearch:
         self._key = b""
 
     async def finds(self, member: MemberClient, most_bytes: float = math.inf) -> bool:
-        """Read up to the first match. Needs no quorum. Raises EtcdError.
+        """Return whether a value matches, reading only up to the first. Needs no quorum. Raises EtcdError.
 
-        After about `most_bytes` it gives up, and the next call goes on from there.
+        After about `most_bytes` it returns False, and the next call goes on from there.
         """
         if self._key:
             if any(map(self._matches, (await member.range(self._key, serializable=True)).kvs)):
                 return True
             self._key = b""
-        start, self._next = self._next, self._prefix
+        start = self._next
+        self._next = self._prefix
         chunks = RangeReader(member, low_memory=True).read(start, prefix_end(self._prefix), 0)
         async with aclosing(chunks):
             async for chunk in chunks:

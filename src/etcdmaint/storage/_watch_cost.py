@@ -1,7 +1,7 @@
-"""What a watch in the past can cost etcd.
+"""Limits how far in the past a watch may begin, so that it does not stall etcd.
 
 etcd loads all revisions since the start of a watch at once, whichever keys it is for and however early it is
-cancelled. The member applies no write meanwhile (mvcc/watchable_store.go, syncWatchers). Nothing tells the
+cancelled. The member applies no write meanwhile (mvcc/watchable_store.go, syncWatchers). Nothing shows the
 size of a revision before it is loaded, and a mean says nothing about a burst.
 """
 
@@ -13,16 +13,17 @@ from etcdmaint.etcd.client import MemberClient
 from etcdmaint.storage.value_faults import REQUEST_LIMIT
 
 # etcd holds them twice: as events, and as the answer.
-_MOST_LOADED_BYTES: Final = 48 << 20
+_MAX_LOADED_BYTES: Final = 48 << 20
 
 
 def affordable_revisions(known_bytes: int = 0) -> int:
     """Return how many unread revisions a watch may begin with, before some that have `known_bytes`.
 
-    Each counts as the largest request that etcd accepts by default. Only a deletion of a range, or the end
+    Each counts as the largest request that etcd accepts by default: 48 MiB / 1.5 MiB gives 32 revisions.
+    Only a deletion of a range, or the end
     of a lease, can make a larger revision.
     """
-    return max(_MOST_LOADED_BYTES - known_bytes, 0) // REQUEST_LIMIT
+    return max(_MAX_LOADED_BYTES - known_bytes, 0) // REQUEST_LIMIT
 
 
 async def present_revision(member: MemberClient) -> int:

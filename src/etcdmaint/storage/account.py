@@ -1,6 +1,6 @@
 """Names and measures the parts of etcd's file, so that every command gives the same account of its bytes.
 
-What is in use beside live data is not all history: etcd also stores leases, users and roles. A part is named
+The bytes in use are not only live data and history: etcd also stores leases, users and roles. A part is named
 only where it was measured. `footprint` estimates the live data.
 """
 
@@ -17,8 +17,13 @@ from etcdmaint.quantities import format_size
 if TYPE_CHECKING:
     from etcdmaint.etcd.client import MemberClient
 
-LIVE, OLD, FREE, UNEXPLAINED = "live data", "old revisions", "free pages", "not explained"
-LEASES, USERS, METADATA = "leases", "users and roles", "etcd's own records"
+LIVE = "live data"
+OLD = "old revisions"
+FREE = "free pages"
+UNEXPLAINED = "not explained"
+LEASES = "leases"
+USERS = "users and roles"
+METADATA = "etcd's own records"
 
 LEASE_BYTES: Final = 80
 """A lease is an element of about 40 bytes, in pages that bbolt leaves half full."""
@@ -42,24 +47,28 @@ def parts_of_buckets(buckets: Mapping[bytes, tuple[int, int]]) -> Counter[str]:
 
 
 def may_hold_leases(in_use: int, live: int) -> bool:
-    """Whether enough is in use beside live data to have etcd list its leases, which it does in one answer."""
+    """Whether over a tenth of the bytes in use is not live data, and so may be leases.
+
+    Only then is it worth having etcd list its leases, which it does in one answer.
+    """
     return 10 * (in_use - live) > in_use
 
 
 async def count_leases(member: MemberClient, timeout: float) -> int:
-    """Return the number of leases; 0 if the member does not tell, so that their bytes get no name."""
+    """Return the number of leases, or 0 if the call fails. Their bytes then count as not explained."""
     with suppress(EtcdError):
         return await member.lease_count(timeout=timeout)
     return 0
 
 
 def divide(in_use: int, measured: Mapping[str, int]) -> dict[str, int]:
-    """Give each part what was measured of it, in this order, while bytes in use are left."""
-    parts, left = {}, in_use
+    """Divide the bytes `in_use` among the measured parts, in their order. The rest is UNEXPLAINED."""
+    parts = {}
+    remaining = in_use
     for name, size in measured.items():
-        parts[name] = min(size, left)
-        left -= parts[name]
-    return {**parts, UNEXPLAINED: left}
+        parts[name] = min(size, remaining)
+        remaining -= parts[name]
+    return {**parts, UNEXPLAINED: remaining}
 
 
 def describe(parts: Mapping[str, int]) -> str:

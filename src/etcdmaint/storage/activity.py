@@ -1,8 +1,8 @@
-"""Who writes, and how much: a watch on everything, counted by resource, namespace and writer.
+"""Watches all of etcd, and counts the writes by resource, namespace and writer.
 
-One watch on one member. Where more is written than can be counted within a share of one core, the watch pauses,
-and begins anew at the newest revision if it is too far behind. Then `Activity.share` says how much was seen:
-revisions are numbered without gaps.
+`follow` keeps one watch on one member, and feeds an `Activity`. If counting takes more than a quarter of a
+core, the watch pauses, and begins anew at the newest revision if it is too far behind. `Activity.share` then
+says how much was seen, which is known because revisions are numbered without gaps.
 """
 
 from __future__ import annotations
@@ -24,17 +24,17 @@ from etcdmaint.storage.scan import EVERYTHING, MOST_FAILURES, PASSING
 from etcdmaint.storage.source import ClusterSource
 
 DELETED: Final = "(deleted)"
-"""Instead of a writer: a deletion does not tell whose it is."""
+"""Stands in for the writer of a deletion, which etcd does not record."""
 
-# Of one core; gRPC takes part of it.
+# The share of one core that counting may take, gRPC included.
 _CPU_SHARE = 0.25
 # A shorter lag is made by large writes, which must not be left out.
 _LAG_SECONDS = 10.0
-_MOST_GROUPS = 2_000
+_MAX_GROUPS = 2_000
 _OTHERS: Final = Group(OTHERS)
 _MOST_KEYS = 50_000
 # Writes that have faded to less are forgotten.
-_FAINT = 0.1
+_MIN_WRITES = 0.1
 
 
 @dataclass(slots=True)
@@ -45,12 +45,12 @@ class Writes:
     bytes: float = 0
 
     def add(self, size: int) -> None:
-        """Count one more."""
+        """Count one more write of `size` bytes."""
         self.writes += 1
         self.bytes += size
 
     def fade(self, left: float) -> None:
-        """Keep this share."""
+        """Multiply the counts by `left`, a share from 0 to 1."""
         self.writes *= left
         self.bytes *= left
 
@@ -63,18 +63,23 @@ class GroupWrites(Writes):
 
 
 def common_name(keys: Iterable[bytes], keyspace: Keyspace) -> str:
-    """The name of an object by its key, or what the names of several begin with, and `*`."""
-    names = [at.name if (at := keyspace.owner(key).locate(key)) else shown(key) for key in keys]
-    first, last = min(names, default=""), max(names, default="")
+    """Return the object's name for one key. For several, return their names' common start and `*`."""
+    names = [
+        location.name if (location := keyspace.owner(key).locate(key)) else shown(key)
+        for key in keys
+    ]
+    first = min(names, default="")
+    last = max(names, default="")
     # What the first and the last have in common, all have.
     common = common_prefix(first, last)
     return shown(common.encode("utf-8", "surrogateescape")) + ("*" if len(names) > 1 else "")
 
 
 class Activity:
-    """Counts changes, in bounded memory.
+    """Counts changes by group, in bounded memory.
 
-    `counted`: revisions, of which there were perhaps more. `fault`: why nothing can be seen now, "" if it can.
+    `counted` is the number of revisions that were seen; others may have been skipped. `fault` says why the
+    watch is interrupted, or is "".
     """
 
     def __init__(
@@ -93,13 +98,13 @@ class Activity:
         self.last = 0
         """The newest revision that was counted or skipped."""
         self._keys = 0
-        self._mean = 0.0
+        self._mean_size = 0.0
         self.counted = self._revisions = 0.0
         self._grouper = Grouper(keyspace, By.WRITER, decrypt_for)
 
     @property
     def seconds(self) -> float:
-        """How long it has counted, less what has faded."""
+        """The seconds for which it has counted. `fade` shortens them as it does the counts."""
         return self.clock.monotonic() - self._since
 
     @property
@@ -109,21 +114,24 @@ class Activity:
 
     @property
     def scale(self) -> float:
-        """What turns a count into a rate per second, of all that was written."""
+        """The factor that turns a count into a rate per second, allowing for skipped revisions."""
         return 1 / max(self.seconds * self.share, 0.001)
 
     @property
     def writes_per_second(self) -> float:
-        """Of all groups."""
+        """The estimated writes per second of all groups."""
         return self.scale * sum(count.writes for count in self.groups.values())
 
     @property
     def bytes_per_second(self) -> float:
-        """Of all groups."""
+        """The estimated bytes per second that all groups write."""
         return self.scale * sum(count.bytes for count in self.groups.values())
 
     def next_revision(self, newest: int) -> int:
-        """Where to go on, if `newest` is not too far ahead to catch up; 0 for now."""
+        """Return the revision at which the next watch starts, or 0 to start at the present.
+
+        It is 0 if catching up with `newest` would make etcd load too much at once.
+        """
         missed = newest - self.last
         return self.last + 1 if self.last and missed <= affordable_revisions() else 0
 
@@ -145,23 +153,24 @@ class Activity:
             if version == 0:
                 group = Group(group.resource, group.namespace, DELETED)
             if (count := self.groups.get(group)) is None:
-                group = group if len(self.groups) < _MOST_GROUPS else _OTHERS
+                group = group if len(self.groups) < _MAX_GROUPS else _OTHERS
                 count = self.groups.get(group) or self.groups.setdefault(group, GroupWrites())
             size = len(key) + len(value)
             count.add(size)
             if version == 0:
-                self.grown -= self._mean
+                self.grown -= self._mean_size
             else:
-                self._mean += (size - self._mean) / 100 if self._mean else size
+                # A moving average over about 100 writes. Version 1 is a new key.
+                self._mean_size += (size - self._mean_size) / 100 if self._mean_size else size
                 self.grown += size if version == 1 else 0
-            if of_key := count.keys.get(key):
-                of_key.add(size)
+            if key_writes := count.keys.get(key):
+                key_writes.add(size)
             elif self._keys < _MOST_KEYS:
                 self._keys += 1
                 count.keys[key] = Writes(1, size)
 
     def fade(self, left: float) -> None:
-        """Keep this share of everything, so that what was long ago counts less and less."""
+        """Multiply all counts by `left`, a share from 0 to 1, so that old writes count less and less."""
         self._since = self.clock.monotonic() - left * self.seconds
         self.counted *= left
         self._revisions *= left
@@ -169,8 +178,12 @@ class Activity:
         for count in self.groups.values():
             for each in (count, *count.keys.values()):
                 each.fade(left)
-            count.keys = {key: each for key, each in count.keys.items() if each.writes > _FAINT}
-        self.groups = {group: each for group, each in self.groups.items() if each.writes > _FAINT}
+            count.keys = {
+                key: each for key, each in count.keys.items() if each.writes > _MIN_WRITES
+            }
+        self.groups = {
+            group: each for group, each in self.groups.items() if each.writes > _MIN_WRITES
+        }
         self._keys = sum(len(count.keys) for count in self.groups.values())
 
 
@@ -184,19 +197,26 @@ async def follow(
 ) -> None:
     """Count all that is written, from a revision on or from now, and up to one. Raises EtcdError.
 
-    Where the member goes away, it goes on at another one, as soon as there is one. `watching` is called
+    If the member goes away, it goes on at another one, as soon as there is one. `watching` is called
     whenever etcd has confirmed a watch.
     """
-    begun, failures = False, 0
+    begun = False
+    failures = 0
     while activity.last < last_revision:
         try:
             reader = await source.reader()
             while activity.last < last_revision:
-                async with reader.client.watch(*EVERYTHING, start_revision=start_revision) as found:
-                    begun, failures, activity.fault = True, 0, ""
+                async with reader.client.watch(
+                    *EVERYTHING, start_revision=start_revision
+                ) as changes:
+                    begun = True
+                    failures = 0
+                    activity.fault = ""
                     watching()
-                    rest = await _take(reader.client, found, activity, last_revision)
-                await activity.clock.sleep(rest)
+                    rest_seconds = await _count_for_a_while(
+                        reader.client, changes, activity, last_revision
+                    )
+                await activity.clock.sleep(rest_seconds)
                 newest = await present_revision(reader.client)
                 start_revision = activity.next_revision(newest)
                 if not start_revision:
@@ -211,34 +231,38 @@ async def follow(
             await activity.clock.sleep(1.0)
 
 
-async def _take(
+async def _count_for_a_while(
     member: MemberClient,
     changes: AsyncIterator[WatchBatch],
     activity: Activity,
     last_revision: float,
 ) -> float:
-    """Count changes until that has taken its share of a second; return what is left of the second.
+    """Count changes until that has used up one second's CPU share. Return the rest of that second.
 
-    A watch that stays behind ends too, as on a narrow link or after Ctrl-Z. etcd would load all it missed.
+    It also returns if the watch stays behind, as on a slow link or after Ctrl-Z: etcd would load all that the
+    watch has missed.
     """
     clock = activity.clock
-    since, spent = clock.monotonic(), time.process_time()
-    asked_at = since
+    second_began = clock.monotonic()
+    cpu_at_start = time.process_time()
+    asked_at = second_began
     newest = 0
     async for batch in changes:
         activity.add(event.kv for event in batch.events)
         if activity.last >= last_revision:
             return 0.0
-        passed = clock.monotonic() - since
-        if time.process_time() - spent > _CPU_SHARE:
-            return max(0.0, 1.0 - passed)
+        elapsed = clock.monotonic() - second_began
+        if time.process_time() - cpu_at_start > _CPU_SHARE:
+            return max(0.0, 1.0 - elapsed)
         if clock.monotonic() - asked_at > _LAG_SECONDS:
+            # It has not reached the revision that was the newest ten seconds ago.
             if activity.last < newest:
                 return 0.0
             newest = await present_revision(member)
             asked_at = clock.monotonic()
-            if passed > _LAG_SECONDS and not activity.next_revision(newest):
+            if elapsed > _LAG_SECONDS and not activity.next_revision(newest):
                 return 0.0
-        if passed > 1.0:
-            since, spent = clock.monotonic(), time.process_time()
+        if elapsed > 1.0:
+            second_began = clock.monotonic()
+            cpu_at_start = time.process_time()
     return 0.0

@@ -1,7 +1,7 @@
 """Reads who is behind an object: its controller, its latest field manager, an Event's source, a Lease's holder.
 
-This runs for every revision of a file, so nothing else of an object is parsed. What is not printable
-in a name is escaped.
+`groups` calls this for every revision of a file, so nothing else of an object is parsed. Built-in objects are
+stored as protobuf, and custom resources as JSON or CBOR. What is not printable in a name is escaped.
 """
 
 from __future__ import annotations
@@ -31,7 +31,7 @@ _MALFORMED: Final = (
 _BEFORE_METADATA: Final = re.compile(
     rb'\{(?:"(?:apiVersion|kind)":"[\w./-]*",){2}"metadata":(?=\{)'
 )
-# A message keeps the memory of all that it has parsed.
+# A message keeps the memory of all that it has parsed, so it is replaced after this many bytes.
 _MOST_MERGED: Final = 1 << 18
 # Merged before a value: empty names in place of the last object's, and then the tag of an unknown field of
 # four bytes, which skips the value's magic.
@@ -45,7 +45,7 @@ _object, _event, _lease = (
 
 
 def writer_of(plaintext: bytes, resource: str) -> str:
-    """Return the latest writer of an object, or "" if it does not tell."""
+    """Return the latest writer of an object, or "" if the object names none."""
     try:
         if plaintext[:4] != PROTOBUF_MAGIC:
             return _writer_in(_metadata(plaintext))
@@ -83,10 +83,16 @@ class AttributionReader:
         self._renew()
 
     def _renew(self) -> None:
-        stored, event, lease = pb.StoredObject(), pb.StoredEvent(), pb.StoredLease()
+        """Create the messages anew, which frees what they have accumulated."""
+        stored = pb.StoredObject()
+        event = pb.StoredEvent()
+        lease = pb.StoredLease()
         metadata = stored.raw.metadata
-        self._event, self._source, self._lease = event.raw, event.raw.source, lease.raw.spec
-        self._managers, self._owners = metadata.managed_fields, metadata.owner_references
+        self._event = event.raw
+        self._source = event.raw.source
+        self._lease = lease.raw.spec
+        self._managers = metadata.managed_fields
+        self._owners = metadata.owner_references
         # A part that is still empty would not show what is merged.
         self._source.SetInParent()
         self._lease.SetInParent()
@@ -98,13 +104,13 @@ class AttributionReader:
         self._merged = 0
 
     def read(self, plaintext: bytes, resource: str) -> str:
-        """Return who is behind an object, or "" if it does not tell."""
+        """Return the writer or the owner of an object, or "" if the object names neither."""
         if plaintext[:4] != PROTOBUF_MAGIC:
             return self._of_document(plaintext)
         return self.protobuf_reader(resource)(plaintext)
 
     def protobuf_reader(self, resource: str) -> Callable[[bytes], str]:
-        """Return what `read`s the objects of a resource that begin with the magic of protobuf."""
+        """Return the function that `read` uses for the protobuf values of this resource."""
         if resource == "events":
             return self._of_event
         return self._of_lease if resource == "leases" else self._of_object
@@ -132,8 +138,10 @@ class AttributionReader:
     def _of_object(self, plaintext: bytes) -> str:
         if self._merged > _MOST_MERGED:
             self._renew()
-        managers, owners = self._managers, self._owners
-        first_manager, first_owner = len(managers), len(owners)
+        managers = self._managers
+        owners = self._owners
+        first_manager = len(managers)
+        first_owner = len(owners)
         try:
             self._merged += self._merge_object(plaintext[4:])
         except DecodeError:
@@ -156,16 +164,20 @@ class AttributionReader:
 
 
 def _latest(managers: Sequence[Any]) -> str:
+    """Return the name of the field manager that wrote last."""
     if len(managers) == 1:
         return _name(managers[0].manager)
-    name, latest = b"", 0
+    name = b""
+    latest = 0
     for each in managers:
         if (seconds := each.time.seconds) >= latest or not name:
-            name, latest = each.manager, seconds
+            name = each.manager
+            latest = seconds
     return _name(name)
 
 
 def _controller(owners: Sequence[Any]) -> str:
+    """Return `Kind/name` of the controlling owner, or else of the first owner, or ""."""
     if not owners:
         return ""
     owner = owners[0] if len(owners) == 1 else max(owners, key=lambda each: each.controller)
@@ -178,6 +190,7 @@ def _holder(identity: bytes) -> str:
 
 
 def _writer_in(metadata: Any) -> str:
+    """Return the field manager that wrote last, from a custom resource's metadata, or ""."""
     try:
         managers = metadata.get("managedFields") or [{}]
         writer = managers[0]
@@ -189,6 +202,7 @@ def _writer_in(metadata: Any) -> str:
 
 
 def _owner_in(metadata: Any) -> str:
+    """Return `Kind/name` of the controller or first owner, from a custom resource's metadata, or ""."""
     try:
         owners = metadata.get("ownerReferences") or ()
         owner = max(owners, key=lambda each: bool(each.get("controller")), default=None)
@@ -198,7 +212,7 @@ def _owner_in(metadata: Any) -> str:
 
 
 def _metadata(plaintext: bytes) -> Any:
-    """The metadata of a custom resource, which is stored as JSON or CBOR."""
+    """Return the metadata of a custom resource. Of the usual JSON, nothing else is parsed."""
     if head := _BEFORE_METADATA.match(plaintext):
         return _json_at(plaintext.decode(), head.end())[0]
     return document_of(plaintext)["metadata"]

@@ -1,8 +1,11 @@
-"""What compression would save here, and whether turning it on fits into an etcd that may be nearly full.
+"""Estimates what compression would save, and whether turning it on fits into the quota.
 
-Every value is framed once, which serves every `minSize`, since a value's frame does not depend on it. What
-is found tells how well stored objects compress, which is a side channel for Secrets (R138): they are left
-out unless the caller asks for them.
+`Estimator` compresses the values of a scan, and `forecast_file` predicts etcd's file from its counts. A *frame*
+is a compressed value, and a *bare* value is one that is stored as it is.
+
+Every value is framed once, which serves every `minSize`, since a value's frame does not depend on it. The
+result shows how well stored objects compress, which is a side channel for Secrets (R138): they are left out
+unless the caller asks for them.
 
 Rewriting a value writes it once more before the old one can go: etcd grows first. It refuses writes
 when its *file* reaches the quota, and a file never shrinks by itself. So what counts is how large the
@@ -33,7 +36,7 @@ from etcdmaint.storage.storage_statistics import none_for
 MIN_SIZES: Final = (256, 512, 1024, 2048, 4096, 8192, 16384)
 SECRETS: Final = "secrets"
 
-# Of the quota; what else is written meanwhile needs room as well.
+# A share of the quota; what else is written meanwhile needs room as well.
 FULL: Final = float(HEADROOM_LIMIT)
 
 # Sizes are counted in steps of 256 bytes, rounded up.
@@ -51,11 +54,13 @@ class Saving:
 
 @dataclass(slots=True)
 class ResourceEstimate:
-    """A resource, and what each `minSize` would frame of it.
+    """The counts of one resource, and in `savings` what each `minSize` would frame of it.
 
-    `values` and `bytes` are of all plaintexts, `sizes` has each one's; `above`, those too large for a
-    frame; `framed` are frames already; `unread` could not be looked into. Of one that is not `included`
-    only the values are counted.
+    - `values`, `bytes`: the number and total size of the plaintexts. `sizes` has each one's size.
+    - `above`: the values that are too large for a frame. `framed`: those that are frames already.
+    - `unread`: the values whose plaintext could not be read.
+
+    If the resource is not `included`, only its `values` are counted.
     """
 
     name: str
@@ -70,17 +75,20 @@ class ResourceEstimate:
     unread: int = 0
 
     def quantile(self, share: float) -> int:
-        """The size that this share of the plaintexts does not exceed; 0 without any."""
+        """Return the size that this share of the plaintexts does not exceed, or 0 if there are none."""
         return sorted(self.sizes)[math.ceil(share * len(self.sizes)) - 1] if self.sizes else 0
 
 
 class Estimator:
-    """Takes entries and compresses what a policy for everything could select.
+    """Compresses every value that a compression policy could select, and counts the savings.
 
     Savings are counted for each of `MIN_SIZES` and for `min_size`, the one that is planned for. The pages of
-    etcd's file are counted for that one alone: `live` has all live revisions as they are, `written` what
-    enabling compression would write, in `rewritten` values, `then` all live revisions afterwards. One thread at
-    a time may add. `on_frame` gets each value that would be written, and its new size.
+    etcd's file are counted for that one alone:
+
+    - `live`: all live revisions as they are. `then`: all of them once they are compressed.
+    - `written`: what enabling compression would write, in `rewritten` values.
+
+    `on_frame` gets each value that would be written, and its new size. One thread at a time may add.
     """
 
     def __init__(
@@ -93,13 +101,15 @@ class Estimator:
         frame_size: Callable[[bytes], int] = api_server_frame_size,
         on_frame: Callable[[KeyValue, int], object] | None = None,
     ) -> None:
-        def make(name: str, found: tuple[str, str] | None) -> ResourceEstimate:
-            secret = found == ("", SECRETS) and not include_secrets
-            if found is None or found in INTERNAL or secret:
+        def make(name: str, resource: tuple[str, str] | None) -> ResourceEstimate:
+            secret = resource == ("", SECRETS) and not include_secrets
+            if resource is None or resource in INTERNAL or secret:
                 return ResourceEstimate(name, False, {})
-            return ResourceEstimate(name, True, self._no_savings(), decrypt_for(*found))
+            return ResourceEstimate(name, True, self._no_savings(), decrypt_for(*resource))
 
-        self.live, self.written, self.then = Packer(), Packer(), Packer()
+        self.live = Packer()
+        self.written = Packer()
+        self.then = Packer()
         self.rewritten = 0
         self._sizes = Counter[int]()
         self._min_size = min_size
@@ -113,19 +123,19 @@ class Estimator:
 
     @property
     def rows(self) -> dict[str, ResourceEstimate]:
-        """What a policy could select, by name."""
+        """The resources that a policy could select, by name."""
         return {name: row for name, row in self._table.rows.items() if row.included}
 
     @property
     def savings(self) -> dict[int, Saving]:
-        """Over all resources, by `minSize`."""
-        found = self._no_savings()
+        """The savings of all resources together, by `minSize`."""
+        totals = self._no_savings()
         for row in self.rows.values():
             for min_size, saving in row.savings.items():
-                found[min_size].values += saving.values
-                found[min_size].bare += saving.bare
-                found[min_size].framed += saving.framed
-        return found
+                totals[min_size].values += saving.values
+                totals[min_size].bare += saving.bare
+                totals[min_size].framed += saving.framed
+        return totals
 
     @property
     def sizes(self) -> ValueSizes:
@@ -139,11 +149,12 @@ class Estimator:
         return 0 if row is None or row.included else row.values
 
     def add(self, entries: Iterable[KeyValue]) -> None:
-        """Compress these. Raises KmsUnavailable."""
+        """Compress and count these entries. Raises KmsUnavailable."""
         for entry in entries:
             key, value, *_ = entry
-            row, bare = self._table.row(key), len(value)
-            then = bare
+            row = self._table.row(key)
+            bare = len(value)
+            new_size = bare
             if not row.included:
                 row.values += 1
             elif (plaintext := self._plaintext(row, key, value)) is not None:
@@ -156,17 +167,17 @@ class Estimator:
                         saving.bare += bare
                         saving.framed += framed
                 if size >= self._min_size:
-                    then = framed
+                    new_size = framed
                     self.written.add(len(key) + framed)
                     self.rewritten += 1
                     if self._on_frame:
                         self._on_frame(entry, framed)
             self.live.add(len(key) + bare)
             self._sizes[(len(key) + bare) | _SIZE_STEP] += 1
-            self.then.add(len(key) + then)
+            self.then.add(len(key) + new_size)
 
     def _plaintext(self, row: ResourceEstimate, key: bytes, value: bytes) -> bytes | None:
-        """What could be framed, None for all others; counted either way."""
+        """Count a value in its row. Return its plaintext if it could be framed, else None."""
         form, plaintext, _ = examine(value, key, row.decrypt)
         if plaintext is None:
             row.unread += 1
@@ -186,7 +197,10 @@ class Estimator:
 
 @dataclass(frozen=True, slots=True)
 class Fill:
-    """The fullest member. `quota` None: it has none, or it is not known (`quota_known` False)."""
+    """The sizes of the fullest member, in bytes: `used` is its file, and `in_use` the part that is not free.
+
+    `quota` is None if it has none, or if that is not known (`quota_known` is False).
+    """
 
     used: int
     in_use: int
@@ -196,11 +210,13 @@ class Fill:
 
 @dataclass(frozen=True, slots=True)
 class FileForecast:
-    """What becomes of etcd's file, in bytes. `batches`: 0 it fits as it is; None it cannot fit.
+    """What becomes of etcd's file, in bytes, when the frames are `written`.
 
-    `peak` before anything is compacted; `then` is the file's size once it is compacted and
-    defragmented, and the least that is in use before that: pages that are half empty count in full.
-    `live` is what the file would be now, compacted and defragmented.
+    - `live`: the file now, if it were compacted and defragmented.
+    - `peak`: the file after the rewrite, before anything is compacted.
+    - `then`: the file once it is compacted and defragmented. At least that much is in use before, since pages
+      that are half empty count in full.
+    - `batches`: how many the rewrite needs. 0 if it fits as it is, and None if it cannot fit.
     """
 
     fill: Fill
@@ -220,7 +236,7 @@ class FileForecast:
 
     @property
     def conclusion(self) -> str:
-        """One sentence."""
+        """The forecast in words: whether the rewrite fits, and what to do if not."""
         if self.fits is None:
             return "the quota is not known: give it with --quota-backend-bytes"
         if self.batches == 0:
@@ -248,9 +264,10 @@ def forecast_file(
     values: int = 0,
     sizes: ValueSizes | None = None,
 ) -> FileForecast:
-    """What all live revisions take now, what the frames take, and all live revisions with them.
+    """Predict how large the file gets during a rewrite, and how many batches that needs.
 
-    `values` is the number of frames, and `sizes` is what the store holds.
+    `live`, `written` and `then` are the bytes of the live revisions now, of the frames, and of the live
+    revisions afterwards. `values` is the number of frames, and `sizes` describes the stored values.
     """
     peak = max(fill.used, fill.in_use + written)
     batches: int | None = 0
@@ -266,10 +283,10 @@ def forecast_file(
 
 def _batches(usage: QuotaUsage, written: int, values: int) -> int | None:
     """Return the fewest equal batches of which one has room; None if not even one value has."""
-    most = values or math.ceil(written / PAGE)
+    max_batches = values or math.ceil(written / PAGE)
 
     def fits(batches: int) -> bool:
         return has_room(usage, math.ceil(written / batches), math.ceil(values / batches))
 
-    fewest = bisect_left(range(most + 1), True, lo=1, key=fits)
-    return fewest if fewest <= most else None
+    fewest = bisect_left(range(max_batches + 1), True, lo=1, key=fits)
+    return fewest if fewest <= max_batches else None

@@ -56,7 +56,7 @@ class ExportSelection:
         ]
 
     def covers(self, at: Location) -> bool:
-        """Whether the object is selected, as far as its key tells."""
+        """Whether the object is selected, as far as its key shows."""
         if self.targets and not self.targets_of(at):
             return False
         if not self.namespaces or at.namespace in self.namespaces:
@@ -68,12 +68,14 @@ class ExportSelection:
 
 
 class Export:
-    """Takes the keys of one revision in any order; call `finish` after the last.
+    """Collects one export. Pass it the keys of one revision in any order, and then call `finish`.
 
-    `omitted` counts objects by reason and resource. `failures` has the error of each key that could not be
-    exported whole. `missing` are the named objects that were not found. `terminating` are the Namespaces
-    and CRDs whose deletion had begun. `converted` counts objects by resource, stored and exported apiVersion.
-    `superseded` counts those that keep their version, by resource, stored apiVersion and its successor.
+    - `omitted`: the objects that were left out, counted by reason and resource.
+    - `failures`: the error of each key that could not be exported whole.
+    - `missing`: the named objects that were not found.
+    - `terminating`: the Namespaces and CRDs whose deletion had begun.
+    - `converted`: the objects with a new apiVersion, counted by resource, stored and exported apiVersion.
+    - `superseded`: those that keep theirs, counted by resource, stored apiVersion and its successor.
     """
 
     def __init__(
@@ -95,83 +97,93 @@ class Export:
         self._manifests: dict[Location, str] = {}
         # The objects whose labels match, also those that are left out.
         self._selected: dict[Location, bytes] = {}
+        # All Namespaces and CRDs, since any of them may be needed.
         self._dependencies: dict[Location, KeyValue] = {}
+        # The resources and apiVersions whose status is no subresource, so that applying restores it.
         self._plain_status: set[tuple[str, str]] = set()
+        # The objects that run to an end, such as Jobs and workflow runs.
         self._runs: set[Location] = set()
-        # Finished custom resources, with their versions. Only their CRD tells whether they would run again.
+        # Finished custom resources, with their versions. Only their CRD shows whether they would run again.
         self._undecided: dict[Location, str] = {}
 
     def take(self, entries: Iterable[KeyValue]) -> None:
         """Collect the selected objects among these keys. Raises KmsUnavailable."""
         for entry in entries:
-            at = self._locate(entry)
-            if at is None or (at.group, at.resource) in INTERNAL:
+            location = self._locate(entry)
+            if location is None or (location.group, location.resource) in INTERNAL:
                 continue
-            if (at.group, at.resource) in (NAMESPACES, DEFINITIONS):
-                self._dependencies[at] = entry
-            if self.selection.covers(at):
-                self._found_resources.add((at.group, at.resource))
-                self._found_namespaces.add(at.namespace)
+            if (location.group, location.resource) in (NAMESPACES, DEFINITIONS):
+                self._dependencies[location] = entry
+            if self.selection.covers(location):
+                self._found_resources.add((location.group, location.resource))
+                self._found_namespaces.add(location.namespace)
                 with self._recording_failure(entry.key):
-                    if reason := self._consider(at, entry):
-                        self.omitted[reason][named(at.group, at.resource)] += 1
+                    if reason := self._consider(location, entry):
+                        self.omitted[reason][named(location.group, location.resource)] += 1
 
     def finish(self) -> None:
         """Read the CRDs of what was collected, and add the dependencies. Raises KmsUnavailable."""
         self._leave_out_finished()
-        needed = {Location(*DEFINITIONS, "", f"{at.resource}.{at.group}") for at in self._manifests}
-        namespaces = {Location(*NAMESPACES, "", at.namespace) for at in self._manifests}
-        for at in self._dependencies.keys() & {*needed, *namespaces, *self._selected}:
+        needed = {
+            Location(*DEFINITIONS, "", f"{location.resource}.{location.group}")
+            for location in self._manifests
+        }
+        namespaces = {Location(*NAMESPACES, "", location.namespace) for location in self._manifests}
+        for location in self._dependencies.keys() & {*needed, *namespaces, *self._selected}:
             # It is a failure only if the export needs the object.
             with suppress(*_UNREADABLE):
-                document = self._decode(self._dependencies[at]).document
+                document = self._decode(self._dependencies[location]).document
                 if part(document, "metadata").get("deletionTimestamp"):
-                    self.terminating.add(at)
+                    self.terminating.add(location)
         if self.selection.dependencies:
             needed |= namespaces
         definitions: dict[str, Definition] = {}
-        for at in needed & self._dependencies.keys():
-            entry = self._dependencies[at]
+        for location in needed & self._dependencies.keys():
+            entry = self._dependencies[location]
             with self._recording_failure(entry.key):
                 manifest = self._manifest(entry, self._decode(entry))
                 for version in part(manifest, "spec").get("versions", ()):
                     if "status" not in part(version, "subresources"):
-                        resource, _, group = at.name.partition(".")
+                        resource, _, group = location.name.partition(".")
                         self._plain_status.add((resource, f"{group}/{version['name']}"))
-                if (at.group, at.resource) == DEFINITIONS:
-                    definitions[at.name] = Definition.of(manifest)
+                if (location.group, location.resource) == DEFINITIONS:
+                    definitions[location.name] = Definition.of(manifest)
                 if self.selection.dependencies:
-                    self._manifests[at] = json.dumps(manifest)
-        for at in self._selected.keys() & self._manifests.keys():
-            with self._recording_failure(self._selected[at]):
-                self._convert(at, definitions.get(named(at.group, at.resource)))
-        for at in self._manifests.keys() & self._dependencies.keys():
-            if (at.group, at.resource) == DEFINITIONS:
-                with self._recording_failure(self._dependencies[at].key):
-                    check_definition(json.loads(self._manifests[at]))
+                    self._manifests[location] = json.dumps(manifest)
+        for location in self._selected.keys() & self._manifests.keys():
+            with self._recording_failure(self._selected[location]):
+                self._convert(location, definitions.get(named(location.group, location.resource)))
+        for location in self._manifests.keys() & self._dependencies.keys():
+            if (location.group, location.resource) == DEFINITIONS:
+                with self._recording_failure(self._dependencies[location].key):
+                    check_definition(json.loads(self._manifests[location]))
 
     def _leave_out_finished(self) -> None:
-        """A custom resource comes back finished if its status is no subresource."""
+        """Omit the finished custom resources that would run again when they are applied.
+
+        One whose status is no subresource comes back finished, and so stays in the export.
+        """
         keeps_status = cache(self._keeps_status)
-        for at, api_version in self._undecided.items():
-            resource = named(at.group, at.resource)
+        for location, api_version in self._undecided.items():
+            resource = named(location.group, location.resource)
             if not keeps_status(resource, api_version.rpartition("/")[2]):
-                del self._manifests[at]
+                del self._manifests[location]
                 self.omitted[Omission.FINISHED][resource] += 1
         self._undecided.clear()
 
     def _keeps_status(self, resource: str, version: str) -> bool:
+        """Whether applying a custom resource of this version restores its status. False if unknown."""
         with suppress(*_UNREADABLE, AttributeError, LookupError, TypeError):
             definition = self._decode(self._dependencies[Location(*DEFINITIONS, "", resource)])
             spec = definition.document["spec"]
-            found = {each["name"]: each for each in spec["versions"]}[version]
+            version_spec = {each["name"]: each for each in spec["versions"]}[version]
             # v1beta1 has what all versions share in its spec.
-            return all("status" not in part(each, "subresources") for each in (spec, found))
+            return all("status" not in part(each, "subresources") for each in (spec, version_spec))
         return False
 
     @property
     def starting_again(self) -> list[Location]:
-        """The exported runs that lose their status, and so start from the beginning when they are applied."""
+        """The exported Jobs and workflow runs that lose their status, and so start anew when applied."""
         exported = sorted(self._runs & self._manifests.keys())
         return [at for at in exported if "status" not in self.manifest(at)]
 
@@ -210,19 +222,23 @@ class Export:
         return manifest
 
     def _locate(self, entry: KeyValue) -> Location | None:
-        """Also locate an object of a resource that is not known, so that it is not skipped in silence."""
+        """Return the location of a key's object, or None if the key is no object's.
+
+        It also locates an object of an unknown resource, so that it is not skipped unnoticed.
+        """
         if (at := self.keyspace.locate(entry.key)) or not entry.key.startswith(self.roots):
             return at
         root = next(filter(entry.key.startswith, self.roots))
         resource, *rest = entry.key[len(root) :].decode("utf-8", "surrogateescape").split("/")
-        found = identify(entry.value)
-        if rest and (found.kind or found.content in (Content.FRAME, Content.ENCRYPTED)):
+        identity = identify(entry.value)
+        if rest and (identity.kind or identity.content in (Content.FRAME, Content.ENCRYPTED)):
             return Location("", resource, rest[-2] if len(rest) > 1 else "", rest[-1])
         return None
 
     def _consider(self, at: Location, entry: KeyValue) -> Omission | None:
         """Keep the manifest of an object if its labels match, or return why it is left out."""
-        selection, resource = self.selection, (at.group, at.resource)
+        selection = self.selection
+        resource = (at.group, at.resource)
         targets = selection.targets_of(at)
         self.missing.difference_update(targets)
         hides_secrets = Omission.SECRETS not in selection.include
@@ -248,12 +264,15 @@ class Export:
             *resource, part(document, "status")
         )
         is_named = any(target.name for target in targets)
-        against = [] if is_named else [each for each in reasons if each not in selection.include]
-        if against and (against != [Omission.FINISHED] or resource in (PODS, JOBS)):
-            return against[0]
+        reasons_against = (
+            [] if is_named else [each for each in reasons if each not in selection.include]
+        )
+        # A custom resource that is only finished is kept for now. `finish` decides by its CRD.
+        if reasons_against and (reasons_against != [Omission.FINISHED] or resource in (PODS, JOBS)):
+            return reasons_against[0]
         manifest = self._manifest(entry, decoded)
         self._manifests[at] = json.dumps(manifest)
-        if against:
+        if reasons_against:
             self._undecided[at] = str(manifest["apiVersion"])
         if has_ended or (can_finish(*resource) and resource != PODS):
             self._runs.add(at)
@@ -280,6 +299,7 @@ class Export:
 
     @contextmanager
     def _recording_failure(self, key: bytes) -> Iterator[None]:
+        """Record an unreadable or malformed object in `failures`, instead of raising."""
         try:
             yield
         except _UNREADABLE as error:

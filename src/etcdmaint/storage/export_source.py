@@ -28,23 +28,26 @@ async def live_spans(export: Export, reader: RangeReader, revision: int) -> tupl
     For a namespace, one small read per resource saves reading all other namespaces: the next compaction may be
     minutes away.
     """
-    keyspace, selection = export.keyspace, export.selection
+    keyspace = export.keyspace
+    selection = export.selection
     spans = spans_of([(each, prefix_end(each)) for each in prefixes_of(export)])
     if not selection.namespaces:
         return spans
     prefixes = [keyspace.prefix(*NAMESPACES), keyspace.prefix(*DEFINITIONS)]
+    # Find each resource by its first key, and read only the selected namespaces of it.
     for start, end in spans:
         while start < end:
-            found = await reader.client.range(
+            response = await reader.client.range(
                 start, end, limit=1, revision=revision, keys_only=True
             )
-            if not found.kvs:
+            if not response.kvs:
                 break
-            key = found.kvs[0].key
-            prefix, at = keyspace.beginning(key), keyspace.locate(key)
-            if at is not None and at.namespace:
+            key = response.kvs[0].key
+            prefix = keyspace.beginning(key)
+            location = keyspace.locate(key)
+            if location is not None and location.namespace:
                 prefixes += [prefix + f"{each}/".encode() for each in selection.namespaces]
-            elif at is None or selection.targets:
+            elif location is None or selection.targets:
                 prefixes.append(prefix)
             start = prefix_end(prefix) if prefix.endswith(b"/") else key + b"\0"
     return spans_of([(each, prefix_end(each)) for each in prefixes])
@@ -52,14 +55,14 @@ async def live_spans(export: Export, reader: RangeReader, revision: int) -> tupl
 
 def keys_at(file: DatabaseFile, prefixes: tuple[bytes, ...], revision: int) -> Iterator[KeyValue]:
     """Yield what each key held at a revision that is not compacted; 0 is the newest."""
-    seen: set[bytes] = set()
+    visited_keys: set[bytes] = set()
     for current, old in file.revisions(prefixes):
         if not revision:
             yield from current
             continue
         for entry in sorted((*current, *old), key=lambda each: -each.mod_revision):
-            if entry.mod_revision <= revision and entry.key not in seen:
-                seen.add(entry.key)
+            if entry.mod_revision <= revision and entry.key not in visited_keys:
+                visited_keys.add(entry.key)
                 # A deletion has version 0.
                 if entry.version:
                     yield entry

@@ -2,7 +2,7 @@
 
 The pages decide it, not the bytes: one more byte in each value can take a third of the values off each page,
 and a large value wastes more beside a small one than beside its like. So values that were all read are packed
-in the order of their revisions, as a defragmentation packs them. A sample tells neither that order nor every
+in the order of their revisions, as a defragmentation packs them. A sample shows neither that order nor every
 size, and gives a wider range. A sample misses values that are very rare, however large they are.
 
 This is the one estimate of live data. Each caller takes the end of the range that is careful for its action.
@@ -51,13 +51,16 @@ class ByteRange(NamedTuple):
 
 
 def packed_sizes(entries: Iterable[KeyValue]) -> list[int]:
-    """Return the sizes for which `Packer` and `file_bytes` count exactly what these revisions take."""
+    """Return the sizes for which `Packer` and `file_bytes` count exactly what these revisions take.
+
+    Each is the key and value, with the real size of their protobuf fields in place of the assumed one.
+    """
     field = _FIELD_BYTES
     return [
-        (keys := len(key))
-        + (values := len(value))
-        + field[keys.bit_length()]
-        + field[values.bit_length()]
+        (key_bytes := len(key))
+        + (value_bytes := len(value))
+        + field[key_bytes.bit_length()]
+        + field[value_bytes.bit_length()]
         + field[version.bit_length()]
         + field[created.bit_length()]
         + field[modified.bit_length()]
@@ -68,10 +71,11 @@ def packed_sizes(entries: Iterable[KeyValue]) -> list[int]:
 
 
 class Footprint:
-    """Takes live values, read whole or sampled, and estimates the file that they need."""
+    """Collects live values, read whole or sampled, and estimates the file that they need."""
 
     def __init__(self) -> None:
-        self._pages, self._shuffled_pages = Packer(), Packer()
+        self._pages = Packer()
+        self._shuffled_pages = Packer()
         self._unpacked = defaultdict[int, "array[int]"](lambda: array("Q"))
         self._in_order = Packer()
         self._sampled = defaultdict[int, float](float)
@@ -80,15 +84,16 @@ class Footprint:
     def add(self, entries: Sequence[KeyValue]) -> None:
         """Count values that come in any order. Each takes eight bytes of memory until `pack`."""
         for entry, size in zip(entries, packed_sizes(entries), strict=True):
-            group, place = divmod(entry.mod_revision, _GROUP)
-            self._unpacked[group].append(place << 32 | size + _ASSUMED_FIELD_BYTES)
+            group, offset = divmod(entry.mod_revision, _GROUP)
+            # One 64-bit number that sorts by revision: the offset in the group above, the size below.
+            self._unpacked[group].append(offset << 32 | size + _ASSUMED_FIELD_BYTES)
 
     def add_in_order(self, entries: Iterable[KeyValue]) -> None:
         """Count values that come in the order of their revisions, forwards or backwards."""
         self._in_order.add_all(packed_sizes(entries))
 
     def add_sample(self, weighted: Sequence[tuple[KeyValue, int]]) -> None:
-        """Count the sample of one resource: each value with the number of values that it stands for."""
+        """Count the sample of one resource: each value with the number of values that it represents."""
         ordered = sorted(weighted, key=lambda each: each[0].key)
         self.add_parts([(number, packed_sizes([entry])) for entry, number in ordered if number])
 
@@ -104,12 +109,12 @@ class Footprint:
 
     def pack(self) -> Iterator[None]:
         """Do the long part of `estimate` in steps, for a caller that has other work between them."""
-        chance = random.Random(0)  # noqa: S311  # the same order each time
+        rng = random.Random(0)  # noqa: S311  # the same order each time
         for group in sorted(self._unpacked):
             ordered = shuffled = sorted(self._unpacked.pop(group))
             if len({each >> 32 for each in ordered}) < len(ordered):
-                # etcd does not tell the order of the writes within one transaction.
-                shuffled = sorted(ordered, key=lambda each: (each >> 32) + chance.random())
+                # etcd does not report the order of the writes within one transaction.
+                shuffled = sorted(ordered, key=lambda each: (each >> 32) + rng.random())
             for pages, values in ((self._pages, ordered), (self._shuffled_pages, shuffled)):
                 for each in values:
                     pages.add((each & 0xFFFFFFFF) - _ASSUMED_FIELD_BYTES)
@@ -121,7 +126,7 @@ class Footprint:
             pass
         read = [self._in_order.bytes + pages.bytes for pages in (self._pages, self._shuffled_pages)]
         sampled = self._sampled_in_orders()
-        # The more the order matters, the more may one that was not tried.
+        # The more the tried orders differ, the more an untried one may differ too.
         untried = math.hypot(_PACKING_ERROR * sampled[0], (max(sampled) - min(sampled)) / 4)
         below, above = (math.hypot(n * self._variance**0.5, untried) for n in _STANDARD_ERRORS)
         least = min(read) * (1 - _PACKING_ERROR) + min(sampled) - below
@@ -130,28 +135,37 @@ class Footprint:
         return ByteRange(*(round(_WITH_BRANCHES * max(size, 0)) for size in (least, likely, most)))
 
     def _sampled_in_orders(self) -> list[float]:
-        """Return what the sampled values take beside their like, at random, and large and small in turn."""
+        """Return the bytes that the sampled values take in several orders.
+
+        First each among values of its size, then shuffled. If a few sizes dominate, also large and small ones
+        alternating.
+        """
         values = sum(self._sampled.values())
         if not values:
             return [0.0]
         alike = sum(file_bytes(size) * number for size, number in self._sampled.items())
-        ascending, passed = list[int](), 0.0
+        # About 2,000 sizes, distributed like the sample.
+        ascending = list[int]()
+        cumulative = 0.0
         for size in sorted(self._sampled):
-            passed += self._sampled[size]
-            ascending += [size] * (math.ceil(_SHUFFLED_VALUES * passed / values) - len(ascending))
-        chance = random.Random(0)  # noqa: S311  # the same order each time
-        orders = [chance.sample(ascending, len(ascending))]
+            cumulative += self._sampled[size]
+            ascending += [size] * (
+                math.ceil(_SHUFFLED_VALUES * cumulative / values) - len(ascending)
+            )
+        rng = random.Random(0)  # noqa: S311  # the same order each time
+        orders = [rng.sample(ascending, len(ascending))]
         if _are_bunched(ascending):
-            orders += (_in_turn(ascending, small) for small in (1, 2, 3))
-        found, scale = [alike], alike / sum(map(file_bytes, ascending))
+            orders += (_alternating(ascending, small) for small in (1, 2, 3))
+        totals = [alike]
+        scale = alike / sum(map(file_bytes, ascending))
         for order in orders:
             pages = Packer()
             pages.add_all(order)
-            found.append(scale * pages.bytes)
+            totals.append(scale * pages.bytes)
         if len(orders) > 1:
             # Each resource may have a pattern of its own.
-            found += (min(found) * (1 - _PACKING_ERROR), max(found) * (1 + _PACKING_ERROR))
-        return found
+            totals += (min(totals) * (1 - _PACKING_ERROR), max(totals) * (1 + _PACKING_ERROR))
+        return totals
 
 
 def _variance(parts: Sequence[tuple[int, Sequence[int]]]) -> float:
@@ -160,15 +174,15 @@ def _variance(parts: Sequence[tuple[int, Sequence[int]]]) -> float:
     A part's mean has the noise of its few values. Neighbours may also be more like each other than like the
     rest of their part. That shows where parts differ from the next one by more than their noise.
     """
-    every = [size for _, read in parts for size in read] or [0]
-    noise = max(fmean([size * size for size in every]) - fmean(every) ** 2, 0)
-    steps = [
+    all_sizes = [size for _, read in parts for size in read] or [0]
+    noise = max(fmean([size * size for size in all_sizes]) - fmean(all_sizes) ** 2, 0)
+    differences = [
         ((fmean(a) - fmean(b)) ** 2 - noise / len(a) - noise / len(b)) / 2
         for (_, a), (_, b) in pairwise(parts)
     ]
     weights = [min(a, b) for (a, _), (b, _) in pairwise(parts)]
-    by_chance = noise * math.sqrt(3 * len(steps)) / len(every)
-    between = max(fmean(steps, weights) - by_chance, 0) if steps else 0
+    by_chance = noise * math.sqrt(3 * len(differences)) / len(all_sizes)
+    between = max(fmean(differences, weights) - by_chance, 0) if differences else 0
     return sum(n * max(n - len(read), 0) * (between + noise / len(read)) for n, read in parts)
 
 
@@ -180,13 +194,13 @@ def _are_bunched(sizes: Sequence[int]) -> bool:
     return 3 * sum(size for _, size in classes.most_common(4)) > classes.total()
 
 
-def _in_turn(ascending: Sequence[int], small: int) -> list[int]:
+def _alternating(ascending: Sequence[int], small: int) -> list[int]:
     """Put so many of the smallest values behind each of the largest.
 
     A large value takes one more onto its pages. Two others then get a page to themselves.
     """
     large = len(ascending) // (small + 1)
     order = list[int]()
-    for turn in range(large):
-        order += (ascending[~turn], *ascending[turn * small : (turn + 1) * small])
+    for index in range(large):
+        order += (ascending[~index], *ascending[index * small : (index + 1) * small])
     return [*order, *ascending[large * small : len(ascending) - large]]

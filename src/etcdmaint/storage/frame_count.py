@@ -1,4 +1,7 @@
-"""Finds the compressed values in etcd, and how much more they take uncompressed."""
+"""Counts the compressed values (*frames*) in etcd, and how much more they take uncompressed.
+
+That is the room which turning compression off needs.
+"""
 
 from __future__ import annotations
 
@@ -41,7 +44,7 @@ class FrameCount:
     @property
     def file_growth(self) -> int:
         """An estimate of `growth` in the pages of etcd's file. That can be twice as much."""
-        # The way back refuses by `growth`, so less would promise what it does not do.
+        # The rollback checks its room by `growth`, so a smaller figure would promise one that it refuses.
         return max(self.growth, self._pages_then.bytes - self._pages_now.bytes)
 
     def add(self, entries: Iterable[KeyValue]) -> None:
@@ -60,6 +63,7 @@ class FrameCount:
                     self.resources[named(*resource)] += 1
 
     def _uncompressed_size(self, kv: KeyValue) -> int | None:
+        """Return the size that a frame has uncompressed, or None if the value is not known to be one."""
         if not kv.value.startswith(ENCRYPTED_MAGIC):
             return plaintext_length(kv.value) if is_framed(kv.value) else None
         if self.chain_for is not None:
@@ -71,5 +75,5 @@ class FrameCount:
 
 
 async def has_frames(member: MemberClient, prefix: bytes) -> bool:
-    """Read the values below a prefix up to the first frame. Raises EtcdError."""
+    """Whether a value below the prefix is a frame. Reads up to the first one. Raises EtcdError."""
     return await ValueSearch(prefix, is_frame).finds(member)

@@ -1,7 +1,9 @@
-"""Reads and writes the keys that control gateways: the policy, their records, and the markers.
+"""Reads and writes the keys in etcd that control gateways: the policy, their records, and the markers.
 
-A marker says that a resource may hold compressed values. It is written before the policy that compresses the
-resource, and removed only after a scan has found none. Every function raises EtcdError.
+A *gateway* is the proxy that compresses between an API server and etcd. The *policy* names the resources to
+compress, and in its *record* each gateway reports its state. A *marker* says that a resource may hold
+compressed values. It is written before the policy that compresses the resource, and removed only after a scan
+has found none. Every function that calls etcd raises EtcdError.
 """
 
 from __future__ import annotations
@@ -26,7 +28,7 @@ from etcdmaint.etcd.cluster import ClusterClient, ask_any
 from etcdmaint.etcd.types import Compare, DeleteOp, KeyValue, PutOp, prefix_end
 
 POLICY_SECONDS: Final = 9_000_000_000
-"""etcd's longest lease, 285 years. Gateways tell policies apart by their leases, after a restore."""
+"""etcd's longest lease, 285 years. After a restore, gateways distinguish policies by their leases."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -52,7 +54,7 @@ class GatewayKeys:
 
     @property
     def stopped(self) -> list[str]:
-        """Those of them that the policy no longer compresses."""
+        """The resources that may hold compressed values, although the policy no longer compresses them."""
         return sorted(self.marked.difference(self.policy.compress))
 
     @property
@@ -68,7 +70,7 @@ class GatewayKeys:
 
 
 def stored_resource(name: str) -> tuple[str, str]:
-    """Return group and resource as keys have them."""
+    """Return the API group and resource of a name such as `deployments.apps`, as etcd's keys have them."""
     plural, _, group = name.partition(".")
     return stored_as(group, plural) or (group, plural)
 
@@ -82,10 +84,12 @@ async def read_from(
     member: MemberClient, prefix: str, *, serializable: bool = False
 ) -> GatewayKeys:
     """Read the keys from one member."""
-    key, markers, records = policy_key(prefix), markers_prefix(prefix), records_prefix(prefix)
+    key = policy_key(prefix)
+    markers = markers_prefix(prefix)
+    records = records_prefix(prefix)
     root = key[: key.rindex(b"/") + 1]
-    found = await member.range(root, prefix_end(root), serializable=serializable)
-    kvs = found.kvs
+    response = await member.range(root, prefix_end(root), serializable=serializable)
+    kvs = response.kvs
     parsed = (GatewayRecord.parse(kv.value) for kv in kvs if kv.key.startswith(records))
     keys = GatewayKeys(
         prefix,
@@ -93,7 +97,7 @@ async def read_from(
         records=tuple(filter(None, parsed)),
         marked=frozenset(shown(kv.key[len(markers) :]) for kv in kvs if kv.key.startswith(markers)),
         rewritten=next((kv.mod_revision for kv in kvs if kv.key == _rewritten_key(prefix)), 0),
-        revision=found.header.revision,
+        revision=response.header.revision,
     )
     if keys.stored is not None:
         with suppress(InvalidInput):
@@ -121,7 +125,10 @@ async def unmark(cluster: ClusterClient, keys: GatewayKeys, name: str) -> None:
 
 
 async def note_rewrite(cluster: ClusterClient, prefix: str) -> None:
-    """Have the operator audit again. A command that rewrites values may have no access to Kubernetes."""
+    """Write the key that makes the operator audit the stored values again.
+
+    It is in etcd, because a command that rewrites values may have no access to Kubernetes.
+    """
     await ask_any(cluster, partial(MemberClient.put, key=_rewritten_key(prefix), value=b""))
 
 
@@ -144,8 +151,9 @@ async def replace_policy(
         # After other errors the policy may have been written, and would go with its lease.
         await _revoke(member, lease)
         raise
+    # Revoke the lease that is now unused: the new one after a lost race, else the old policy's.
     if answer.succeeded:
-        # The lease of what is not a policy may have other keys.
+        # If the old value was no policy, its lease may have other keys, and stays.
         lease = keys.stored.lease if keys.stored and keys.policy.owner else 0
     await _revoke(member, lease)
     return answer.header.revision if answer.succeeded else None
@@ -166,8 +174,8 @@ async def stop_compressing(
             tuple(name for name in names if not chosen(keys.prefix_of(name)))
             for names in (keys.policy.compress, keys.policy.paused)
         )
-        left = (
+        new_policy = (
             replace(keys.policy, compress=compress, paused=paused) if compress or paused else None
         )
-        if left == keys.policy or await replace_policy(cluster, keys, left):
+        if new_policy == keys.policy or await replace_policy(cluster, keys, new_policy):
             return

@@ -1,7 +1,7 @@
-"""Groups of stored objects: by resource, namespace, and who is behind them.
+"""Groups stored objects by resource, namespace, and who is behind them, and counts each group.
 
-An object tells who is: the controller that owns it, the field manager that wrote it last, an Event's source, a
-Lease's holder, the release of a Helm Secret. No other content of an object is looked at, or kept.
+An object names who is behind it: the controller that owns it, the field manager that wrote it last, an Event's
+source, a Lease's holder, the release of a Helm Secret. No other content of an object is looked at, or kept.
 """
 
 from __future__ import annotations
@@ -29,7 +29,7 @@ _HELM: Final = "sh.helm.release.v1."
 HELM_KEY: Final = _HELM.encode()
 """How the name of a Secret begins in which Helm keeps a release."""
 _SECRETS: Final = ("", "secrets")
-# Without keys, there is nothing to unpack in values that begin so.
+# Without encryption keys, there is nothing to unpack in values that begin so.
 _NOT_WRAPPED: Final = (b'{"', ENCRYPTED_MAGIC)
 # Enough for every namespace and controller that anybody looks at.
 _MOST: Final = 20_000
@@ -39,7 +39,7 @@ _new_tuple: Final = tuple.__new__
 class Attribution(NamedTuple):
     """Who is behind an object: the controller that `owner` names (`Deployment/web`), and its latest `writer`.
 
-    "" where the object does not tell.
+    Each is "" if the object names none.
     """
 
     owner: str = ""
@@ -58,7 +58,7 @@ class By(StrEnum):
 
 
 class Group(NamedTuple):
-    """Objects of one resource, in one namespace, of one owner or writer; "" where they are not told apart."""
+    """Objects of one resource, in one namespace, `by` one owner or writer. "" stands for any or none."""
 
     resource: str
     namespace: str = ""
@@ -78,7 +78,10 @@ class ValueCount:
 
 @dataclass(slots=True)
 class Heaviest(Generic[K]):
-    """Counts by any number of names, of which the heavier ones are kept: the others are counted together."""
+    """Counts values and bytes by name, in bounded memory.
+
+    At `most` names, the half with the fewest bytes is dropped, and counted together in `others`.
+    """
 
     counts: dict[K, ValueCount] = field(default_factory=dict)
     others: ValueCount = field(default_factory=ValueCount)
@@ -96,30 +99,33 @@ class Heaviest(Generic[K]):
 
     @property
     def total(self) -> ValueCount:
-        """Of all names."""
+        """The sum of all counts, including `others`."""
         return self.others + total_of(self.counts.values())
 
     def sorted(self) -> list[tuple[K, ValueCount]]:
-        """The one with the most bytes first."""
+        """Return the names with their counts, the one with the most bytes first."""
         return _ranked(self.counts.items())
 
     def _drop_half(self) -> None:
-        counts, room = self.counts, len(self.counts) // 2
-        least = sorted([count.bytes for count in counts.values()])[-room]
-        kept, lighter = {}, []
+        counts = self.counts
+        slots = len(self.counts) // 2
+        min_bytes = sorted([count.bytes for count in counts.values()])[-slots]
+        heavier = {}
+        lighter = []
         for each in counts.items():
-            if each[1].bytes > least:
-                kept[each[0]] = each[1]
+            if each[1].bytes > min_bytes:
+                heavier[each[0]] = each[1]
             else:
                 lighter.append(each)
         # To rank by name takes long, so it only decides among those at the limit.
-        tied = _ranked([each for each in lighter if each[1].bytes == least])
-        room -= len(kept)
-        kept.update(tied[:room])
-        self.counts = kept
-        self._absorb([each for each in lighter if each[1].bytes < least] + tied[room:])
+        tied = _ranked([each for each in lighter if each[1].bytes == min_bytes])
+        slots -= len(heavier)
+        heavier.update(tied[:slots])
+        self.counts = heavier
+        self._absorb([each for each in lighter if each[1].bytes < min_bytes] + tied[slots:])
 
     def _absorb(self, dropped: list[tuple[K, ValueCount]]) -> None:
+        """Add dropped counts to `others`. A subclass may keep them in another way."""
         self.others += total_of([count for _, count in dropped])
 
 
@@ -146,9 +152,9 @@ class _Resource:
 
 
 class Grouper:
-    """Tells the group of an entry, and counts the groups of those that it is given.
+    """Finds the group of an entry, and counts the groups of those that it is given.
 
-    `decrypt_for` takes a group and a resource, and may say None.
+    `decrypt_for` takes an API group and a resource, and returns how to decrypt its values, or None.
     """
 
     def __init__(
@@ -169,17 +175,17 @@ class Grouper:
             self._attribution = AttributionReader(owner_first=by is By.OWNER)
 
     def add(self, entries: Iterable[KeyValue]) -> None:
-        """Count these. Raises KmsUnavailable."""
+        """Count these entries in `counts`. Raises KmsUnavailable."""
         for entry in entries:
             self.counts.add(self.group(entry), 1, len(entry.value))
 
     def group(self, entry: KeyValue) -> Group:
-        """The group of an entry. Raises KmsUnavailable."""
+        """Return the group of an entry, also of one that is no Kubernetes object. Raises KmsUnavailable."""
         names = self.names_of(entry[0], entry[1])
         return _new_tuple(Group, names) if names else Group(self._resources.row(entry.key))
 
     def of_object(self, key: bytes, value: bytes) -> Group | None:
-        """The group of a Kubernetes object; None for any other key. Raises KmsUnavailable."""
+        """Return the group of a Kubernetes object, or None for any other key. Raises KmsUnavailable."""
         names = self.names_of(key, value)
         return names and _new_tuple(Group, names)
 
@@ -187,6 +193,7 @@ class Grouper:
         """Return `of_object` as a plain tuple, which is equal to it and quicker to make."""
         parts = key.rsplit(b"/", 2)
         name = parts[-1]
+        # Try the cached prefixes first: as PREFIX/NAMESPACE/NAME, then as PREFIX/NAME.
         if (resource := self._by_prefix.get(parts[0])) and name and parts[1]:
             if (namespace := self._namespaces.get(parts[1])) is None:
                 namespace = self._namespace(parts[1])
@@ -212,6 +219,7 @@ class Grouper:
         return resource.name, namespace, by
 
     def _namespace(self, folder: bytes) -> str:
+        """Decode a key's namespace, and cache it. It is "" when grouping by resource."""
         if len(self._namespaces) >= _MOST:
             self._namespaces.clear()
         name = "" if self._by is By.RESOURCE else escaped(folder.decode("utf-8", "surrogateescape"))
@@ -219,24 +227,28 @@ class Grouper:
         return name
 
     def _locate(self, key: bytes) -> tuple[_Resource, str] | None:
+        """Return the resource and namespace of a key, or None. Cache the resource by its prefix."""
         keyspace = self._keyspace.owner(key)
-        if (at := keyspace.locate(key)) is None:
+        if (location := keyspace.locate(key)) is None:
             return None
-        kind = at.group, at.resource
-        decrypt, read = self._decrypt_for(*kind), None
+        kind = location.group, location.resource
+        decrypt = self._decrypt_for(*kind)
+        read = None
         if self._attribution and not decrypt:
-            read = self._attribution.protobuf_reader(at.resource)
-        resource = _Resource(self._resources.row(key), at.resource, read, decrypt, kind == _SECRETS)
+            read = self._attribution.protobuf_reader(location.resource)
+        resource = _Resource(
+            self._resources.row(key), location.resource, read, decrypt, kind == _SECRETS
+        )
         # Below ranges/, the last part of a key names its resource.
         if key.startswith(prefix := keyspace.prefix(*kind)):
             if len(self._by_prefix) >= _MOST:
                 self._by_prefix.clear()
             self._by_prefix[prefix[:-1]] = resource
-        return resource, "" if self._by is By.RESOURCE else escaped(at.namespace)
+        return resource, "" if self._by is By.RESOURCE else escaped(location.namespace)
 
 
 def attribution_of(plaintext: bytes | None, at: Location) -> Attribution:
-    """Who is behind an object; its plaintext is None where it could not be decrypted. Never raises."""
+    """Return who is behind an object. `plaintext` is None if it could not be decrypted. Never raises."""
     if (at.group, at.resource) == _SECRETS and at.name.startswith(_HELM):
         return _helm_release(at.name)
     if plaintext is None:
@@ -250,7 +262,7 @@ def _helm_release(secret: str) -> Attribution:
 
 
 def metadata_of(plaintext: bytes | None) -> dict[str, Any] | None:
-    """The metadata of an object, as `kubectl get -o json` has them; None where they cannot be read."""
+    """Return an object's metadata as `kubectl get -o json` shows it, or None if it cannot be read."""
     if plaintext is None:
         return None
     try:

@@ -1,10 +1,10 @@
-"""What old revisions hold, which no client sees and which is often most of an etcd.
+"""Measures the old revisions, which no client sees and which are often most of an etcd.
 
-etcd tells no sizes of old revisions, and reading them all back as a watcher would make it load them
-at once. But it can be read as it was at the oldest revision that is left, and beside it as it is now;
-a key's `version` counts its writes, so each key tells how many revisions lie between. The sizes of
-those that neither reading sees are taken as the mean of the two. Keys that were both created and
-deleted in between are not seen at all, and the result says so.
+`read_history` counts them exactly in a file, and `compare` estimates them in a running etcd. That reports no
+sizes of old revisions, and a watch would make it load them all at once. So it is read twice: at the oldest
+revision that is left, and at the newest. A key's `version` counts its writes, so it shows how many revisions
+lie between. Their sizes are taken as the mean of the two readings. Keys that were both created and deleted in
+between are not seen at all, and the result says so.
 """
 
 from __future__ import annotations
@@ -26,8 +26,9 @@ from etcdmaint.storage.scan import Scanner, ScanProgress, covers
 class RevisionHistory:
     """Old revisions by group: how many, and how many bytes of keys and values.
 
-    `oldest` is the oldest revision that is left, `newest` what it was compared with. `complete` is false where
-    `oldest` was compacted away meanwhile. `exact`: each revision was read. `busiest`: number, key, bytes.
+    `oldest` is the oldest revision that is left, and `newest` the one that it was compared with. `complete` is
+    false if `oldest` was compacted away meanwhile. `exact` says that each revision was read. `busiest` has the
+    keys with the most old revisions, each as (revisions, key, bytes).
     """
 
     oldest: int
@@ -39,7 +40,10 @@ class RevisionHistory:
 
 
 def held(old: KeyValue | None, new: KeyValue | None) -> tuple[int, int]:
-    """How many old revisions a key has, seen at the oldest revision and now, and their bytes."""
+    """Return the number and bytes of a key's old revisions, from its oldest and its present entry.
+
+    With version 3 at the oldest revision and 7 now, there are four: the one that was read, and three between.
+    """
     if new is None:
         # Deleted: its last value is there as long as the deletion is not compacted.
         return (1, _size(old)) if old is not None else (0, 0)
@@ -64,9 +68,10 @@ async def compare(
     *,
     keep: int = 0,
 ) -> RevisionHistory:
-    """Read everything as it is and as it was, side by side. `keep`: how many `busiest`.
+    """Estimate the old revisions by reading all keys as they are and as they were.
 
-    `progress` tells how far it is, and what to read; see `Scanner.chunks` for what this raises.
+    `keep` is the number of `busiest` keys. `progress` says what to read, and is updated. Raises what
+    `Scanner.chunks` raises.
     """
     await scanner.wait_for_lock(progress)
     reader = await scanner.source.reader()
@@ -120,14 +125,15 @@ def read_history(
         revisions = [entry.mod_revision for entry in (*current, *old)]
         history.newest = file.newest
         history.oldest = min(history.oldest or history.newest, *revisions, history.newest)
-    found = ((count.values, key, count.bytes) for key, count in keys.counts.items())
-    history.busiest = heapq.nlargest(keep, found)
+    by_revisions = ((count.values, key, count.bytes) for key, count in keys.counts.items())
+    history.busiest = heapq.nlargest(keep, by_revisions)
     return history
 
 
 async def oldest_revision(reader: RangeReader, key: bytes, newest: int) -> int:
-    """The oldest revision that can still be read: found by asking, in some thirty small reads."""
-    low, high = 1, newest
+    """Return the oldest revision that can still be read, by a binary search of some thirty small reads."""
+    low = 1
+    high = newest
     while low < high:
         middle = (low + high) // 2
         try:
@@ -142,7 +148,7 @@ async def oldest_revision(reader: RangeReader, key: bytes, newest: int) -> int:
 async def _side_by_side(
     before: AsyncGenerator[list[KeyValue], None], after: AsyncGenerator[list[KeyValue], None]
 ) -> AsyncGenerator[list[tuple[KeyValue | None, KeyValue | None]], None]:
-    """Both, joined by key: each key once, with what it was and what it is."""
+    """Join two sorted readings by key. Yield each key once, with what it was and what it is."""
     old: list[KeyValue] = []
     new: list[KeyValue] = []
     more_old = more_new = True
@@ -159,5 +165,6 @@ async def _side_by_side(
         end = min(chunk[-1].key for chunk in (old, new) if chunk)
         was = {entry.key: entry for entry in old if entry.key <= end}
         now = {entry.key: entry for entry in new if entry.key <= end}
-        old, new = old[len(was) :], new[len(now) :]
+        old = old[len(was) :]
+        new = new[len(now) :]
         yield [(was.get(key), now.get(key)) for key in {**was, **now}]

@@ -20,18 +20,19 @@ _OVERHEAD_BYTES: Final = 200
 async def latest_changes(
     member: MemberClient, head: int, revisions: int, *, bounded: bool = False
 ) -> AsyncGenerator[list[KeyValue]]:
-    """Yield the changes of the last revisions up to `head`, each time of more, and of `revisions` at most.
+    """Yield the changes of the last revisions up to `head`, again and again from further back.
 
-    etcd loads at once all that a watch begins with, so the watches grow step by step. A deletion has
-    version 0. Raises EtcdError.
+    Each list includes the one before, and the last has at most `revisions` revisions. etcd loads at once all
+    that a watch begins with, so the watches grow step by step. A deletion has version 0. Raises EtcdError.
 
     A step takes etcd 0.1 s. Protection cannot wait, and takes five steps, of which the last can make etcd load
     744 revisions of any size. A `bounded` reading takes over thirty steps that etcd can afford. It needs the
     member's present `head`, and also yields what is written meanwhile, since etcd loads that too.
     """
-    most, number = min(MOST_REVISIONS, revisions), _FIRST_REVISIONS
-    while most > 0:
-        first = head - min(number, most) + 1
+    max_revisions = min(MOST_REVISIONS, revisions)
+    number = _FIRST_REVISIONS
+    while max_revisions > 0:
+        first = head - min(number, max_revisions) + 1
         step = 3 * number
         if bounded:
             changes = await _read_at_once(member, first)
@@ -40,9 +41,10 @@ async def latest_changes(
             is_enough = size >= MOST_BYTES or changes[-1].mod_revision - first + 1 >= MOST_REVISIONS
         else:
             changes = await _read(member, first, head)
+            # The next step reads four times as many revisions, which could exceed the limit.
             is_enough = 5 * _bytes(changes) > MOST_BYTES
         yield changes
-        if is_enough or number >= most:
+        if is_enough or number >= max_revisions:
             return
         number += step
 
@@ -56,7 +58,9 @@ async def _read_at_once(member: MemberClient, first: int) -> list[KeyValue]:
 
 
 async def _read(member: MemberClient, first: int, last: int) -> list[KeyValue]:
-    changes, size = list[KeyValue](), 0
+    """Read the changes from revision `first` to `last`, or until they take MOST_BYTES."""
+    changes = list[KeyValue]()
+    size = 0
     async with member.watch(*EVERYTHING, start_revision=first, fragment=True) as batches:
         async for batch in batches:
             entries = [event.kv for event in batch.events]

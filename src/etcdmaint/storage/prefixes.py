@@ -27,23 +27,28 @@ async def nested(client: MemberClient, outer: Iterable[Keyspace]) -> AsyncIterat
     while pending:
         keyspace = pending.pop(0)
         depth = keyspace.root.count(b"/") - 1
-        known = keyspace.built_in_prefixes()
-        starts, ends = (keyspace.root, *map(prefix_end, known)), (*known, prefix_end(keyspace.root))
+        built_in = keyspace.built_in_prefixes()
+        starts = (keyspace.root, *map(prefix_end, built_in))
+        ends = (*built_in, prefix_end(keyspace.root))
+        # Search the gaps between the built-in resources.
         for position, end in zip(starts, ends, strict=True):
             while position < end:
                 if requests >= MAX_REQUESTS or counted >= MAX_COUNTED_KEYS:
                     return
                 answer = await client.range(position, end, limit=1, serializable=True)
-                requests, counted = requests + 1, counted + answer.count
+                requests = requests + 1
+                counted = counted + answer.count
                 if not answer.kvs:
                     break
                 (entry,) = answer.kvs
-                root, below = prefix_of(entry), folders(entry.key, depth + 2)[depth:]
+                root = prefix_of(entry)
+                below = folders(entry.key, depth + 2)[depth:]
                 if root and len(root) > len(keyspace.root):
                     pending.append(Keyspace(root))
                     yield pending[-1]
                     position = prefix_end(root)
                 elif skipped := below[:1] if root else below[1:]:
+                    # Skip this custom API group, or this second-level folder of other keys.
                     position = prefix_end(skipped[0])
                 else:
                     position = entry.key + b"\0"

@@ -13,9 +13,9 @@ from etcdmaint.health.room import QuotaUsage as QuotaUsage
 
 
 async def quota_usage(cluster: ClusterClient, quota: int | None) -> QuotaUsage:
-    """Ask the members for it. Raises ClusterNotHealthy where no quota is known.
+    """Return the usage of the fullest member that answers. Raises ClusterNotHealthy if a quota is unknown.
 
-    `quota`, in bytes, is for members that do not tell theirs.
+    `quota`, in bytes, is for members that do not report theirs.
     """
     return await usage_of(cluster, await cluster.statuses(), quota)
 
@@ -33,7 +33,7 @@ async def usage_of(
     cluster: ClusterClient, statuses: Mapping[int, MemberStatus | EtcdError], quota: int | None
 ) -> QuotaUsage:
     """As `quota_usage`, from statuses that the members have given already."""
-    found = []
+    usages = []
     for member_id, status in statuses.items():
         if not isinstance(status, MemberStatus):
             continue
@@ -41,8 +41,8 @@ async def usage_of(
         if not limit:
             fault = "no member tells its quota: set spec.quotaBackendBytes of the EtcdConnection"
             raise ClusterNotHealthy("UnknownQuota", fault)
-        # Negative is none.
+        # A negative quota means that the member has none.
         if limit > 0:
-            found.append(QuotaUsage(status.db_size_in_use, limit, limit - status.db_size))
-    fullest = max(found, key=QuotaUsage.share, default=QuotaUsage())
-    return replace(fullest, spare=min((each.spare for each in found), default=fullest.spare))
+            usages.append(QuotaUsage(status.db_size_in_use, limit, limit - status.db_size))
+    fullest = max(usages, key=QuotaUsage.share, default=QuotaUsage())
+    return replace(fullest, spare=min((each.spare for each in usages), default=fullest.spare))

@@ -1,6 +1,6 @@
 """Reads a whole etcd, from the first key to the last, without slowing down its other clients.
 
-A scan reads at one revision as long as etcd has it, and then at the newest, which `ScanProgress` tells. It
+A scan reads at one revision as long as etcd has it, and then at the newest, as `ScanProgress` records. It
 waits while another client holds the cluster's lock, keeps to a fixed rate, pauses while etcd's latency is
 doubled, and goes to another member when the one that it reads from fails.
 """
@@ -28,7 +28,7 @@ Span = tuple[bytes, bytes]
 
 EVERYTHING: Span = (b"\0", b"\0")
 
-# Seconds between two looks at the lock, and at etcd's latency.
+# Seconds between two checks of the lock, and of etcd's latency.
 LOCK_SECONDS = 5.0
 LATENCY_SECONDS = 1.0
 # Below this, in seconds, an answer is not late, whatever it took before.
@@ -37,7 +37,7 @@ _SMALL_READS = 5
 # An idle connection does not explain a read that takes longer than this.
 _WAKING_SECONDS = 0.05
 # An etcd that stays slow is read for one second in eleven, and the scan still ends.
-_MOST_PAUSES = 10
+_MAX_PAUSES = 10
 # Reading is tried so often in a row, a second apart, before a scan gives up.
 MOST_FAILURES = 30
 PASSING = (
@@ -52,22 +52,23 @@ PASSING = (
     errors.TooManyRequests,
     errors.ClusterNotHealthy,
 )
-"""Errors after which another member, or a moment later, may do better."""
+"""Transient errors: a read may succeed at another member, or a moment later."""
 
 
 class LockObserver(Protocol):
     """Tells a reader whether another client works on the cluster: `ClusterLockObserver` of defrag/."""
 
     async def holder(self) -> str:
-        """Who holds the cluster's lock, for people; "" when no client does."""
+        """Name the holder of the cluster's lock for a message, or return "" if there is none."""
 
 
 @dataclass(slots=True)
 class ScanProgress:
-    """How far a scan is. `revisions`: each that was read at, in order; more than one is no snapshot.
+    """How far a scan has come through its `spans`.
 
-    `position` is the next key, `keys` and `bytes` what was read, `expected` how many keys there were
-    at the start, None where only reading tells. `waiting` says for whom or what, while it waits.
+    `revisions` has each revision that was read at, in order. With more than one, the result is no consistent
+    snapshot. `position` is the next key, and `keys` and `bytes` count what was read. `expected` is the number
+    of keys at the start, or None if only reading shows it. `waiting` says for whom or what, while it waits.
     """
 
     spans: tuple[Span, ...] = (EVERYTHING,)
@@ -86,7 +87,7 @@ class ScanProgress:
 
     @property
     def left(self) -> list[Span]:
-        """What is still to be read."""
+        """The ranges of keys that are still to be read."""
         return [
             (max(start, self.position), end)
             for start, end in self.spans
@@ -95,10 +96,10 @@ class ScanProgress:
 
 
 class Scanner:
-    """Reads one etcd; scans that run side by side share its rate.
+    """Reads one etcd. Scans that run at the same time share its rate.
 
-    `bytes_per_second` None: as fast as it goes, whatever etcd's latency. `patience`: for how many seconds
-    of pauses a read that fails is tried again.
+    If `bytes_per_second` is None, it reads as fast as it can, whatever etcd's latency. `patience` is how often
+    in a row a failed read is tried again, a second apart.
     """
 
     def __init__(
@@ -117,9 +118,9 @@ class Scanner:
         self._rate = bytes_per_second
         self._paid_at = clock.monotonic()
         self._lock_due = self._latency_due = 0.0
-        self._measured: object = None
-        self._usual = 0.0
-        self._timed: RangeReader | None = None
+        self._measured_client: object = None
+        self._usual_latency = 0.0
+        self._latency_reader: RangeReader | None = None
 
     async def feed(
         self,
@@ -128,7 +129,7 @@ class Scanner:
         *,
         exact: bool = False,
     ) -> None:
-        """Hand all that is left to `take`, in a thread: it takes milliseconds, and a KMS plugin may block it.
+        """Pass each remaining chunk to `take`, in a thread: it takes milliseconds, and may wait for KMS.
 
         Raises what `chunks` and `take` raise.
         """
@@ -141,12 +142,14 @@ class Scanner:
     async def chunks(
         self, progress: ScanProgress, *, exact: bool = False
     ) -> AsyncGenerator[Chunk, None]:
-        """All that is left of `progress.spans`, which must be sorted and apart. Close it (`aclosing`).
+        """Yield what is left of `progress.spans`, which must be sorted and not overlap. Use `aclosing`.
 
-        `exact`: a revision that is compacted away ends the scan (RevisionCompacted). Otherwise it raises
-        what has kept it from beginning, or again and again from going on: EtcdError or ClusterNotHealthy.
+        If its revision is compacted away, it goes on at the newest, or with `exact` raises RevisionCompacted.
+        It raises EtcdError or ClusterNotHealthy if it cannot begin, or fails too often in a row.
         """
-        begun, failures, pinned = False, 0, bool(progress.revisions)
+        begun = False
+        failures = 0
+        pinned = bool(progress.revisions)
         while not progress.finished:
             try:
                 await self.wait_for_lock(progress)
@@ -191,29 +194,30 @@ class Scanner:
         self._lock_due = self._clock.monotonic() + LOCK_SECONDS
 
     async def give_way(self, progress: ScanProgress) -> None:
-        """Wait as between two chunks: while etcd is slow, and for the lock. For who writes what was read."""
+        """Wait while etcd is slow or its lock is held, as a scan does. For a caller that writes."""
         try:
             if self._rate is not None:
-                self._timed = self._timed or await self.source.reader()
-                await self._begin(self._timed, progress)
-                await self._wait_while_slow(self._timed, progress)
+                self._latency_reader = self._latency_reader or await self.source.reader()
+                await self._begin(self._latency_reader, progress)
+                await self._wait_while_slow(self._latency_reader, progress)
         except PASSING:
-            self._timed = None
+            self._latency_reader = None
         await self.wait_for_lock(progress)
 
     async def _begin(self, reader: RangeReader, progress: ScanProgress) -> None:
+        """Count the keys to read, and measure the member's usual latency, unless these are known."""
         if not progress.expected:
             counts = [await reader.count(start, end) for start, end in progress.left]
             progress.expected = progress.keys + sum(counts)
-        if self._rate is not None and self._measured is not reader.client:
+        if self._rate is not None and self._measured_client is not reader.client:
             # Not anew for the same member: it may be slow by now, which must not become what is usual.
-            self._usual = await self._median_latency(reader, progress)
-            self._measured = reader.client
+            self._usual_latency = await self._median_latency(reader, progress)
+            self._measured_client = reader.client
 
     async def spend(self, size: int) -> None:
-        """Return when what came before is paid for; these bytes are paid for by the next chunk.
+        """Charge `size` bytes to the rate limit. Wait until the earlier bytes are paid for.
 
-        For who writes what was read: it takes its part of the rate.
+        The next call waits for these. A caller that writes what was read charges its writes too.
         """
         if self._rate is None:
             return
@@ -227,8 +231,8 @@ class Scanner:
         """Pause while a small read takes twice as long as before the scan."""
         if self._rate is None or self._clock.monotonic() < self._latency_due:
             return
-        limit = max(2 * self._usual, QUICK_SECONDS)
-        for _ in range(_MOST_PAUSES):
+        limit = max(2 * self._usual_latency, QUICK_SECONDS)
+        for _ in range(_MAX_PAUSES):
             latency = await self._latency(reader, progress)
             # The first read after a pause is slower than reads in a row, which gave the usual time.
             if latency <= limit or (
@@ -246,7 +250,7 @@ class Scanner:
         )
 
     async def _latency(self, reader: RangeReader, progress: ScanProgress) -> float:
-        """Seconds for a linearizable read of one key that is not there."""
+        """Return the seconds that a linearizable read of one key takes, without its value."""
         begun = self._clock.monotonic()
         await reader.client.range(progress.spans[0][0], keys_only=True)
         return self._clock.monotonic() - begun
@@ -287,11 +291,11 @@ def read_file(
 
 
 def spans_of(spans: Sequence[Span]) -> tuple[Span, ...]:
-    """The same keys in spans that are sorted and apart."""
-    kept: list[Span] = []
+    """Return the same keys as spans that are sorted and do not overlap."""
+    merged: list[Span] = []
     for start, end in sorted(spans):
-        if kept and (kept[-1][1] == b"\0" or start <= kept[-1][1]):
-            start, before = kept.pop()
-            end = b"\0" if b"\0" in (before, end) else max(before, end)
-        kept.append((start, end))
-    return tuple(kept)
+        if merged and (merged[-1][1] == b"\0" or start <= merged[-1][1]):
+            start, previous_end = merged.pop()
+            end = b"\0" if b"\0" in (previous_end, end) else max(previous_end, end)
+        merged.append((start, end))
+    return tuple(merged)

@@ -1,7 +1,7 @@
-"""Whom to read from: a member whose work matters least to everybody else.
+"""Chooses the member that a scan or a watch reads from, so that other clients are slowed least.
 
-A healthy follower, never a learner (it may be far behind) and never a member that is being
-defragmented; the leader only where it is the only voter.
+That is a healthy follower, never a learner (it may be far behind) and never a member that is being
+defragmented. It is the leader only where that is the only voter.
 """
 
 from __future__ import annotations
@@ -15,15 +15,15 @@ from etcdmaint.etcd.ranges import RangeReader
 from etcdmaint.etcd.types import Member, MemberStatus
 
 # Entries of the raft log that a follower may be behind.
-_LAG = 1000
-_LOOK_SECONDS = 2.0
+_MAX_LAG = 1000
+_STATUS_SECONDS = 2.0
 
 
 class ClusterSource:
-    """A cluster, of which the best member is chosen anew whenever a reader is asked for.
+    """Hands out readers of a cluster, and chooses the best member anew for each.
 
-    `timeout` (seconds) is for each call, `low_memory` and `keys_only` are the reader's. `member` is who was
-    chosen last.
+    `timeout` (seconds) is for each call. `low_memory` and `keys_only` are passed to the reader. `member` is the
+    one that was chosen last.
     """
 
     def __init__(
@@ -43,11 +43,11 @@ class ClusterSource:
         self._keys_only = keys_only
 
     async def reader(self) -> RangeReader:
-        """A reader of a member that is fit for it now. Raises EtcdError, ClusterNotHealthy."""
+        """Return a reader of a member that is fit for it now. Raises EtcdError, ClusterNotHealthy."""
         if self.member is not None:
             await self._cluster.refresh()
         # A member that is being defragmented does not answer, and is not to be waited for.
-        timeout = min(self._timeout, _LOOK_SECONDS)
+        timeout = min(self._timeout, _STATUS_SECONDS)
         statuses = await self._cluster.statuses(timeout)
         metrics = {
             member.id: await self._cluster.metrics(member.id, timeout=timeout)
@@ -69,14 +69,15 @@ def choose(
     statuses: Mapping[int, MemberStatus | EtcdError],
     metrics: Mapping[int, MemberMetrics | None],
 ) -> Member:
-    """The member to read from. Raises ClusterNotHealthy (`NoReader`) that tells what each lacks."""
+    """Return the fit member that lags least. Raises ClusterNotHealthy (`NoReader`) with each one's fault."""
     voters = [member for member in members if not member.is_learner]
-    known = [status for status in statuses.values() if isinstance(status, MemberStatus)]
-    applied = max((status.raft_applied_index for status in known), default=0)
+    answers = [status for status in statuses.values() if isinstance(status, MemberStatus)]
+    applied = max((status.raft_applied_index for status in answers), default=0)
     faults: dict[str, str] = {}
     fit: list[tuple[int, str, Member]] = []
     for member in voters:
-        status, measured = statuses.get(member.id), metrics.get(member.id)
+        status = statuses.get(member.id)
+        member_metrics = metrics.get(member.id)
         fault = ""
         if not isinstance(status, MemberStatus):
             fault = str(status) if status else "was not asked"
@@ -84,15 +85,15 @@ def choose(
             fault = "knows no leader"
         elif status.leader == member.id and len(voters) > 1:
             fault = "is the leader"
-        elif measured is not None and measured.defrag_inflight:
+        elif member_metrics is not None and member_metrics.defrag_inflight:
             fault = "is being defragmented"
-        elif applied - status.raft_applied_index > _LAG:
+        elif applied - status.raft_applied_index > _MAX_LAG:
             fault = f"is {applied - status.raft_applied_index} entries behind"
         else:
             fit.append((applied - status.raft_applied_index, member.name, member))
         if fault:
             faults[str(member)] = fault
     if not fit:
-        told = "; ".join(f"{name} {fault}" for name, fault in faults.items())
-        raise ClusterNotHealthy("NoReader", f"no member is fit to be read from: {told}")
+        reasons = "; ".join(f"{name} {fault}" for name, fault in faults.items())
+        raise ClusterNotHealthy("NoReader", f"no member is fit to be read from: {reasons}")
     return min(fit, key=lambda each: each[:2])[2]

@@ -1,7 +1,7 @@
-"""Counts what is stored: values and bytes by resource and form, and the values that are worth a look.
+"""Counts what is stored, by resource and form, and remembers the damaged, largest and busiest values.
 
-Takes entries in any order, and memory for each resource but not for each value, whatever the keys and
-the values are.
+A value's *form* is what it contains, and how it is encrypted. A *frame* is a compressed value. Entries may come
+in any order. Memory grows with the resources and not with the values, whatever those contain.
 """
 
 from __future__ import annotations
@@ -28,7 +28,7 @@ NEAR_LIMIT: Final = 1 << 20
 
 
 class KeyRecord(NamedTuple):
-    """One value of those that are worth a look; without its bytes."""
+    """Describes one remembered value, without its bytes."""
 
     key: bytes
     size: int
@@ -40,11 +40,13 @@ class KeyRecord(NamedTuple):
 
 @dataclass(slots=True)
 class ResourceStatistics:
-    """One resource (`deployments.apps`), or the beginning of keys that belong to none that is known.
+    """The counts of one resource (`deployments.apps`), or of other keys with one beginning (not `located`).
 
-    `writes`: how often its keys were written since they were created. `near_limit`: values above NEAR_LIMIT.
-    `stale`: what the policy, or the encryption configuration, would have written otherwise; of `undecided`
-    values that cannot be told, since they were not decrypted or are damaged.
+    - `writes`: how often its keys were written since they were created.
+    - `near_limit`: the values above NEAR_LIMIT.
+    - `stale`: the values that the compression policy or the encryption configuration would write otherwise.
+    - `undecided`: those of which that is not known, since they were not decrypted or are damaged.
+    - `compressed_away`: the bytes that its frames save.
     """
 
     name: str
@@ -61,29 +63,29 @@ class ResourceStatistics:
 
     @property
     def total(self) -> ValueCount:
-        """Of all forms."""
+        """The values and bytes of all forms together."""
         return sum(self.forms.values(), ValueCount())
 
     def of(self, *contents: Content) -> int:
-        """How many values have these contents, whatever they are encrypted with."""
+        """Count the values that have these contents, whatever they are encrypted with."""
         return sum(each.values for form, each in self.forms.items() if form.content in contents)
 
     @property
     def damaged(self) -> int:
-        """Values that cannot be read. No object is opaque or empty: under an object's key it is damage."""
+        """The number of unreadable values. Under an object's key, an opaque or empty value is one too."""
         return self.of(*DAMAGED, *(_NO_OBJECT if self.located else ()))
 
 
 def none_for(_group: str, _resource: str) -> None:
-    """For a caller without a policy, or without keys."""
+    """Return None: the `rule_for` or `decrypt_for` of a caller without a policy or encryption keys."""
 
 
 class StorageStatistics:
-    """The counts. `rule_for` and `decrypt_for` take a group and a resource; None is none.
+    """Counts values by resource. One thread at a time may add.
 
-    `keep` is how many damaged values are remembered, and how many that are `near_limit`; `top` how many of the
-    `largest` and of the `busiest`, which were written most often since they were created. One thread at a time
-    may add.
+    `rule_for` and `decrypt_for` take an API group and a resource, and return its compression rule and its
+    decryption, or None. `keep` is how many `damaged` values are remembered, and how many that are `near_limit`.
+    `top` is how many of the `largest` and of the `busiest`, which were written most often since their creation.
     """
 
     def __init__(
@@ -95,17 +97,17 @@ class StorageStatistics:
         keep: int = 20,
         top: int = 0,
     ) -> None:
-        def make(name: str, found: tuple[str, str] | None) -> ResourceStatistics:
-            if found is None:
+        def make(name: str, resource: tuple[str, str] | None) -> ResourceStatistics:
+            if resource is None:
                 return ResourceStatistics(name, located=False)
-            return ResourceStatistics(name, True, rule_for(*found), decrypt_for(*found))
+            return ResourceStatistics(name, True, rule_for(*resource), decrypt_for(*resource))
 
         self.damaged: list[KeyRecord] = []
         self.near_limit: list[KeyRecord] = []
         self.largest: list[KeyRecord] = []
         self.busiest: list[KeyRecord] = []
         self.compressed_away = 0
-        """Bytes that etcd would hold more if every frame were stored as it was."""
+        """Bytes that etcd would hold more if every frame were stored uncompressed."""
         self._table = ResourceTable(keyspace, make)
         self._keyspace = keyspace
         self._keep = keep
@@ -113,7 +115,7 @@ class StorageStatistics:
 
     @property
     def rows(self) -> dict[str, ResourceStatistics]:
-        """By name."""
+        """The statistics of each resource, by name."""
         return self._table.rows
 
     def __iter__(self) -> Iterator[ResourceStatistics]:
@@ -122,30 +124,33 @@ class StorageStatistics:
 
     @property
     def total(self) -> ValueCount:
-        """Over all rows."""
+        """The values and bytes of all resources together."""
         return sum((row.total for row in self.rows.values()), ValueCount())
 
     def add(self, entries: Iterable[KeyValue], times: int = 1) -> None:
-        """Count these. In forms, keys and writes, each stands for so many values.
+        """Count these entries. In forms, key bytes and writes, each counts so many `times`.
 
         Raises KmsUnavailable; what came before is then counted.
         """
         records = []
-        row_of, top = self._table.row, self._top
+        row_of = self._table.row
+        top = self._top
         for key, value, version, _, mod_revision, lease in entries:
-            row, size = row_of(key), len(value)
+            row = row_of(key)
+            size = len(value)
             form, plaintext, stale = examine(value, key, row.decrypt)
             if not row.located and only_looks_framed(self._keyspace, key, value):
                 form = Form(Content.OPAQUE)
             count = row.forms.get(form)
             if count is None:
-                known = form if len(row.forms) < _MOST_FORMS else Form(form.content)
-                count = row.forms.setdefault(known, ValueCount())
+                counted_form = form if len(row.forms) < _MOST_FORMS else Form(form.content)
+                count = row.forms.setdefault(counted_form, ValueCount())
             count.values += times
             count.bytes += size * times
             row.key_bytes += len(key) * times
             row.writes += version * times
             content = form[0]
+            # Most values need nothing further.
             if (
                 content in _ORDINARY
                 and row.rule is None
@@ -171,6 +176,7 @@ class StorageStatistics:
                     if len(self.near_limit) < self._keep:
                         self.near_limit.append(record)
         if self._top:
-            largest, busiest = [*self.largest, *records], [*self.busiest, *records]
+            largest = [*self.largest, *records]
+            busiest = [*self.busiest, *records]
             self.largest = heapq.nlargest(self._top, largest, key=lambda each: each.size)
             self.busiest = heapq.nlargest(self._top, busiest, key=lambda each: each.version)

@@ -1,4 +1,8 @@
-"""Counts the bytes of etcd's file by owner: Kubernetes objects by group, other keys by subtree."""
+"""Counts the bytes of etcd's file by owner: Kubernetes objects by group, other keys by subtree.
+
+A *group* is the objects of one resource, namespace and writer. A *subtree* is the keys below one folder. The
+diagnosis feeds `Usage` from a scan or a sample, to name what fills etcd.
+"""
 
 from __future__ import annotations
 
@@ -14,9 +18,9 @@ from etcdmaint.storage.groups import HELM_KEY, By, Group, Grouper, Heaviest, Val
 from etcdmaint.storage.scan import Span
 from etcdmaint.storage.value_faults import LARGE, FaultGroup, FaultyValues, ValueFaults
 
-_DEEPEST = 6
+_MAX_DEPTH = 6
 # So many light groups must share a writer or a namespace for its name to be kept.
-_LEAST_JOINED = 8
+_MIN_JOINED = 8
 # How kube-apiserver ends protobuf and JSON.
 _WHOLE_ENDS = (b'\x1a\x00"\x00', b"}\n")
 _new_tuple = tuple.__new__
@@ -26,6 +30,7 @@ Path = tuple[bytes, ...]
 @lru_cache(maxsize=8192)
 def file_bytes(size: int) -> int:
     """Return what a key and value of this size take in the file, among others of the same size."""
+    # Pack enough values to fill whole pages, and take their mean.
     number = 2 if size > 2000 else 600
     return Packer.bytes_of(size, number) // number
 
@@ -44,6 +49,7 @@ class _WideningCounts(Heaviest[Group]):
     __slots__ = ()
 
     def _absorb(self, dropped: list[tuple[Group, ValueCount]]) -> None:
+        # Join by writer where enough share one, then by namespace, and the rest by resource alone.
         for by_writer, by_namespace in ((True, False), (False, True), (False, False)):
             alike = defaultdict[tuple[str, str, str], list[tuple[Group, ValueCount]]](list)
             for each in dropped:
@@ -52,15 +58,16 @@ class _WideningCounts(Heaviest[Group]):
                 alike[group[0], namespace, group[2] if by_writer else OTHERS].append(each)
             dropped = []
             for names, parts in alike.items():
-                if len(parts) < _LEAST_JOINED and (by_writer or by_namespace):
+                if len(parts) < _MIN_JOINED and (by_writer or by_namespace):
                     dropped += parts
                     continue
-                joined, total = Group(*names), total_of([count for _, count in parts])
+                joined = Group(*names)
+                total = total_of([count for _, count in parts])
                 self.counts[joined] = self.counts.get(joined, ValueCount()) + total
 
 
 class Usage:
-    """Sums of values and bytes, in bounded memory."""
+    """Sums the values and their bytes in the file, by group and by subtree, in bounded memory."""
 
     def __init__(
         self, keyspace: Keyspace, decrypt_for: Callable[[str, str], Decrypt | None]
@@ -72,7 +79,7 @@ class Usage:
         self._tree = Heaviest[Path]()
         self._faults = ValueFaults(keyspace, decrypt_for)
         self._objects = 0
-        # With keys, a plain value can be unreadable too.
+        # With encryption keys, a plain value can be unreadable too, so every value is examined.
         self._whole_ends = () if decrypt_for("", "secrets") else _WHOLE_ENDS
 
     @property
@@ -96,9 +103,12 @@ class Usage:
         self, entries: Iterable[KeyValue], values: int = 1, among: Span | None = None
     ) -> None:
         """Count so many values like each of these. Raises KmsUnavailable."""
-        names_of, groups, whole_ends = self._grouper.names_of, self.groups, self._whole_ends
+        names_of = self._grouper.names_of
+        groups = self.groups
+        whole_ends = self._whole_ends
         for entry in entries:
-            key, value = entry[0], entry[1]
+            key = entry[0]
+            value = entry[1]
             size = file_bytes(len(key) + len(value)) * values
             self.bytes += size
             if (names := names_of(key, value)) is None:
@@ -110,7 +120,8 @@ class Usage:
             else:
                 groups.add(_new_tuple(Group, names), values, size)
             self._objects += 1
-            # An object that tells its writer has been parsed already. A Helm Secret's name tells it.
+            # Examine only what may be faulty. An object with a known writer has been parsed already,
+            # except a Helm Secret, whose writer comes from its name.
             by = names[2]
             parsed = by and (by != "helm" or HELM_KEY not in key)
             if not parsed or size > LARGE or not value.endswith(whole_ends) or not value[0]:
@@ -118,14 +129,15 @@ class Usage:
 
     def _add_other(self, entry: KeyValue, values: int, size: int, among: Span | None) -> None:
         """Count a key that names no object."""
-        key, value = entry.key, entry.value
+        key = entry.key
+        value = entry.value
         if self._keyspace.owner(entry.key).resource(entry.key):
             self.groups.add(self._grouper.group(entry), values, size)
             self._objects += 1
             self._faults.add(key, value)
             return
         self._other_values += values
-        path = (*(folders(entry.key, _DEEPEST) or [stem(entry.key) + b"*"]), entry.key)
+        path = (*(folders(entry.key, _MAX_DEPTH) or [stem(entry.key) + b"*"]), entry.key)
         if among:
             start, end = among
             path = tuple(
@@ -138,8 +150,8 @@ class Usage:
 
     def largest(self) -> list[tuple[Group, ValueCount]]:
         """Return resources and subtrees, the largest first. None contains another."""
-        found = [*by_resource(self.groups), *self._subtrees()]
-        return sorted(found, key=lambda each: -each[1].bytes)
+        candidates = [*by_resource(self.groups), *self._subtrees()]
+        return sorted(candidates, key=lambda each: -each[1].bytes)
 
     def by_namespace(self) -> dict[Group, ValueCount]:
         """Return all of `bytes`, by resource and namespace. Other keys are counted by top-level folder."""
@@ -158,18 +170,18 @@ class Usage:
         return dict(sums)
 
     def _subtrees(self) -> Iterator[tuple[Group, ValueCount]]:
-        """Descend from each top-level folder while one or two children hold most of its bytes."""
+        """Yield the subtrees, descending from each top-level folder while one or two children dominate it."""
         counts = self._tree.counts
         children: defaultdict[Path, list[Path]] = defaultdict(list)
         for path in counts:
             children[path[:-1]].append(path)
-        left = children[()]
-        while left:
-            path = left.pop()
+        pending = children[()]
+        while pending:
+            path = pending.pop()
             size = counts[path].bytes
             heavy = [each for each in children[path] if counts[each].bytes > 0.4 * size]
             if 2 * sum(counts[each].bytes for each in heavy) > size:
-                left += heavy
+                pending += heavy
             else:
                 yield Group(shown(path[-1])), counts[path]
 
@@ -183,16 +195,21 @@ def by_resource(counts: Heaviest[Group]) -> list[tuple[Group, ValueCount]]:
 
 
 def _narrowed(resource: str, groups: list[tuple[Group, ValueCount]]) -> tuple[Group, ValueCount]:
+    """Return one resource's count, narrowed to what has over half of its bytes.
+
+    That is a namespace and a writer together, else a writer, else a namespace, else the whole resource.
+    """
     half = sum([count.bytes for _, count in groups]) / 2
     group, count = max(groups, key=lambda each: each[1].bytes)
     if count.bytes > half and group.namespace and group.by and OTHERS not in group[1:]:
         return group, ValueCount(count.values, count.bytes)
     for field in ("by", "namespace"):
-        sizes, place = defaultdict[str, int](int), Group._fields.index(field)
+        sizes = defaultdict[str, int](int)
+        index = Group._fields.index(field)
         for group, count in groups:
-            sizes[group[place]] += count.bytes
+            sizes[group[index]] += count.bytes
         name = max(sizes, key=sizes.__getitem__)
         if sizes[name] > half and name not in ("", OTHERS):
-            inside = [count for group, count in groups if group[place] == name]
+            inside = [count for group, count in groups if group[index] == name]
             return Group(resource, **{field: name}), total_of(inside)
     return Group(resource), total_of([count for _, count in groups])

@@ -27,20 +27,21 @@ _WITH_DATA_LIMIT: Final = (("", "secrets"), ("", "configmaps"))
 _NO_OBJECT: Final = (Content.OPAQUE, Content.EMPTY)
 _NAMED_KEYS: Final = 3
 # More than any cluster has; hostile values could make up any number of key names.
-_MOST_GROUPS: Final = 200
+_MAX_GROUPS: Final = 200
 
 
 class Fault(Enum):
     """What is wrong with a value."""
 
     NO_KEY = auto()
-    """No given key has the name that the value names."""
+    """The value is encrypted with a key whose name is not among the given keys."""
     WRONG_KEY = auto()
-    """A key has that name, and does not open the value."""
+    """A given key has that name, but does not decrypt the value."""
     NO_IDENTITY = auto()
     """It is not encrypted, and the providers of its resource read only encrypted values."""
     DAMAGED = auto()
     NEWER = auto()
+    """It is compressed in a newer format than this release can read."""
     PAST_REQUEST_LIMIT = auto()
     NEAR_REQUEST_LIMIT = auto()
     NEAR_DATA_LIMIT = auto()
@@ -81,7 +82,11 @@ def fault_of(form: Form, *, is_object: bool, with_keys: bool) -> Fault | None:
 
 
 class ValueFaults:
-    """Examines values. `no_objects` counts those that are under an object's key and are none."""
+    """Examines values, and collects the faulty ones in `groups`.
+
+    `no_objects` counts the values under an object's key that are no object. `framed` has the resources with a
+    compressed value, and whether such a value is also encrypted.
+    """
 
     def __init__(
         self, keyspace: Keyspace, decrypt_for: Callable[[str, str], Decrypt | None]
@@ -103,11 +108,12 @@ class ValueFaults:
         # The keys of one cluster say nothing of another that shares its etcd.
         decrypt = self._decrypt_for(*kind) if owner is self._keyspace else None
         form, _, stale = examine(value, key, decrypt)
-        if form.content in FRAMED and owner is self._keyspace and len(self.framed) < _MOST_GROUPS:
+        if form.content in FRAMED and owner is self._keyspace and len(self.framed) < _MAX_GROUPS:
             self.framed[named(*kind)] = bool(form.provider) or self.framed.get(named(*kind), False)
         # Each KMS v1 value takes a call to the plugin, which only a scan makes.
         with_keys = decrypt is not None and form.provider != "kms:v1"
         fault = fault_of(form, is_object=True, with_keys=with_keys)
+        # A plain value where the configuration would encrypt: test whether its providers can read it.
         if decrypt and stale and not (fault or form.provider):
             try:
                 decrypt(value, key)
@@ -119,7 +125,7 @@ class ValueFaults:
 
     def _count(self, group: FaultGroup, key: bytes, value: bytes) -> None:
         if group not in self.groups:
-            if len(self.groups) >= _MOST_GROUPS:
+            if len(self.groups) >= _MAX_GROUPS:
                 group = FaultGroup(group.fault, OTHERS)
             self.groups.setdefault(group, FaultyValues())
         faulty = self.groups[group]

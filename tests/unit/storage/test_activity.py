@@ -56,7 +56,7 @@ def test_what_was_long_ago_is_forgotten(activity: Activity) -> None:
 def test_any_number_of_keys_and_groups_takes_no_more_memory(
     activity: Activity, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(module, "_MOST_GROUPS", 50)
+    monkeypatch.setattr(module, "_MAX_GROUPS", 50)
     monkeypatch.setattr(module, "_MOST_KEYS", 100)
     for number in range(500):
         activity.add(batch(number + 1, key=b"/registry/pods/n%d/%d" % (number, number)))

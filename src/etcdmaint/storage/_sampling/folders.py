@@ -1,7 +1,11 @@
-"""Takes another application's keys apart, so that no value stands for the keys of another folder.
+"""Divides the keys of an application other than Kubernetes by folder, for `live_sample`.
 
-Its folders are what resources are to Kubernetes. One request behind the end of a folder tells how many keys
-that has, and which folder is next. If there is none, etcd has counted nothing.
+A *folder* is a key prefix that ends in a slash. Folders are to such an application what resources are to
+Kubernetes, so a value should not represent the keys of another folder. A *span* is a range of keys, and `found`
+maps each span to its sampled parts.
+
+One request from the end of a folder on shows how many keys the folder has, and which folder is next. If there
+is none, etcd has counted nothing.
 """
 
 from __future__ import annotations
@@ -24,39 +28,53 @@ from etcdmaint.storage._sampling.resource_finder import FOLDERS
 from etcdmaint.storage.scan import Span
 
 # The keys that etcd may count to find the folders of all applications.
-_MOST_COUNTED: Final = 3 * MAX_COUNTED_KEYS
-_DEEPEST: Final = 12
+_MAX_FOLDER_KEYS: Final = 3 * MAX_COUNTED_KEYS
+_MAX_DEPTH: Final = 12
 # What stands before the number in `17` or `job-17`, and a name with an ID.
-_BEFORE_NUMBER, _ID = re.compile(rb"(?:[^\d/]*[-_.:])?(?=\d)"), re.compile(rb"\d.*\d")
+_BEFORE_NUMBER = re.compile(rb"(?:[^\d/]*[-_.:])?(?=\d)")
+_ID = re.compile(rb"\d.*\d")
 _NO_END: Final = b"\0"
 
 
 async def split_at_folders(
     reader: RangeSampler, found: dict[Span, list[SampledRange]], spans: list[Span]
 ) -> None:
-    """Replace these spans of `found` by their folders. It has every key at any time. Raises EtcdError."""
+    """Replace these spans of `found` by their folders. Raises EtcdError.
+
+    `found` covers every key at all times, so the caller may cancel this and still use it.
+    """
     counted = splits = 0
 
     async def split(span: Span) -> list[Span]:
-        """Ask once, and return the spans that may have further folders."""
+        """Split a span at the end of a folder with one request. Return the spans that may split further."""
         nonlocal counted, splits
-        (start, end), (part,) = span, found[span]
-        inner = (each for each in _kinds(part.read[-1].key) if end == _NO_END or each[1] < end)
-        if part.count <= VALUES_PER_RESOURCE or not (kind := next(inner, None)):
+        start, end = span
+        (part,) = found[span]
+        inner = (
+            each for each in _ranges_around(part.read[-1].key) if end == _NO_END or each[1] < end
+        )
+        if part.count <= VALUES_PER_RESOURCE or not (key_range := next(inner, None)):
             return []
-        low, high, is_named = kind
+        low, high, is_named = key_range
         behind = await reader.part(high, end, FIRST_VALUES)
         if behind:
-            counted, splits = counted + behind.count, splits + is_named
+            counted = counted + behind.count
+            splits = splits + is_named
             part.count = max(part.count - behind.count, len(part.read))
         del found[span]
-        part.end, is_apart = high, is_named or not behind
-        if is_apart and (passed := sum(entry.key < low for entry in part.read)):
-            # These were all read, and stand only for themselves.
-            found[start, low] = [SampledRange(low, passed, part.read[:passed], part.sizes[:passed])]
-            part = SampledRange(high, part.count - passed, part.read[passed:], part.sizes[passed:])
+        part.end = high
+        is_apart = is_named or not behind
+        if is_apart and (keys_before := sum(entry.key < low for entry in part.read)):
+            # The keys before the folder were all read, and represent only themselves.
+            found[start, low] = [
+                SampledRange(low, keys_before, part.read[:keys_before], part.sizes[:keys_before])
+            ]
+            part = SampledRange(
+                high, part.count - keys_before, part.read[keys_before:], part.sizes[keys_before:]
+            )
         start = max(start, low) if is_apart else start
-        if behind and not (is_named and counted <= _MOST_COUNTED and splits <= FOLDERS):
+        # The folder is one of many alike, or a limit is reached: keep both parts in one span.
+        if behind and not (is_named and counted <= _MAX_FOLDER_KEYS and splits <= FOLDERS):
             found[start, end] = [part, behind]
             return []
         parts = {(start, high): [part]} | ({(high, end): [behind]} if behind else {})
@@ -71,27 +89,31 @@ async def split_at_folders(
 async def split_at_heaviest(
     reader: RangeSampler, found: dict[Span, list[SampledRange]], span: Span
 ) -> None:
-    """Tell apart the folder in which a divided span has shown most of its bytes. Raises EtcdError.
+    """Give the folder with over half of a span's sampled bytes a span of its own. Raises EtcdError.
 
-    Its first keys do not lead there if plain keys or a folder with an ID come before.
+    `split_at_folders` misses that folder if plain keys or a folder with an ID come before it.
     """
-    (start, end), parts, sizes = span, found[span], Counter[bytes]()
+    start, end = span
+    parts = found[span]
+    sizes = Counter[bytes]()
     for part in parts:
         for entry, size in zip(part.read, part.sizes, strict=True):
-            sizes.update(dict.fromkeys(folders(entry.key, _DEEPEST), round(size * part.weight)))
+            sizes.update(dict.fromkeys(folders(entry.key, _MAX_DEPTH), round(size * part.weight)))
     half = sum(part.size for part in parts) / 2
     folder = max((each for each in sizes if sizes[each] > half), key=len, default=b"")
     inside = [part for part in parts if part.read[-1].key.startswith(folder)]
     keys = sum(part.count for part in parts)
     is_cheap = keys - sum(part.count for part in inside) <= MAX_COUNTED_KEYS
-    # One place stands only for itself.
-    if len(folder) <= len(_holder(span)) or len(inside) <= 1 or not is_cheap:
+    # Do not split if the span is that folder already, only one part has shown it, or counting costs too much.
+    if len(folder) <= len(_enclosing_folder(span)) or len(inside) <= 1 or not is_cheap:
         return
-    low, high = max(start, folder), prefix_end(folder)
+    low = max(start, folder)
+    high = prefix_end(folder)
     high = high if end == _NO_END else min(high, end)
     before = await reader.part(start, low, FIRST_VALUES) if start < low else None
     behind = await reader.part(high, end, FIRST_VALUES) if high != end else None
-    first, last = before.count if before else 0, keys - (behind.count if behind else 0)
+    first = before.count if before else 0
+    last = keys - (behind.count if behind else 0)
     del found[span]
     found[low, high] = _cut(parts, (low, high), range(first, last))
     if before:
@@ -101,53 +123,61 @@ async def split_at_heaviest(
 
 
 def _cut(parts: list[SampledRange], span: Span, places: range) -> list[SampledRange]:
-    """Return what neighbouring parts have of a span, whose keys are at these places among theirs."""
-    (start, end), kept, passed, taken = span, list[SampledRange](), 0, places.start
+    """Return these neighbouring parts, cut down to a span. `places` are its keys' indexes among theirs."""
+    start, end = span
+    cut_parts = list[SampledRange]()
+    passed = 0
+    taken = places.start
     for part in parts:
         passed += part.count
         rows = zip(part.read, part.sizes, strict=True)
         inside = [(kv, n) for kv, n in rows if start <= kv.key and (end == _NO_END or kv.key < end)]
         if inside:
             count = max(min(passed, places.stop) - taken, len(inside))
-            kept.append(
+            cut_parts.append(
                 SampledRange(part.end, count, [kv for kv, _ in inside], [n for _, n in inside])
             )
             taken += count
-    if kept:
-        kept[-1].end = end
-        kept[-1].count += max(places.stop - taken, 0)
-    return kept
+    if cut_parts:
+        cut_parts[-1].end = end
+        cut_parts[-1].count += max(places.stop - taken, 0)
+    return cut_parts
 
 
-def _holder(span: Span) -> bytes:
+def _enclosing_folder(span: Span) -> bytes:
     """Return the innermost folder that holds all of a span, or nothing."""
     start, end = span
-    around = (each for each in folders(start, _DEEPEST) if _NO_END != end <= prefix_end(each))
+    around = (each for each in folders(start, _MAX_DEPTH) if _NO_END != end <= prefix_end(each))
     return max(around, key=len, default=b"")
 
 
 def representative_key(key: bytes, span: Span) -> bytes:
-    """Return a key of the same length that names no folder but those which hold all of the span."""
-    folder, (start, end) = subtree(key), span
+    """Return the key under which to count a value that represents others of its span.
+
+    That is the key itself if its subtree holds the whole span. Otherwise it is a made-up key of the same
+    length, which names only the folders that do.
+    """
+    folder = subtree(key)
+    start, end = span
     if folder <= start < end <= prefix_end(folder):
         return key
-    return (_holder(span) or OTHERS.encode()).ljust(len(key), b"0")
+    return (_enclosing_folder(span) or OTHERS.encode()).ljust(len(key), b"0")
 
 
 def is_mixed(keyspace: Keyspace, parts: list[SampledRange]) -> bool:
-    """Whether these have several folders that were not told apart. Others may lie between them."""
+    """Whether these parts have several folders that were not separated. Unseen ones may lie between."""
     keys = (entry.key for part in parts for entry in part.read)
-    seen = {subtree(key) for key in keys if not key.startswith(keyspace.owner(key).root)}
-    return len(seen) > 1 and any(part.unread for part in parts)
+    subtrees = {subtree(key) for key in keys if not key.startswith(keyspace.owner(key).root)}
+    return len(subtrees) > 1 and any(part.unread for part in parts)
 
 
-def _kinds(key: bytes) -> Iterator[tuple[bytes, bytes, bool]]:
+def _ranges_around(key: bytes) -> Iterator[tuple[bytes, bytes, bool]]:
     """Yield the ranges around a key, the widest first: its folders, and the names that differ by a number.
 
     The last item is False for a folder with an ID, which is one of many that are alike.
     """
     above = b""
-    for folder in (*folders(key, _DEEPEST), b""):
+    for folder in (*folders(key, _MAX_DEPTH), b""):
         if word := _BEFORE_NUMBER.match(key, len(above)):
             yield key[: word.end()] + b"0", key[: word.end()] + b":", True
         if folder:

@@ -1,7 +1,8 @@
-"""The one sample of live data: exact numbers of keys, and some values from places that are spread over them.
+"""Samples the live data of etcd: counts all keys exactly, and reads some values spread over them.
 
-Most requests go to the resources that have most bytes. Reads are the member's own, so that they are answered
-without a majority.
+`sample_live` is the entry. `Sampling.count` finds the resources, and `Sampling.refine` divides each into
+*parts*: ranges of keys whose first values represent them. Most requests go to the resources that have most
+bytes. Reads are serializable, so a member answers them without a majority.
 """
 
 from __future__ import annotations
@@ -38,22 +39,27 @@ from etcdmaint.storage.scan import EVERYTHING, Span
 from etcdmaint.storage.storage_statistics import StorageStatistics
 
 # A resource that is not read whole has so many parts. As many again for each are shared out by bytes.
-_PARTS, _FEWEST_PARTS, _MOST_PARTS = 7, 3, 48
+_PARTS = 7
+_MIN_PARTS = 3
+_MAX_PARTS = 48
 # A resource with less than these shares of the store's bytes and keys needs only a few parts.
-_NEGLIGIBLE, _FEW_KEYS = 0.02, 0.04
+_NEGLIGIBLE = 0.02
+_FEW_KEYS = 0.04
 # A resource is listed with at most so many keys, since each request counts the rest of its part.
-_MOST_LISTED: Final = 100_000
+_MAX_LISTED_KEYS: Final = 100_000
 # Among more keys than this, a Helm history that fills etcd can lie between the places that are read.
-_MANY: Final = 8 * VALUES_PER_RESOURCE
+_MANY_KEYS: Final = 8 * VALUES_PER_RESOURCE
 # So many further values and bytes are read to have the small folders of an application whole.
-_SMALL_VALUES, _SMALL_BYTES = 5 * VALUES_PER_RESOURCE, 6 << 20
+_SMALL_VALUES = 5 * VALUES_PER_RESOURCE
+_SMALL_BYTES = 6 << 20
 # Sizes are uneven if the largest is so many times the median, and their spread amounts to so many bytes.
-_UNEVEN, _UNEVEN_BYTES = 8, 64 << 20
+_UNEVEN = 8
+_UNEVEN_BYTES = 64 << 20
 
 
 @dataclass(frozen=True)
 class LiveSample:
-    """The parts of each resource. Iterating gives sizes, each with the number of values that it stands for."""
+    """The sampled parts of each resource. Iterating yields sizes, each with how many values it represents."""
 
     resources: Mapping[Span, list[SampledRange]] = field(default_factory=dict)
 
@@ -68,11 +74,11 @@ class LiveSample:
 
     @cached_property
     def size(self) -> ByteRange:
-        """What all of it takes after a defragmentation."""
+        """The estimated bytes of all live data after a defragmentation."""
         return self.below(b"")
 
     def below(self, prefix: bytes) -> ByteRange:
-        """Return the same for the resources below a prefix. A part of a resource needs its own sample."""
+        """Return `size` for the resources below a prefix. Less than a whole resource needs its own sample."""
         footprint = Footprint()
         for (start, _), parts in self.resources.items():
             if start.startswith(prefix):
@@ -82,17 +88,17 @@ class LiveSample:
     def statistics(self, keyspace: Keyspace) -> StorageStatistics:
         """Estimate what a scan would count, with 0 for the writes. The sample must have kept its values.
 
-        A few keys can have nearly all writes, so a sample cannot tell them.
+        A few keys can have nearly all writes, so a sample cannot estimate them.
         """
-        found = StorageStatistics(keyspace)
+        estimate = StorageStatistics(keyspace)
         for span, parts in self.resources.items():
             is_whole = not any(part.unread for part in parts)
             for entry, number in (row for part in parts for row in weighted(part.read, part.count)):
                 key = entry.key
                 if not is_whole and not key.startswith(keyspace.owner(key).root):
                     key = representative_key(key, span)
-                found.add([entry._replace(key=key, version=0)], number)
-        return found
+                estimate.add([entry._replace(key=key, version=0)], number)
+        return estimate
 
 
 async def sample_live(
@@ -111,7 +117,10 @@ async def sample_live(
 
 
 class Sampling:
-    """A sample in the making. Its `resources` can be used wherever it is cut short. Raises EtcdError."""
+    """Takes one sample: call `count`, then `refine`. Both raise EtcdError.
+
+    `resources` can be used even if either is cut short.
+    """
 
     def __init__(self, reader: RangeSampler) -> None:
         self.resources: dict[Span, list[SampledRange]] = {}
@@ -123,10 +132,10 @@ class Sampling:
 
     @property
     def mixed(self) -> list[Span]:
-        """The spans with more folders than could be told apart, unless they have few of all keys."""
+        """The spans with more folders than could be separated, unless they have few of all keys."""
         keys = {span: sum(part.count for part in parts) for span, parts in self.resources.items()}
-        found = [span for span, parts in self.resources.items() if is_mixed(self._keyspace, parts)]
-        return found if sum(keys[each] for each in found) > _FEW_KEYS * sum(keys.values()) else []
+        spans = [span for span, parts in self.resources.items() if is_mixed(self._keyspace, parts)]
+        return spans if sum(keys[each] for each in spans) > _FEW_KEYS * sum(keys.values()) else []
 
     async def count(self, keyspace: Keyspace, prefix: bytes = b"") -> None:
         """Count the keys of each resource, and read its first values."""
@@ -141,65 +150,80 @@ class Sampling:
         self.is_counted = True
 
     async def refine(self, *, largest_first: bool = False) -> None:
-        """Read values from more places."""
-        found, reader = self.resources, self._reader
-        await split_at_folders(reader, found, self._foreign)
-        counts = {span: sum(part.count for part in parts) for span, parts in found.items()}
-        sizes = {span: sum(part.size for part in parts) for span, parts in found.items()}
+        """Read more values: all of a small resource, and the first of several parts of a large one.
+
+        Then read every nth value of the resources whose first values may mislead.
+        """
+        parts_by_span = self.resources
+        reader = self._reader
+        await split_at_folders(reader, parts_by_span, self._foreign)
+        counts = {span: sum(part.count for part in parts) for span, parts in parts_by_span.items()}
+        sizes = {span: sum(part.size for part in parts) for span, parts in parts_by_span.items()}
         shares = self._shares(counts, sizes)
         values = {
             span: max(round(VALUES_PER_RESOURCE * shares.get(span, 1)), FIRST_VALUES)
-            for span in found
+            for span in parts_by_span
         }
         large = {span: size for span, size in sizes.items() if counts[span] > values[span]}
-        firsts = (part for parts in found.values() for part in parts)
-        negligible = _NEGLIGIBLE * sum(each.count * median(each.sizes) for each in firsts)
-        few = _FEW_KEYS * sum(counts.values())
+        first_parts = (part for parts in parts_by_span.values() for part in parts)
+        negligible_bytes = _NEGLIGIBLE * sum(
+            each.count * median(each.sizes) for each in first_parts
+        )
+        few_keys = _FEW_KEYS * sum(counts.values())
 
         async def read_more(span: Span) -> None:
-            parts = found[span]
+            parts = parts_by_span[span]
             if span not in large:
                 await reader.link.each(reader.whole, parts)
                 return
             resources = sum(shares.get(each, 1) for each in large)
+            # With 4 large resources, one that has half of their bytes gets 7 * 4 / 2 + 7 = 21 parts.
             wanted = int(_PARTS * resources * (large[span] / sum(large.values())))
-            wanted += max(round(_PARTS * shares.get(span, 1)), _FEWEST_PARTS)
-            keys, secrets = counts[span], _is_secrets(parts)
-            if secrets and keys <= _MANY:
+            wanted += max(round(_PARTS * shares.get(span, 1)), _MIN_PARTS)
+            keys = counts[span]
+            secrets = _is_secrets(parts)
+            if secrets and keys <= _MANY_KEYS:
                 wanted += _PARTS  # they are listed only if a key of Helm shows
-            enough = negligible if keys < few and not secrets else 0
-            await reader.divide(parts, min(wanted, _MOST_PARTS), enough, values[span])
+            stop_below = negligible_bytes if keys < few_keys and not secrets else 0
+            await reader.divide(parts, min(wanted, _MAX_PARTS), stop_below, values[span])
             if span in shares:
-                await split_at_heaviest(reader, found, span)
+                await split_at_heaviest(reader, parts_by_span, span)
 
         async def correct(span: Span) -> None:
-            found[span] = await _corrected(reader, found[span], total)
-            if not found[span]:
-                del found[span]
+            parts_by_span[span] = await _corrected(reader, parts_by_span[span], total)
+            if not parts_by_span[span]:
+                del parts_by_span[span]
 
-        order = sorted(found, key=lambda span: -sizes[span]) if largest_first else [*found]
+        order = (
+            sorted(parts_by_span, key=lambda span: -sizes[span])
+            if largest_first
+            else [*parts_by_span]
+        )
         await reader.link.each(read_more, order)
-        total = sum(part.size for parts in found.values() for part in parts)
-        many = [
+        total = sum(part.size for parts in parts_by_span.values() for part in parts)
+        spans_to_check = [
             span
-            for span, parts in found.items()
+            for span, parts in parts_by_span.items()
             if sum(p.count for p in parts) > VALUES_PER_RESOURCE
         ]
-        await reader.link.each(correct, many)
+        await reader.link.each(correct, spans_to_check)
 
     def _shares(self, counts: Mapping[Span, int], sizes: Mapping[Span, float]) -> dict[Span, float]:
-        """An application's folders share what is read of one resource, by their bytes.
+        """Return each foreign folder's share of the values that are read of one application, by its bytes.
 
-        Those with the fewest keys have no share: they are read whole, within a limit for all of them.
+        An application gets as many as one resource. The folders with the fewest keys have no share: they are
+        read whole, within a limit for all of them.
         """
         shares = {}
         for start, end in self._foreign:
             inside = [s for s in sizes if start <= s[0] and (s[0] < end or end == EVERYTHING[1])]
             total = sum(sizes[each] for each in inside)
-            values, size = 0, 0.0
+            values = 0
+            size = 0.0
             for each in sorted(inside, key=counts.__getitem__):
                 unread = max(counts[each] - FIRST_VALUES, 0)
-                values, size = values + unread, size + sizes[each] * unread / counts[each]
+                values = values + unread
+                size = size + sizes[each] * unread / counts[each]
                 is_over = len(inside) > 1 and (values > _SMALL_VALUES or size > _SMALL_BYTES)
                 if is_over or counts[each] > VALUES_PER_RESOURCE:
                     shares[each] = sizes[each] / total
@@ -216,9 +240,11 @@ async def _corrected(
     """Read every nth value where the first ones of the parts may mislead, in a store of `total` bytes."""
     keys = sum(part.count for part in parts)
     sizes = [size for part in parts for size in part.sizes]
-    in_doubt = keys * pstdev(sizes) if max(sizes) > _UNEVEN * median(sizes) else 0
-    uneven = in_doubt > max(total / 2, _UNEVEN_BYTES)
+    uncertain_bytes = keys * pstdev(sizes) if max(sizes) > _UNEVEN * median(sizes) else 0
+    uneven = uncertain_bytes > max(total / 2, _UNEVEN_BYTES)
     has_helm = any(HELM_KEY in entry.key for part in parts for entry in part.read)
-    if keys <= _MOST_LISTED and (has_helm or (keys > _MANY and (uneven or _is_secrets(parts)))):
+    if keys <= _MAX_LISTED_KEYS and (
+        has_helm or (keys > _MANY_KEYS and (uneven or _is_secrets(parts)))
+    ):
         return await every_nth(reader, parts, uneven=uneven)
     return parts

@@ -1,4 +1,6 @@
-"""Divides the keys of a resource into parts, and reads some values of each.
+"""Divides the keys of a resource into parts, and reads some values of each, for `live_sample`.
+
+A *part* is a range of keys whose number is known, and whose first values represent all of them.
 
 etcd counts the keys of a range in memory, and writes nothing meanwhile. It cannot go to the nth key, and before
 3.7 it loads the value of each key that it lists. So a resource is divided at guessed names.
@@ -26,21 +28,26 @@ VALUES_PER_RESOURCE: Final = 192
 MAX_COUNTED_KEYS: Final = 300_000
 """Beyond its first division, no more keys of a resource are counted."""
 # The most values of one request, and the most guesses for a resource.
-_PAGE, _REQUESTS = 24, 64
-_LEAST_PARTS: Final = 3
+_PAGE = 24
+_REQUESTS = 64
+_MIN_PARTS: Final = 3
 _PAGE_BYTES: Final = 512 << 10
 _NO_END: Final = b"\0"
 _LETTERS: Final = b"0123456789abcdefghijklmnopqrstuvwxyz"
 _TEXT: Final = range(ord(" "), ord("~") + 1)
 # After so many guesses with nothing behind them, the names are not spelt as expected.
 _MISSES: Final = 2
-_DECIMAL, _HEX = re.compile(rb"\d+\b"), re.compile(rb"[\da-f]{4,}\b")
+_DECIMAL = re.compile(rb"\d+\b")
+_HEX = re.compile(rb"[\da-f]{4,}\b")
 _END_OF_WORD: Final = re.compile(rb"[-.:/]|0{4,}")
 
 
 @dataclass(slots=True)
 class SampledRange:
-    """`count` neighbouring keys before `end`. Some of them were `read`, and have these `sizes`."""
+    """`count` neighbouring keys before `end`. Some of them were `read`, and have these `sizes`.
+
+    `misses` counts the guesses in a row that had no key of this part behind them.
+    """
 
     end: bytes
     count: int
@@ -60,29 +67,35 @@ class SampledRange:
 
     @property
     def weight(self) -> float:
-        """The number of values that each one stands for."""
+        """The number of values that each read one represents."""
         return self.count / len(self.read)
 
     def middle(self) -> bytes:
-        """Guess a key that halves what was not read."""
+        """Guess a key that halves the unread keys.
+
+        It takes the last read key, and raises the first character that has room before `end`, halfway through
+        its alphabet. After `pod-a1`, with the end `pod-z`, that is `pod-m`.
+        """
         last = self.read[-1].key
-        lowest, shared = (len(common_prefix(last, key)) for key in (self.end, self.read[0].key))
-        if self.misses >= _MISSES and shared - lowest > 1:
+        shared_with_end, shared_by_read = (
+            len(common_prefix(last, key)) for key in (self.end, self.read[0].key)
+        )
+        if self.misses >= _MISSES and shared_by_read - shared_with_end > 1:
             # All names may begin alike for long.
-            guess = prefix_end(last[: (lowest + shared) // 2 + 1])
+            guess = prefix_end(last[: (shared_with_end + shared_by_read) // 2 + 1])
             if last < guess and (guess < self.end or self.end == _NO_END):
                 return guess
-        chance = random.Random(last)  # noqa: S311  # the same guess each time
-        for at in range(lowest, len(last)):
-            base = 10 if _DECIMAL.match(last, at) else 16 if _HEX.match(last, at) else None
-            letters = _LETTERS.upper() if last[at : at + 4].isupper() else _LETTERS
-            letters = letters if last[at] in _TEXT else bytes(range(256))
+        rng = random.Random(last)  # noqa: S311  # the same guess each time
+        for index in range(shared_with_end, len(last)):
+            base = 10 if _DECIMAL.match(last, index) else 16 if _HEX.match(last, index) else None
+            letters = _LETTERS.upper() if last[index : index + 4].isupper() else _LETTERS
+            letters = letters if last[index] in _TEXT else bytes(range(256))
             # Sizes may change at round numbers, so parts should not all begin there.
-            rest = last[at + 1 :] if base == 10 else b""
-            rest = re.sub(rb"\d", lambda _: b"%d" % chance.randrange(10), rest)
-            names = (last[:at] + bytes([each]) + rest for each in letters[:base])
+            rest = last[index + 1 :] if base == 10 else b""
+            rest = re.sub(rb"\d", lambda _: b"%d" % rng.randrange(10), rest)
+            names = (last[:index] + bytes([each]) + rest for each in letters[:base])
             if later := [n for n in names if last < n and (n < self.end or self.end == _NO_END)]:
-                if self.misses % 2 and (word := _END_OF_WORD.search(last, at, shared)):
+                if self.misses % 2 and (word := _END_OF_WORD.search(last, index, shared_by_read)):
                     # Nothing was behind the last guess: perhaps all names have this word.
                     return prefix_end(last[: word.end()])
                 return median_low(later)
@@ -92,14 +105,18 @@ class SampledRange:
         """Guess a later key in the folder of the last one, spelt like those that were read."""
         last = self.read[-1].key
         words = _END_OF_WORD.finditer(common_prefix(self.read[0].key, last))
-        kept = max([len(_folder(last)), *(word.end() for word in words)])
-        names = (last[:kept] + bytes([each]) for entry in self.read for each in entry.key[kept:])
+        prefix_length = max([len(_folder(last)), *(word.end() for word in words)])
+        names = (
+            last[:prefix_length] + bytes([each])
+            for entry in self.read
+            for each in entry.key[prefix_length:]
+        )
         return median_high([each for each in names if last < each < self.end] or [last + b"\0"])
 
 
 @dataclass(frozen=True)
 class RangeSampler:
-    """Reads from one member, by its own word. Its methods raise EtcdError."""
+    """Reads parts from one member, serializably: without asking the leader. Its methods raise EtcdError."""
 
     member: MemberClient
     keep_values: bool
@@ -110,6 +127,7 @@ class RangeSampler:
             return await self.member.range(start, end, serializable=True, **options)
 
     async def part(self, start: bytes, end: bytes, limit: int) -> SampledRange | None:
+        """Count the keys of a range, and read the first `limit` values. Return None if it is empty."""
         answer = await self.range(start, end, limit=limit)
         read = [each if self.keep_values else each._replace(value=b"") for each in answer.kvs]
         return SampledRange(end, answer.count, read, packed_sizes(answer.kvs)) if read else None
@@ -133,40 +151,54 @@ class RangeSampler:
     async def divide(
         self, parts: list[SampledRange], wanted: int, negligible: float, values: int
     ) -> None:
-        """Divide the part that seems to hide most bytes, again and again. Its first values stand for it.
+        """Split the part with the most unread bytes, again and again, until `parts` has `wanted` of them.
 
-        So many `values` are read. A few parts are enough if they show only a `negligible` number of bytes.
+        About `values` values are read in all. It stops sooner if a few parts show less than `negligible` bytes,
+        or etcd has counted too many keys.
         """
-        counted, saved, beginnings = sum(each.count for each in parts[1:]), 0, list[SampledRange]()
+        counted = sum(each.count for each in parts[1:])
+        deferred_values = 0
+        parts_to_continue = list[SampledRange]()
         for _ in range(_REQUESTS):
-            if len(parts) >= _LEAST_PARTS and sum(each.size for each in parts) < negligible:
+            if len(parts) >= _MIN_PARTS and sum(each.size for each in parts) < negligible:
                 return
             # A few small values may stand before many large ones.
-            least = max(fmean([size for part in parts for size in part.sizes]), 1)
-            part = max(parts, key=lambda each: each.unread * max(fmean(each.sizes), least))
-            left = min(wanted - len(parts), (MAX_COUNTED_KEYS - counted) // max(part.unread, 1))
+            mean_size = max(fmean([size for part in parts for size in part.sizes]), 1)
+            part = max(parts, key=lambda each: each.unread * max(fmean(each.sizes), mean_size))
+            splits_left = min(
+                wanted - len(parts), (MAX_COUNTED_KEYS - counted) // max(part.unread, 1)
+            )
             # A guess with a few keys behind it has divided nothing.
             divided = 10 * counted > min(part.unread, MAX_COUNTED_KEYS) or len(parts) >= wanted
-            if part.unread <= 0 or (left <= 0 and divided):
+            if part.unread <= 0 or (splits_left <= 0 and divided):
                 break
-            middle, limit = part.middle(), max(_limit(parts, max(left, 1), values - saved), 1)
+            middle = part.middle()
+            limit = max(
+                _values_per_request(parts, max(splits_left, 1), values - deferred_values), 1
+            )
             # A namespace often begins with its oldest keys, or with one kind. So most is read further on.
-            inside = left <= 1 or middle.startswith(_folder(part.read[-1].key))
-            later = 0 if inside else 2 * limit // 3
-            if behind := await self.part(middle, part.end, limit - later):
+            inside = splits_left <= 1 or middle.startswith(_folder(part.read[-1].key))
+            deferred = 0 if inside else 2 * limit // 3
+            if behind := await self.part(middle, part.end, limit - deferred):
                 parts.insert(parts.index(part) + 1, behind)
-                beginnings += [behind] if later else []
-                counted, saved = counted + behind.count, saved + later
+                parts_to_continue += [behind] if deferred else []
+                counted = counted + behind.count
+                deferred_values = deferred_values + deferred
                 part.count = max(part.count - behind.count, len(part.read))
-            part.end, part.misses = middle, 0 if behind else part.misses + 1
-        for done, part in enumerate(beginnings):
+            part.end = middle
+            part.misses = 0 if behind else part.misses + 1
+        # Read the deferred values, from further on in their parts.
+        for done, part in enumerate(parts_to_continue):
             if counted + part.unread <= MAX_COUNTED_KEYS:
-                limit = _limit(parts, len(beginnings) - done, values)
+                limit = _values_per_request(parts, len(parts_to_continue) - done, values)
                 counted += await self.more(part, part.further(), limit)
 
 
 def add_resource(footprint: Footprint, parts: Sequence[SampledRange]) -> None:
-    """Count the parts of one resource. One that was read whole, or is `alike`, says nothing of the others."""
+    """Add the parts of one resource to a footprint.
+
+    A part that was read whole, or is `alike`, is added by itself: it says nothing of the others.
+    """
     footprint.add_parts(
         [(each.count, each.sizes) for each in parts if each.unread and not each.alike]
     )
@@ -176,14 +208,15 @@ def add_resource(footprint: Footprint, parts: Sequence[SampledRange]) -> None:
 
 
 def weighted(entries: Sequence[KeyValue], values: int) -> list[tuple[KeyValue, int]]:
-    """Divide so many values evenly among the entries of a sample."""
-    weights, read = Counter[KeyValue](), len(entries)
-    for place, entry in enumerate(entries):
-        weights[entry] += values * (place + 1) // read - values * place // read
+    """Divide so many values evenly among the entries of a sample. Return each entry with its number."""
+    weights = Counter[KeyValue]()
+    read = len(entries)
+    for index, entry in enumerate(entries):
+        weights[entry] += values * (index + 1) // read - values * index // read
     return list((+weights).items())
 
 
-def _limit(parts: list[SampledRange], requests: int, values: int) -> int:
+def _values_per_request(parts: list[SampledRange], requests: int, values: int) -> int:
     """Share out those of the `values` that are not yet read among so many requests."""
     return min((values - sum(len(part.read) for part in parts)) // requests, _PAGE)
 

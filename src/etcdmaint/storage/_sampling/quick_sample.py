@@ -1,4 +1,4 @@
-"""Samples a full etcd if that takes only a moment. Each request adds to its outage."""
+"""Samples a full etcd for the automatic rescue, within a second. Each request adds to the outage."""
 
 from __future__ import annotations
 
@@ -15,14 +15,16 @@ from etcdmaint.etcd.types import RangeResult
 from etcdmaint.storage._sampling.live_sample import LiveSample, sample_live
 
 SECONDS = 1.0
-_REQUESTS, _COUNTED_KEYS, _BYTES = 120, 150_000, 24 << 20
+_REQUESTS = 120
+_COUNTED_KEYS = 150_000
+_BYTES = 24 << 20
 # Among smaller values, a compaction has grown a file of 2 GiB by at most 4 %.
 _LARGE_VALUE: Final = 100_000
 _NO_END: Final = b"\0"
 
 
 class QuickSample(NamedTuple):
-    """`live` is empty if the sample has not ended. `large` is the bytes of large values that it suggests."""
+    """The result. `live` is empty if the sample was cut short. `large` estimates the bytes of large values."""
 
     live: LiveSample
     large: float
@@ -30,7 +32,8 @@ class QuickSample(NamedTuple):
 
 async def sample_quickly(member: MemberClient, keyspace: Keyspace) -> QuickSample:
     """Sample all keys, until that fails or reaches a limit."""
-    limited, live = _LimitedMember(member), LiveSample()
+    limited = _LimitedMember(member)
+    live = LiveSample()
     with suppress(EtcdError, TimeoutError, _LimitReached):
         async with asyncio.timeout(SECONDS):
             live = await sample_live(cast("MemberClient", limited), keyspace)
@@ -42,7 +45,7 @@ class _LimitReached(Exception):
 
 
 class _LimitedMember:
-    """Reads ranges until a limit is reached.
+    """Wraps a member's `range`, and raises _LimitReached after too many requests, counted keys or bytes.
 
     Most resources have no keys, and a full etcd gets no new ones. So known gaps are not read again.
     """
@@ -52,7 +55,7 @@ class _LimitedMember:
         self._requests = self._counted = self._bytes = self._large_bytes = 0
         self._large_in_range = 0.0
         self._gaps: list[tuple[bytes, RangeResult]] = []
-        """Places without a key, each with the next key of the store."""
+        """The start of each range without a key, and the answer that has the next key of the store."""
 
     @property
     def large(self) -> float:
@@ -79,7 +82,7 @@ class _LimitedMember:
         self._bytes += sum(len(each.value) for each in answer.kvs)
         if large := sorted(n for each in answer.kvs if (n := len(each.value)) >= _LARGE_VALUE):
             self._large_bytes += sum(large)
-            # One large value among a few small ones does not stand for thousands.
+            # One large value among a few small ones must not represent thousands, so the largest is left out.
             in_range = sum(large[:-1]) * answer.count / len(answer.kvs)
             self._large_in_range = max(self._large_in_range, in_range)
         return answer
