@@ -1,4 +1,4 @@
-"""Finds out whether etcd would accept a new connection, which a rescue needs.
+"""Checks for the protector whether etcd would accept a new connection, which a rescue needs.
 
 Certificates are checked only in the handshake. So the connection that samples a cluster goes on working
 after one has expired, and proves nothing.
@@ -20,7 +20,8 @@ from etcdmaint.protection._rescue.dialler import RescueDialler
 from etcdmaint.target import Target
 
 # Seconds between two new connections, and the same after one has failed.
-_INTERVAL, _RETRY = 600.0, 30.0
+_INTERVAL = 600.0
+_RETRY = 30.0
 
 
 class CredentialCheck:
@@ -38,11 +39,18 @@ class CredentialCheck:
     async def obstacle(
         self, cluster: ClusterClient, target: Target, answering: Collection[int], spare: float
     ) -> Condition | None:
-        """Return why a new connection fails, or None. It connects only with enough `spare` seconds."""
-        access, now = target.access, self._clock.monotonic()
+        """Return why a new connection fails, or None.
+
+        `answering` are the IDs of the members that answer. It connects only if its timeout fits into the
+        `spare` seconds, so that the next sample is not delayed.
+        """
+        access = target.access
+        now = self._clock.monotonic()
         if (route := (target.seeds, access.tls, access.login)) != self._route:
             # The caller has just connected with these.
-            self._route, self._fault, self._expires = route, None, certificate_expiry(access.tls)
+            self._route = route
+            self._fault = None
+            self._expires = certificate_expiry(access.tls)
             self._due = now + _INTERVAL if access.tls or access.login else math.inf
         if self._expires is not None and self._clock.now() >= self._expires:
             why = (

@@ -1,7 +1,11 @@
-"""The fuse of quota protection: it leaves a writer to NOSPACE if the members cannot bear its raft log.
+"""Puts quota protection on hold before a writer's raft log exhausts a member's disk or memory.
 
-Early compaction and the automatic rescue both ask it. It reads the members' logs, and `health/_next_fill.py`
-decides. The counts and the hold are kept in etcd, for other replicas and for this one's successor.
+NOSPACE stops a fast writer, and so limits the raft log. Early compaction and the automatic rescue lift that
+limit, so both ask this guard first. It asks whether every member can take one more *fill*: all that clients can
+write until NOSPACE. If one cannot, protection is *on hold*, and lets etcd fill.
+
+This file reads the sizes of the logs from /metrics, and `health/_next_fill.py` decides. The counts and the hold
+are stored in etcd, for other replicas and for this one's successor.
 """
 
 from __future__ import annotations
@@ -41,21 +45,22 @@ from etcdmaint.protection.sampler import Sampler
 from etcdmaint.target import Target
 
 # Seconds between two readings, and after one has failed.
-_INTERVAL, _RETRY = 1.0, 10.0
-# Seconds. A busy member misses a reading now and then, and that must not let the writer in.
-_READING_KEEPS = 600.0
-# Seconds for which an answer stands while nobody asks, as between two early compactions.
-_HOLD_KEEPS = 60.0
+_INTERVAL = 1.0
+_RETRY = 10.0
+# Seconds. A busy member misses a reading now and then, and that must not end a hold.
+_READING_MAX_AGE = 600.0
+# Seconds for which a hold stays in force without a new `check`, as between two early compactions.
+_HOLD_MAX_AGE = 60.0
 # Half of the usual --snapshot-count.
-_ENTRIES = 5000
+_ENTRIES_PER_READING = 5000
 # With less room in the quota, storing the counts could arm NOSPACE.
 _ROOM_TO_STORE = 1 << 20
 
 
 class RaftLogGuard:
-    """Follows the logs of the members that the sampler has seen.
+    """Tracks the raft logs of the sampled members, and says whether protection is on hold.
 
-    `cause` is who wrote most of late, if the caller knows.
+    `cause` is the largest recent writer. The caller sets it, so that the hold's message can name it.
     """
 
     def __init__(self, clock: Clock, sampler: Sampler) -> None:
@@ -65,21 +70,28 @@ class RaftLogGuard:
         self._due: dict[int, float] = {}
         self._readings: dict[int, tuple[float, MemberMetrics]] = {}
         self._hold: Overload | None = None
-        self._is_left_full = self._has_news = False
+        # `_is_left_full`: the hold was decided under NOSPACE, and lasts as long as that.
+        self._is_left_full = self._has_unstored_counts = False
+        # The raft index at the last reading of `follow`.
         self._index = 0
-        self._asked_at = self._written = self._renew_at = self._retry_at = -math.inf
+        self._checked_at = self._written = self._renew_at = self._retry_at = -math.inf
 
     @property
     def hold(self) -> Condition | None:
-        """Why the writer may not go on, and what a person does. The message continues a sentence."""
-        if (found := self._hold) is None:
+        """Why protection is on hold and what a person can do, or None.
+
+        The message continues a sentence of the caller.
+        """
+        if (overload := self._hold) is None:
             return None
-        reason = NotProtected.LOG_IN_MEMORY if found.of_memory else NoDiskSpace.reason
-        why = describe_overload(found, _writer(self.cause), is_full=bool(self._sampler.alarms))
-        return Condition(False, NotProtected.HOLDS if found is ANY_OVERLOAD else reason, why)
+        reason = NotProtected.LOG_IN_MEMORY if overload.of_memory else NoDiskSpace.reason
+        why = describe_overload(
+            overload, _describe_writer(self.cause), is_full=bool(self._sampler.alarms)
+        )
+        return Condition(False, NotProtected.HOLDS if overload is ANY_OVERLOAD else reason, why)
 
     def watched(self, target: Target) -> list[int]:
-        """Return the members whose log can be an obstacle."""
+        """Return the members whose log is limited: it is kept in memory, or on a disk of known size."""
         return [
             member_id
             for member_id in self._sampler.sizes
@@ -88,25 +100,33 @@ class RaftLogGuard:
         ]
 
     async def follow(self, cluster: ClusterClient, target: Target, written: float) -> None:
-        """While etcd takes writes: read the logs after a segment of bytes `written`, or many entries.
+        """While etcd accepts writes: end an outdated hold, and read the members' logs if that is due.
 
-        That places each raft snapshot closely enough. A quiet cluster is read when the lease is renewed.
+        `written` is the running total of bytes written. A reading is due after 64 MB or 5,000 raft entries,
+        which dates each raft snapshot closely enough. A quiet cluster is read when the lease of the stored
+        counts is renewed.
         """
         now = self._clock.monotonic()
-        if self._is_left_full or now - self._asked_at >= _HOLD_KEEPS:
-            self._hold, self._is_left_full = None, False
+        if self._is_left_full or now - self._checked_at >= _HOLD_MAX_AGE:
+            self._hold = None
+            self._is_left_full = False
         index = max((each.raft_index for _, each in self._sampler.observation.voices()), default=0)
-        has_grown = abs(written - self._written) >= SEGMENT or abs(index - self._index) >= _ENTRIES
-        if has_grown or self._has_news or now >= self._renew_at:
-            self._written, self._index = written, index
+        has_grown = (
+            abs(written - self._written) >= SEGMENT
+            or abs(index - self._index) >= _ENTRIES_PER_READING
+        )
+        if has_grown or self._has_unstored_counts or now >= self._renew_at:
+            self._written = written
+            self._index = index
             await self._read(cluster, target)
 
     async def check(
         self, cluster: ClusterClient, target: Target, fill: NextFill
     ) -> Condition | None:
-        """Return the `hold` if a member cannot bear what an early compaction lets in."""
+        """Before an early compaction: return the `hold` if a member cannot take the `fill` that it allows."""
         await self._read(cluster, target, lets_in=True)
-        self._hold, self._asked_at = self._overload(target, fill), self._clock.monotonic()
+        self._hold = self._overload(target, fill)
+        self._checked_at = self._clock.monotonic()
         return self.hold
 
     async def check_when_full(
@@ -120,42 +140,50 @@ class RaftLogGuard:
         timeout: float,
         takes_over: bool = False,
     ) -> Condition | None:
-        """Under NOSPACE: return the `hold`, which then lasts until a person ends it. Raises EtcdError.
+        """Under NOSPACE: return the `hold`, or None if a rescue may begin. Raises EtcdError.
 
-        `live` tell the size of the live data, each better than the one before. The next is asked only to
-        confirm a hold. `is_repeated_outage`: this outage follows closely on another.
-        `takes_over`: the time of a ticket that is held has run out.
+        A new hold is recorded in etcd by deleting tickets, the keys that serve as the lock under NOSPACE. It
+        then lasts until a person ends it.
+
+        `live` are functions that return the size of the live data, each more exact than the one before. The
+        next is called only to confirm a hold. `is_repeated_outage`: this outage follows closely on another. `takes_over`:
+        the time of a ticket that is held has run out.
         """
         tickets = Tickets()
         with suppress(PermissionDenied):
             tickets = await read_tickets(member, timeout=timeout)
+        # The hold is in force already. Only keep the stored counts alive.
         if self._is_left_full and (tickets.left_to_a_person or not tickets.count):
             if self._clock.monotonic() >= self._renew_at:
                 await self._read(cluster, target)
             return self.hold
-        limit, goes_on = HEADROOM_LIMIT * self._quota, is_repeated_outage or self._hold is not None
-        sizes, is_taken = self._sampler.sizes.values(), tickets.held and not takes_over
+        limit = HEADROOM_LIMIT * self._quota
+        goes_on = is_repeated_outage or self._hold is not None
+        sizes = self._sampler.sizes.values()
+        is_taken = tickets.held and not takes_over
         is_under_way = is_taken or is_half_done(sizes, tickets)
+        # No hold begins during a rescue: a member below its quota logs even the writes that it refuses.
         if is_under_way and not tickets.left_to_a_person:
             return None
-        found = None
+        overload = None
         if count_full(sizes):
             await self._read(cluster, target, lets_in=True)
-            found = self._overload(target, NextFill.after_rescue(self._quota, goes_on=goes_on))
+            overload = self._overload(target, NextFill.after_rescue(self._quota, goes_on=goes_on))
         if tickets.left_to_a_person:
-            found = found or ANY_OVERLOAD
+            overload = overload or ANY_OVERLOAD
         else:
             for measure in live:
-                if found and 0 < (size := await measure()) <= limit:
+                if overload and 0 < (size := await measure()) <= limit:
                     fill = NextFill.after_rescue(self._quota, size, goes_on=goes_on)
-                    found = self._overload(target, fill)
-                elif found and size and measure is live[-1]:
-                    found = None  # There is no next fill, and a rescue is not the cure.
+                    overload = self._overload(target, fill)
+                elif overload and size and measure is live[-1]:
+                    overload = None  # Live data is too large for a rescue, so no next fill comes.
             # Another client's rescue may have ended since the sample.
-            is_still_full = found and (await member.status(timeout=timeout)).errors
+            is_still_full = overload and (await member.status(timeout=timeout)).errors
             if not (is_still_full and await leave_to_a_person(member, tickets, timeout=timeout)):
-                found = None
-        self._hold, self._is_left_full = found, found is not None
+                overload = None
+        self._hold = overload
+        self._is_left_full = overload is not None
         return self.hold
 
     @property
@@ -163,23 +191,31 @@ class RaftLogGuard:
         return smallest_quota(each.quota for each in self._sampler.sizes.values())
 
     def _overload(self, target: Target, fill: NextFill) -> Overload | None:
-        since = self._clock.monotonic() - _READING_KEEPS
-        pages = {member_id: page for member_id, (at, page) in self._readings.items() if at > since}
-        seen = with_counts(
-            replace(self._sampler.observation, metrics=pages), target.access.raft_logs
+        """Return what a member would run out of during this fill, by the recent readings, or None."""
+        since = self._clock.monotonic() - _READING_MAX_AGE
+        readings = {
+            member_id: metrics for member_id, (at, metrics) in self._readings.items() if at > since
+        }
+        observation = with_counts(
+            replace(self._sampler.observation, metrics=readings), target.access.raft_logs
         )
         volumes = self._sampler.believed(target)
-        return first_overload(volumes, seen, self._quota, fill)
+        return first_overload(volumes, observation, self._quota, fill)
 
     async def _read(self, cluster: ClusterClient, target: Target, *, lets_in: bool = False) -> None:
-        """Read the `watched` members all at once. `lets_in`: the writer may be about to go on."""
-        now, counters = self._clock.monotonic(), target.access.raft_logs
-        wanted = [each for each in self.watched(target) if now >= self._due.get(each, now)]
-        pages = await asyncio.gather(
-            *(cluster.metrics(each, timeout=METRICS_SECONDS) for each in wanted)
+        """Read the /metrics of the `watched` members that are due, and store the counts in etcd.
+
+        `lets_in`: protection may be about to allow more writes. From then on, it counts what it adds to a log
+        that is kept in memory.
+        """
+        now = self._clock.monotonic()
+        counters = target.access.raft_logs
+        due_members = [each for each in self.watched(target) if now >= self._due.get(each, now)]
+        responses = await asyncio.gather(
+            *(cluster.metrics(each, timeout=METRICS_SECONDS) for each in due_members)
         )
         now = self._clock.monotonic()
-        for member_id, metrics in zip(wanted, pages, strict=True):
+        for member_id, metrics in zip(due_members, responses, strict=True):
             self._due[member_id] = now + (_INTERVAL if metrics else _RETRY)
             if metrics:
                 self._readings[member_id] = now, metrics
@@ -191,24 +227,27 @@ class RaftLogGuard:
                 and counters[member_id].log.let_in is None
             ):
                 counters[member_id].begin_to_let_in()
-                self._has_news = True
+                self._has_unstored_counts = True
         if now < self._retry_at:
             return
         if renews := now >= self._renew_at:
             self._renew_at = now + TTL / 6
-        is_due = renews or any(pages) or self._has_news
+        is_due = renews or any(responses) or self._has_unstored_counts
         # What cannot be stored under NOSPACE is stored right after it.
-        self._has_news &= bool(self._sampler.alarms)
+        self._has_unstored_counts &= bool(self._sampler.alarms)
         if counters and is_due and self.watched(target):
             try:
-                await self._exchange(cluster, target, renews=renews)
+                await self._sync_stored_counts(cluster, target, renews=renews)
             except EtcdError:
-                # Protection goes on without the key, as beside a slow leader.
+                # Protection goes on without the stored counts, for example while the leader is slow.
                 self._retry_at = now + (0 if self._sampler.alarms else _RETRY)
 
-    async def _exchange(self, cluster: ClusterClient, target: Target, *, renews: bool) -> None:
-        """Take over the stored counts, and store ours."""
-        sampler, counters = self._sampler, target.access.raft_logs
+    async def _sync_stored_counts(
+        self, cluster: ClusterClient, target: Target, *, renews: bool
+    ) -> None:
+        """Merge the counts that are stored in etcd into ours, and store ours if a write is safe."""
+        sampler = self._sampler
+        counters = target.access.raft_logs
         leader = sampler.observation.leader
         client = cluster.client(leader if leader in sampler.voters else min(sampler.sizes))
         stored = await load_counts(client, counters, METRICS_SECONDS)
@@ -224,7 +263,7 @@ class RaftLogGuard:
             await store_counts(client, ours, members, stored, METRICS_SECONDS)
 
 
-def _writer(cause: IncidentCause | None) -> str:
+def _describe_writer(cause: IncidentCause | None) -> str:
     """Name the writer, if one has written most of the latest bytes."""
     if cause is None or cause.percent <= 50:
         return ANY_WRITER

@@ -1,4 +1,8 @@
-"""Samples what a protected store holds, without delaying its protection or loading it."""
+"""Samples the values of a protected etcd, without delaying its protection or loading it.
+
+Early compaction needs their sizes, because a compaction copies live values. The condition Protected needs their
+total, to predict whether a rescue could help.
+"""
 
 from __future__ import annotations
 
@@ -15,7 +19,8 @@ from etcdmaint.storage.value_sizes import ValueSizeSampler
 from etcdmaint.target import Target
 
 # Seconds that a sample may take: a tenth of the time until etcd is full, within these limits.
-_SHORTEST_TIMEOUT, _LONGEST_TIMEOUT = 3.0, 20.0
+_SHORTEST_TIMEOUT = 3.0
+_LONGEST_TIMEOUT = 20.0
 _RETRY_SECONDS = 300.0
 # etcd applies no write while it counts, so a sample is followed by a rest of this many times its duration.
 _REST = 30
@@ -38,24 +43,30 @@ class Contents:
         return self._sampler.latest
 
     def history_in(self, in_use: int) -> int:
-        """Return how much of these bytes the last sample does not explain."""
+        """Return how many of the bytes `in_use` are history: all but the sampled live data."""
         return in_use - self._sampler.live.size.likely
 
     async def values(
         self, cluster: ClusterClient, target: Target, time_left: float, since: float = -math.inf
     ) -> ValueSizes:
-        """Return a recent sample. If it is from before `since`, one is taken also during a rest."""
+        """Return recent sizes of the values, and take a new sample if one is due.
+
+        `time_left` is the seconds until etcd is full, and limits the sample's time. If the last attempt was
+        before `since`, a sample is taken even during the rest that follows each one.
+        """
         began = self._clock.monotonic()
         if began < self._rest_until and self._tried_at >= since:
             return self.latest
-        keyspace, before = Keyspace(target.kubernetes_prefix.encode()), self._sampler.taken_at
+        keyspace = Keyspace(target.kubernetes_prefix.encode())
+        before = self._sampler.taken_at
         try:
             async with asyncio.timeout(
                 min(_LONGEST_TIMEOUT, max(_SHORTEST_TIMEOUT, time_left / 10))
             ):
                 await self._sampler.read(cluster, keyspace, since=since)
         except (EtcdError, TimeoutError):
-            self._tried_at, self._rest_until = began, began + _RETRY_SECONDS
+            self._tried_at = began
+            self._rest_until = began + _RETRY_SECONDS
         if self._sampler.taken_at != before:
             self._tried_at = began
             self._rest_until = began + _REST * (self._clock.monotonic() - began)
@@ -64,19 +75,24 @@ class Contents:
     async def live_bytes(
         self, cluster: ClusterClient, target: Target, sizes: MemberSizes, time_left: float
     ) -> int:
-        """Return the most that live data may take, anew if the bytes in use have changed since."""
-        now, since = self._clock.monotonic(), -math.inf
+        """Return the upper estimate of the live data, or 0 if it is not known.
+
+        If the bytes in use have changed by over 2 % of the quota, it samples anew once the rest is over.
+        """
+        now = self._clock.monotonic()
+        since = -math.inf
         changed = abs(sizes.db_size_in_use - self._in_use) > _OUTDATED_BY * (
             sizes.quota or math.inf
         )
         if changed and now >= self._rest_until:
-            self._in_use, since = sizes.db_size_in_use, now
+            self._in_use = sizes.db_size_in_use
+            since = now
         await self.values(cluster, target, time_left, since)
-        # The samples since then have not finished.
+        # Attempts have failed until long after the last sample that finished.
         outdated = self._tried_at - self._sampler.taken_at > _RETRY_SECONDS
         return 0 if outdated else self._sampler.live.size.most
 
     async def live_bytes_since(self, cluster: ClusterClient, target: Target, since: float) -> int:
-        """Return the most that live data may take, by a sample that is not from before `since`."""
+        """Return the upper estimate of the live data by a sample from `since` or later, else 0."""
         await self.values(cluster, target, 0.0, since)
         return self._sampler.live.size.most if self._sampler.taken_at >= since else 0

@@ -1,4 +1,7 @@
-"""Joins what several replicas have seen of one incident, and describes it. Pure."""
+"""Merges what several replicas have seen of one incident, and describes it. Pure.
+
+An *incident* is an entry of `status.incidents`: a NOSPACE outage, or a series of early compactions.
+"""
 
 from __future__ import annotations
 
@@ -23,7 +26,10 @@ def _is_misdated(incident: Incident, now: datetime | None) -> bool:
 
 
 def _outage_start(known: Sequence[Incident], now: datetime) -> datetime:
-    """Date a new outage. In the same second as the last rescue, it would count as that incident."""
+    """Return the start time of a new outage: `now`, but at least a second after the last one.
+
+    In the same second as the last rescue, it would count as that incident.
+    """
     outages = (each for each in known if each.type is IncidentType.NO_SPACE)
     ends = (each.last_seen_at for each in outages if not _is_misdated(each, now))
     return max((now, *(end + timedelta(seconds=1) for end in ends)))
@@ -39,27 +45,30 @@ def overlaps(one: Incident, other: Incident) -> bool:
 def with_incident(
     known: Sequence[Incident], news: Incident, now: datetime | None = None
 ) -> tuple[Incident, ...]:
-    """Return the last incidents with this one. Adding the same twice changes nothing.
+    """Return the last five incidents, with `news` added or merged into those that it overlaps.
 
-    One that is dated after `now` comes from a clock that was ahead, and counts as the oldest.
+    Adding the same twice changes nothing. An incident that is dated after `now` comes from a clock that was
+    ahead, and counts as the oldest.
     """
-    same = [each for each in known if overlaps(each, news)] + [news]
-    first = min(each.first_seen_at for each in same)
-    last = max(each.last_seen_at for each in same)
-    kept = [each.history_kept_seconds for each in same if each.history_kept_seconds is not None]
-    actions = [each.action for each in reversed(same) if each.action]
+    overlapping = [each for each in known if overlaps(each, news)] + [news]
+    first = min(each.first_seen_at for each in overlapping)
+    last = max(each.last_seen_at for each in overlapping)
+    kept_seconds = [
+        each.history_kept_seconds for each in overlapping if each.history_kept_seconds is not None
+    ]
+    actions = [each.action for each in reversed(overlapping) if each.action]
     joined = Incident(
         type=news.type,
         first_seen_at=first,
         last_seen_at=last,
         duration=format_duration((last - first).total_seconds()),
         action=max(actions, key=stored_text.is_rescue, default=None),
-        history_kept_seconds=min(kept, default=None),
-        cause=next((each.cause for each in same if each.cause), None),
+        history_kept_seconds=min(kept_seconds, default=None),
+        cause=next((each.cause for each in overlapping if each.cause), None),
     )
-    found = [each for each in known if each not in same] + [joined]
-    found.sort(key=lambda each: (not _is_misdated(each, now), each.last_seen_at))
-    return tuple(found[-MOST_INCIDENTS:])
+    incidents = [each for each in known if each not in overlapping] + [joined]
+    incidents.sort(key=lambda each: (not _is_misdated(each, now), each.last_seen_at))
+    return tuple(incidents[-MOST_INCIDENTS:])
 
 
 def news_in(incidents: Sequence[Incident], known: Sequence[Incident]) -> list[Incident]:

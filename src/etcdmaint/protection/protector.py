@@ -1,6 +1,9 @@
-"""The loop of quota protection, for the operator and the command line alike.
+"""Runs one iteration of quota protection, for the operator and for `etcdmaint protect`.
 
-One step samples the cluster, compacts early or rescues it if that is needed, and says when to take the next.
+`Protector.step` samples the cluster. If NOSPACE is armed, it starts a *rescue*: compact, defragment, disarm.
+Otherwise it prepares for one, and compacts ahead of the regular compactor if the quota is near. Protection is
+*on hold* when it does neither, because a member lacks the disk or memory for the writer's raft log. *Tickets*
+are keys that are written in advance, and serve as the lock while etcd refuses writes.
 """
 
 from __future__ import annotations
@@ -66,17 +69,17 @@ IDLE_PAUSE = 15.0
 _ALERT_PAUSE = 1.0
 _SHORTEST_PAUSE = 0.5
 _BETWEEN_STEPS = 0.05
-_CAUSE_KEEPS = 60.0
+_CAUSE_MAX_AGE = 60.0
 """Seconds for which a cause is used again, while attempts to compact fail or are lost."""
-_OFFER_KEEPS = 10.0
-"""Seconds. A person may lift a brake, or delete its objects, while etcd is full."""
+_BRAKE_OFFER_MAX_AGE = 10.0
+"""Seconds for which an offered brake is used again. A person may lift it, or delete objects, meanwhile."""
 _SAME_WRITER_WITHIN = timedelta(minutes=30)
 _COMPACTED = "Compacted history ahead of the regular compaction."
 _RESCUING = Condition(None, "Rescuing", "etcd is full, and waits for its rescue.")
 _OTHER_ETCD_ANSWERS = (WrongMember.reason, "MixedClusters")
 
 FindCause = Callable[[MemberClient, str], Awaitable[IncidentCause | None]]
-"""Names who wrote most of late, given the storage prefix. Returns within two seconds, and never raises."""
+"""Names the largest recent writer, given the storage prefix. Returns within two seconds, and never raises."""
 FindBrake = Callable[
     [ClusterClient, Keyspace, Mapping[int, MemberSizes], float], Awaitable[LateBrake | None]
 ]
@@ -88,7 +91,10 @@ The last argument is the same for all calls during one outage.
 
 @dataclass(frozen=True, slots=True)
 class Protection:
-    """What is allowed: early compaction with this `retention`, and the rescue. With neither it only samples."""
+    """The allowed actions: early compaction with this `retention`, and the rescue.
+
+    With neither, the protector only samples.
+    """
 
     retention: Retention | None = None
     rescue: bool = False
@@ -96,7 +102,7 @@ class Protection:
 
 @dataclass(frozen=True, slots=True)
 class _AnyProcess:
-    """A rescue needs no leader: the tickets keep processes apart."""
+    """Stands in for leader election, and always leads. The tickets let one process rescue at a time."""
 
     holder: str = field(default_factory=process_holder)
     epoch: str = field(default_factory=lambda: uuid.uuid4().hex)
@@ -147,9 +153,10 @@ def rescue_dependencies(
 
 
 class Protector:
-    """Protects one cluster.
+    """Protects one cluster. The caller repeats `step`, and publishes the attributes.
 
-    `condition` says whether it can act, `incidents` what it has seen, and `acted_at` when it last acted.
+    `condition` is the condition Protected. `incidents` are the latest outages and early compactions, and
+    `acted_at` says when each kind of action last succeeded.
     """
 
     def __init__(
@@ -171,17 +178,19 @@ class Protector:
         self._dialler = RescueDialler(connect)
         self._credentials = CredentialCheck(deps.clock, self._dialler, deps.timing.rpc_timeout)
         self._activity = RescueActivity(deps.clock)
-        environment = _BelievedEnvironment(deps.environment, self.sampler, self._follow_sweep)
+        environment = _BelievedEnvironment(deps.environment, self.sampler, self._on_run_record)
         recorder = ActivityRecorder(deps.recorder, self._activity)
         self._deps = replace(deps, environment=environment, recorder=recorder)
         self._refusal = WithdrawnRefusal()
+        # The start of the present outage: on the monotonic clock, and as its incident dates it (None if there
+        # is no outage).
         self._full_at = -math.inf
         self._full_since: datetime | None = None
-        self._dated = self._clock.now(), self._clock.monotonic()
-        self._begin_history()
+        self._clock_anchor = self._clock.now(), self._clock.monotonic()
+        self._reset_store_state()
 
-    def _begin_history(self) -> None:
-        """Build all that holds rates and samples of the store. None of it is true after a restore."""
+    def _reset_store_state(self) -> None:
+        """Create anew all helpers that keep rates or samples, which a restore of etcd makes invalid."""
         self._restores = self.sampler.restores
         self._volume_warning = ""
         self._healer = Healer(self._deps, self._dialler.connect, self._activity.pause)
@@ -199,40 +208,44 @@ class Protector:
 
     @property
     def is_rescuing(self) -> bool:
-        """Whether a rescue is at work. One that waits, is refused or finds no leader is not."""
+        """Whether a rescue is making progress. One that waits, is refused or finds no leader is not."""
         in_outage = self._full_since is not None
         return in_outage and self._activity.is_at_work and bool(self.sampler.voters)
 
     @property
     def _hold(self) -> Condition | None:
-        """Why a writer that fills etcd is left to NOSPACE, if one is."""
+        """Why protection is on hold, or None. A hold counts only while etcd is full or nearly full."""
         return self._fuse.hold if self._is_full or self._prevention.growth.is_due else None
 
     @property
     def holds(self) -> bool:
-        """Whether etcd is full, or is within minutes, and stays so because of a writer's raft log."""
+        """Whether protection is on hold while etcd is full, or will be within minutes."""
         return self._hold is not None and (self._is_full or self.urgent)
 
     @property
     def stranded(self) -> int:
-        """The free bytes of the fullest member beside which its file grows."""
+        """The fullest member's fragmented free bytes: its file grows although it has them."""
         return self._prevention.growth.scattered
 
     @property
     def pause(self) -> float:
-        """The seconds in which the sizes may change by enough to look at them again."""
+        """The seconds until the next sample is due. They get fewer as the quota comes nearer."""
         return self._prevention.growth.pause(IDLE_PAUSE)
 
     async def step(self, cluster: ClusterClient, target: Target, allowed: Protection) -> float:
-        """Take one step, and return the seconds until the next. What fails shows in `condition`."""
-        condition, incidents = self.condition, self.incidents
+        """Run one iteration, log what is new, and return the seconds until the next.
+
+        A failed call to etcd is not raised. It shows in `condition`.
+        """
+        old_condition = self.condition
+        old_incidents = self.incidents
         if self._full_since is None:
-            self._dated = self._clock.now(), self._clock.monotonic()
+            self._clock_anchor = self._clock.now(), self._clock.monotonic()
         pause = await self._step(cluster, target, allowed)
-        news = news_in(self.incidents, incidents)
-        for each in news:
+        news = news_in(self.incidents, old_incidents)
+        for incident in news:
             if (
-                each.type is IncidentType.NO_SPACE
+                incident.type is IncidentType.NO_SPACE
                 and self._full_since
                 and not self.condition.status
             ):
@@ -241,9 +254,9 @@ class Protector:
                     Severity.WARNING, self.condition.reason, self.condition.message
                 )
             else:
-                self._recorder.event(Severity.WARNING, each.type, describe(each))
+                self._recorder.event(Severity.WARNING, incident.type, describe(incident))
         if not (news and self._is_full) and allowed != Protection():
-            self._report(condition)
+            self._report(old_condition)
         return pause
 
     async def has_room_to_compact(self, cluster: ClusterClient, target: Target) -> bool:
@@ -251,19 +264,24 @@ class Protector:
         return await self._prevention.has_room_to_compact(cluster, target)
 
     def unreachable(self, why: Condition) -> None:
-        """Note that the caller could not connect to the cluster."""
-        before, self.condition = self.condition, why
+        """Record that the caller could not connect to the cluster, and forget the members' sizes."""
+        before = self.condition
+        self.condition = why
         self.sampler.sizes.clear()
         self._healer.recheck()
         self._report(before)
 
     def _report(self, before: Condition) -> None:
+        """Log the condition if its reason has changed."""
         if (now := self.condition).reason != before.reason:
             severity = Severity.NORMAL if now.status else Severity.WARNING
             self._recorder.event(severity, now.reason, now.message)
 
-    def _follow_sweep(self, state: RunState) -> None:
-        """Take in the record of a rescue's sweep. No step ends while that waits for its member."""
+    def _on_run_record(self, state: RunState) -> None:
+        """Update the activity and the condition from the record of a rescue's run.
+
+        `step` does not return while the run waits for a member, so it cannot update them itself.
+        """
         self._activity.note_sweep(state)
         member = state.in_flight
         if member is not None and state.reason in _OTHER_ETCD_ANSWERS:
@@ -276,7 +294,7 @@ class Protector:
             self.condition = _RESCUING
 
     def _check_volume_size(self, target: Target) -> None:
-        """Warn once of a stated size that is not believed."""
+        """Warn once if the stated volume size is ignored, because etcd's file is larger."""
         warning = ""
         if target.volume_size and not self.sampler.believed(target).volume_size:
             warning = (
@@ -288,10 +306,11 @@ class Protector:
         self._volume_warning = warning
 
     async def _step(self, cluster: ClusterClient, target: Target, allowed: Protection) -> float:
+        """Sample the cluster, then rescue or prevent. Return the seconds until the next iteration."""
         try:
             status = await self._prevention.sample(cluster, target)
             if self.sampler.restores != self._restores:
-                self._begin_history()
+                self._reset_store_state()
                 status = await self._prevention.sample(cluster, target)
             self._check_volume_size(target)
             if allowed != Protection() and not self._is_full:
@@ -303,9 +322,10 @@ class Protector:
                 return IDLE_PAUSE
             if self._is_full:
                 return await self._heal(cluster, status, target, allowed)
-            self._settle_refusal(allowed)
+            self._update_refusal(allowed)
             await self._prevent(cluster, status, target, allowed)
         except SpaceExceeded:
+            # NOSPACE was armed after the sample. The next one shows it.
             return _ALERT_PAUSE
         except (PermissionDenied, AuthenticationRequired) as error:
             why = f"Protection needs an etcd user with the role root: {error}"
@@ -328,8 +348,8 @@ class Protector:
     def _is_full(self) -> bool:
         return AlarmKind.NOSPACE in self.sampler.alarms
 
-    def _settle_refusal(self, allowed: Protection) -> None:
-        """While etcd takes writes: if it was full at the last step, another client has ended that."""
+    def _update_refusal(self, allowed: Protection) -> None:
+        """While etcd accepts writes: withdraw our "Not rescued" if another client ended the outage."""
         now = self._clock.monotonic()
         if self._full_since and allowed.rescue:
             self.incidents = self._refusal.withdraw(self.incidents, self._full_since)
@@ -339,40 +359,44 @@ class Protector:
     async def _prevent(
         self, cluster: ClusterClient, status: MemberStatus, target: Target, allowed: Protection
     ) -> None:
-        member_id, self._full_since = status.header.member_id, None
+        """While etcd accepts writes: set the condition Protected, and compact early if that is due."""
+        member_id = status.header.member_id
+        self._full_since = None
         try:
-            promise = await self._promise(
+            readiness = await self._check_readiness(
                 cluster, member_id, self.sampler.believed(target), allowed
             )
-            # A compaction may take long. If the last one has failed, that stands until this one has not.
-            if (not promise.status or self.condition.status is None) and not self._hold:
-                self.condition = promise
+            # Show an obstacle or the first result now, because the compaction may take long. Good news
+            # waits, so that the error of a failed compaction stays until the next one has succeeded.
+            if (not readiness.status or self.condition.status is None) and not self._hold:
+                self.condition = readiness
         finally:
             # Early compaction helps whatever stands in the way of a rescue.
             if allowed.retention is not None:
                 await self._compact(cluster, member_id, target, allowed.retention)
         if hold := self._hold:
-            promise = replace(hold, message=f"History is not compacted early: {hold.message}.")
-        self.condition = promise
+            readiness = replace(hold, message=f"History is not compacted early: {hold.message}.")
+        self.condition = readiness
 
-    async def _promise(
+    async def _check_readiness(
         self, cluster: ClusterClient, member_id: int, target: Target, allowed: Protection
     ) -> Condition:
         """Prepare for a rescue, and return whether the allowed actions could be carried out now."""
-        member, sizes = cluster.client(member_id), self.sampler.sizes[member_id]
+        member = cluster.client(member_id)
+        sizes = self.sampler.sizes[member_id]
         obstacle = None
         if allowed.rescue:
             await self._healer.check_rights(member)
             obstacle = await self._healer.prepare(member, member_id, sizes)
             if action := self._healer.unreported():
-                self._note_unreported(action)
+                self._record_unreported_rescue(action)
         elif self._fuse.watched(target):
             # A hold needs tickets too. Early compaction goes on for a user who may not write them.
             with suppress(PermissionDenied):
                 await self._healer.prepare(member, member_id, sizes)
         else:
             await self._healer.end_hold(member, sizes)
-        # Above its quota, etcd 3.4 answers the probe by arming NOSPACE.
+        # Above its quota, etcd 3.4 answers the test of the rights by arming NOSPACE.
         if allowed.retention is not None and sizes.db_size < (sizes.quota or math.inf):
             await self._prevention.compactor.check_rights(member)
         if sizes.quota == UNKNOWN_QUOTA:
@@ -380,48 +404,64 @@ class Protector:
             return Condition(
                 False, NotProtected.QUOTA_UNKNOWN, f"{why}: set {target.fields.quota}."
             )
-        spare = 0.0 if self.urgent else self.pause
-        if refused := await self._credentials.obstacle(cluster, target, self.sampler.sizes, spare):
+        spare_seconds = 0.0 if self.urgent else self.pause
+        if refused := await self._credentials.obstacle(
+            cluster, target, self.sampler.sizes, spare_seconds
+        ):
             return refused
         if allowed.rescue:
-            contents, time_left = self._prevention.contents, self._prevention.growth.time_left
+            contents = self._prevention.contents
+            time_left = self._prevention.growth.time_left
             estimate = partial(contents.live_bytes, cluster, target, sizes, time_left)
-            ahead = await self._obstacles.ahead(cluster, member, target, estimate)
-            obstacle = ahead if ahead and ahead.status is False else obstacle or ahead
+            rescue_obstacle = await self._obstacles.ahead(cluster, member, target, estimate)
+            # A certain obstacle to the rescue comes first, then missing tickets, then an unknown result.
+            obstacle = (
+                rescue_obstacle
+                if rescue_obstacle and rescue_obstacle.status is False
+                else obstacle or rescue_obstacle
+            )
         actions = {"Early compaction": allowed.retention, "The rescue": allowed.rescue}
-        told = [f"{name} is {'on' if on else 'off'}." for name, on in actions.items()]
+        sentences = [f"{name} is {'on' if on else 'off'}." for name, on in actions.items()]
         if self._volume_warning:
-            told.append(self._volume_warning)
+            sentences.append(self._volume_warning)
         if allowed.rescue and (unknown := unknown_disks(target, self.sampler.observation)):
             whose = f" for {', '.join(unknown)}" if len(unknown) < len(self.sampler.voters) else ""
-            told.append(f"Room on the disk is not checked{whose}.")
+            sentences.append(f"Room on the disk is not checked{whose}.")
         if obstacle and obstacle.status is None:
-            return replace(obstacle, message=" ".join((*told, obstacle.message)))
-        return obstacle or Condition(True, "Protected", " ".join(told))
+            return replace(obstacle, message=" ".join((*sentences, obstacle.message)))
+        return obstacle or Condition(True, "Protected", " ".join(sentences))
 
     async def _compact(
         self, cluster: ClusterClient, member_id: int, target: Target, retention: Retention
     ) -> None:
-        kind, began = IncidentType.EARLY_COMPACTION, self._now()
-        first = kind not in self.acted_at or abs(began - self.acted_at[kind]) > SERIES_GAP
+        """Compact early if that is due, and record the incident.
+
+        Its cause is looked up for the first compaction of a series, and to name the writer during a hold.
+        """
+        kind = IncidentType.EARLY_COMPACTION
+        began = self._now()
+        starts_series = kind not in self.acted_at or abs(began - self.acted_at[kind]) > SERIES_GAP
 
         async def find_cause() -> None:
-            wanted = first or self._hold
-            if wanted and self._clock.monotonic() - self._cause_at > _CAUSE_KEEPS:
+            wanted = starts_series or self._hold
+            if wanted and self._clock.monotonic() - self._cause_at > _CAUSE_MAX_AGE:
                 member = cluster.client(member_id)
                 self._cause = await self._find_cause(member, target.kubernetes_prefix)
-                self._cause_at, self._fuse.cause = self._clock.monotonic(), self._cause
+                self._cause_at = self._clock.monotonic()
+                self._fuse.cause = self._cause
 
         kept = await self._prevention.compact(cluster, target, retention, find_cause)
         if self._hold:
             await find_cause()
         if kept is not None:
-            self.acted_at[kind], cause = self._now(), self._cause if first else None
-            self._note(kind, began, action=_COMPACTED, cause=cause, kept=int(kept))
+            self.acted_at[kind] = self._now()
+            cause = self._cause if starts_series else None
+            self._record_incident(kind, began, action=_COMPACTED, cause=cause, kept=int(kept))
 
-    def _note_unreported(self, action: str) -> None:
-        """Add a rescue of another process to the outage that this one has seen, or as an outage of its own."""
-        kind, now = IncidentType.NO_SPACE, self._now()
+    def _record_unreported_rescue(self, action: str) -> None:
+        """Add another process's rescue to the outage that this one has just seen, or as a new one."""
+        kind = IncidentType.NO_SPACE
+        now = self._now()
         outage = next((each for each in reversed(self.incidents) if each.type is kind), None)
         if (
             outage
@@ -431,13 +471,20 @@ class Protector:
             news = outage.model_copy(update={"action": action})
             self.incidents = with_incident(self.incidents, news, now)
         else:
-            self._note(kind, now, action=action)
+            self._record_incident(kind, now, action=action)
 
     async def _heal(
         self, cluster: ClusterClient, status: MemberStatus, stated: Target, allowed: Protection
     ) -> float:
-        kind, member_id = IncidentType.NO_SPACE, status.header.member_id
-        member, target = cluster.client(member_id), self.sampler.believed(stated)
+        """Under NOSPACE: record the outage, and try one rescue unless it is off or on hold.
+
+        Return the seconds until the next iteration. `stated` is the target with all of the user's settings,
+        including those that the samples contradict.
+        """
+        kind = IncidentType.NO_SPACE
+        member_id = status.header.member_id
+        member = cluster.client(member_id)
+        target = self.sampler.believed(stated)
         if self._full_since is None:
             self._full_since = _outage_start(self.incidents, self._now())
             self._full_at = self._clock.monotonic()
@@ -446,28 +493,32 @@ class Protector:
                 self._activity.begin()
                 self._recorder.event(Severity.NORMAL, "Rescuing", self.condition.message)
             cause = self._fuse.cause = await self._find_cause(member, target.kubernetes_prefix)
-            self._note(kind, self._full_since, cause=cause)
+            self._record_incident(kind, self._full_since, cause=cause)
             self._recorder.event(Severity.WARNING, kind, describe(self.incidents[-1]))
-        self._note(kind, self._full_since)
+        self._record_incident(kind, self._full_since)
         outcome: Condition | None = Condition(
             False, NotProtected.RESCUE_OFF, "Not rescued: the rescue is off."
         )
-        live, keyspace = self._healer.live, Keyspace(target.kubernetes_prefix.encode())
-        has_room = not unknown_disks(target, self.sampler.observation)
-        estimate = partial(self._healer.estimate_live, member, keyspace, has_room=has_room)
-        earlier = (
+        live = self._healer.live
+        keyspace = Keyspace(target.kubernetes_prefix.encode())
+        are_disks_known = not unknown_disks(target, self.sampler.observation)
+        estimate = partial(self._healer.estimate_live, member, keyspace, has_room=are_disks_known)
+        gaps = (
             self._full_since - each.last_seen_at for each in self.incidents if each.type is kind
         )
-        again = any(timedelta(0) < gap < _SAME_WRITER_WITHIN for gap in earlier)
+        # A recent earlier outage suggests that its writer is still running. The present outage has no positive
+        # gap.
+        again = any(timedelta(0) < gap < _SAME_WRITER_WITHIN for gap in gaps)
         self._healer.recheck()
-        sizes = estimate, partial(live.measure, member)
+        live_measures = estimate, partial(live.measure, member)
         if hold := await self._fuse.check_when_full(
-            cluster, member, target, sizes, is_repeated_outage=again, timeout=self._timeout
+            cluster, member, target, live_measures, is_repeated_outage=again, timeout=self._timeout
         ):
             outcome = replace(hold, message=f"Not rescued: {hold.message}.")
         elif allowed.rescue:
             self._dialler.remember(cluster, target, self.sampler.sizes)
             brake = await self._offered_brake(cluster, target)
+            # The share of the quota that live data may take. A brake stops the writer, so etcd needs less room.
             share = brake.limit if brake else HEADROOM_LIMIT
             find_obstacle = partial(
                 self._obstacles.now,
@@ -484,21 +535,26 @@ class Protector:
                 member, self.sampler.sizes[member_id], find_obstacle, brake, find_remaining
             )
         self._activity.pause()
+        # The rescue is waiting: for another client, or for its back-off.
         if outcome is None:
             if self._healer.is_overtaken:
                 self.incidents = self._refusal.withdraw(self.incidents, self._full_since)
             return _ALERT_PAUSE
         self.condition = outcome
-        self._note(kind, self._full_since, action=outcome.message)
+        self._record_incident(kind, self._full_since, action=outcome.message)
         if not outcome.status:
             return _ALERT_PAUSE
         # The tickets are refilled at once: the writer may fill etcd again within seconds.
-        self.acted_at[kind], self._full_since = self._now(), None
+        self.acted_at[kind] = self._now()
+        self._full_since = None
         return 0.0
 
     async def _offered_brake(self, cluster: ClusterClient, target: Target) -> LateBrake | None:
-        """Ask before the rescue drops the revisions that show the cause, and again while the outage lasts."""
-        since = max(self._full_at, self._clock.monotonic() - _OFFER_KEEPS)
+        """Return the brake on the writer with which the rescue is to end, or None.
+
+        Ask before the rescue drops the revisions that show the cause, and again while the outage lasts.
+        """
+        since = max(self._full_at, self._clock.monotonic() - _BRAKE_OFFER_MAX_AGE)
         if self._find_brake is not None and self._offered_at < since:
             keyspace = Keyspace(target.kubernetes_prefix.encode())
             self._brake = await self._find_brake(
@@ -507,7 +563,7 @@ class Protector:
             self._offered_at = self._clock.monotonic()
         return self._brake
 
-    def _note(
+    def _record_incident(
         self,
         kind: IncidentType,
         since: datetime,
@@ -516,6 +572,7 @@ class Protector:
         cause: IncidentCause | None = None,
         kept: int | None = None,
     ) -> None:
+        """Add an incident that has lasted from `since` until now, or merge it with the known one."""
         news = Incident(
             type=kind,
             first_seen_at=since,
@@ -527,6 +584,6 @@ class Protector:
         self.incidents = with_incident(self.incidents, news, news.last_seen_at)
 
     def _now(self) -> datetime:
-        """The wall clock, without the steps that it has made during this incident."""
-        when, at = self._dated
+        """Return the wall-clock time in whole seconds, ignoring clock jumps during this incident."""
+        when, at = self._clock_anchor
         return (when + timedelta(seconds=self._clock.monotonic() - at)).replace(microsecond=0)

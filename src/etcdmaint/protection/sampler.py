@@ -1,7 +1,7 @@
-"""Reads a cluster's sizes and alarms as cheaply as possible.
+"""Reads a cluster's sizes and alarms for the protector, as cheaply as possible.
 
-Every member reports the alarms of all, and all grow alike. So most samples ask only the fullest member. A
-stated quota or volume size that the samples contradict is not believed.
+Every member reports the alarms of all, and all grow alike. So most samples ask only the fullest member.
+A quota or volume size that the user has stated is ignored if the samples contradict it.
 """
 
 from __future__ import annotations
@@ -35,10 +35,10 @@ _FULLER = 1.05
 
 
 class Sampler:
-    """Keeps the latest `sizes` of the members that answer, the `alarms`, and each member's `observation`.
+    """Keeps the latest `sizes` of the members that answer, the `alarms`, and the whole `observation`.
 
-    `contradiction` says why the stated quota cannot be right, or is "". `restores` counts how often another
-    history has taken the place of the sampled one.
+    `contradiction` says why the stated quota cannot be right, or is "". `restores` counts how often etcd was
+    restored from a snapshot while it was sampled.
     """
 
     def __init__(self, clock: Clock) -> None:
@@ -56,7 +56,7 @@ class Sampler:
 
     @property
     def down(self) -> list[str]:
-        """The voters that have been silent or without a leader for a minute, longer than most restarts."""
+        """The voters without an answer or a leader for a minute, which is longer than most restarts."""
         now = self._clock.monotonic()
         return [name for name, since in self._silent_since.items() if now - since >= _DOWN_AFTER]
 
@@ -83,19 +83,23 @@ class Sampler:
         urgent: bool = False,
         everyone: bool = False,
     ) -> MemberStatus:
-        """Return the status of the fullest voter. Raises EtcdError if none answers.
+        """Take a sample, and return the status of the fullest voter. Raises EtcdError if none answers.
 
-        A silent voter is asked again at each sample, unless that is `urgent`. With `everyone`, all members
-        are asked as long as none is silent.
+        While a voter does not answer, each sample asks all members, unless it is `urgent`. With `everyone`, all
+        members are asked as long as all voters answer.
         """
-        before, was_full = self.observation, bool(self.alarms)
+        before = self.observation
+        was_full = bool(self.alarms)
         if (stated := _stated_quotas(target)) != self._stated:
-            self._stated, self.contradiction = stated, ""
+            self._stated = stated
+            self.contradiction = ""
         status = await self._sample(cluster, self.believed(target), urgent, everyone)
         if self._detector.is_restored(answers_in(self.observation)):
             self.restores += 1
-            self.sizes, self.observation = {}, Observation(members=(), statuses={})
-            self.contradiction, self._scraped_at = "", -math.inf
+            self.sizes = {}
+            self.observation = Observation(members=(), statuses={})
+            self.contradiction = ""
+            self._scraped_at = -math.inf
             return await self._sample(cluster, self.believed(target), urgent, everyone)
         earlier = before.status(status.header.member_id)
         if earlier and not was_full and (why := self._contradicts_quota(earlier, status)):
@@ -107,10 +111,13 @@ class Sampler:
     def _contradicts_quota(self, earlier: MemberStatus, status: MemberStatus) -> str:
         """Say how two samples show that the stated quota is wrong, or return ""."""
         member_id = status.header.member_id
-        metrics, quota = self.observation.metrics.get(member_id), self.sizes[member_id].quota
+        metrics = self.observation.metrics.get(member_id)
+        quota = self.sizes[member_id].quota
+        # The member reports its own quota, or none is stated.
         if status.db_size_quota or (metrics and metrics.quota) or not quota:
             return ""
-        stated, file = format_size(quota), max(each.db_size for each in self.sizes.values())
+        stated = format_size(quota)
+        file = max(each.db_size for each in self.sizes.values())
         if AlarmKind.NOSPACE in self.alarms:
             if file <= HEADROOM_LIMIT * quota and len(self.sizes) == len(self.observation.members):
                 return f"etcd was full at {format_size(file)}, below the stated quota of {stated}"
@@ -121,6 +128,7 @@ class Sampler:
     async def _sample(
         self, cluster: ClusterClient, target: Target, urgent: bool, everyone: bool
     ) -> MemberStatus:
+        """Ask only the fullest member, unless all are due or its answer shows an alarm or a restart."""
         self._samples += 1
         fullest = self.sizes.get(self._fullest)
         needs_quota = bool(self.alarms) or (fullest is not None and fullest.quota == UNKNOWN_QUOTA)
@@ -141,34 +149,41 @@ class Sampler:
     async def _sample_all(
         self, cluster: ClusterClient, target: Target, interval: float
     ) -> MemberStatus:
+        """Ask all members, choose the fullest voter, and return its status.
+
+        A member whose Status has no quota has its /metrics read every `interval` seconds.
+        """
         statuses = await cluster.statuses(_TIMEOUT)
         answers = {i: each for i, each in statuses.items() if isinstance(each, MemberStatus)}
-        metrics, now = dict(self.observation.metrics), self._clock.monotonic()
+        metrics = dict(self.observation.metrics)
+        now = self._clock.monotonic()
         if due := now - self._scraped_at >= interval:
             self._scraped_at = now
         for member_id, status in answers.items():
             is_unknown = member_id not in self.sizes or self._may_have_new_quota(member_id, status)
             if not status.db_size_quota and (due or is_unknown):
-                found = await cluster.metrics(member_id, timeout=_TIMEOUT)
-                metrics[member_id] = found or metrics.get(member_id)
-        seen = self.observation = Observation(
+                response = await cluster.metrics(member_id, timeout=_TIMEOUT)
+                metrics[member_id] = response or metrics.get(member_id)
+        observation = self.observation = Observation(
             members=cluster.members, statuses=statuses, metrics=metrics
         )
-        self.sizes = {member_id: member_sizes(target, seen, member_id) for member_id in answers}
-        silent = (str(each) for each in seen.voters if each.id not in self.voters)
-        # Of a member that is silent from the first sample on, nothing says that it only restarts.
+        self.sizes = {
+            member_id: member_sizes(target, observation, member_id) for member_id in answers
+        }
+        absent_voters = (str(each) for each in observation.voters if each.id not in self.voters)
+        # A member that is absent at the first sample counts as down at once: nothing suggests a restart.
         since = -math.inf if self._samples == 1 else now
-        self._silent_since = {name: self._silent_since.get(name, since) for name in silent}
+        self._silent_since = {name: self._silent_since.get(name, since) for name in absent_voters}
         voters = [member_id for member_id, status in answers.items() if not status.is_learner]
         if not voters:
             faults = (each for each in statuses.values() if isinstance(each, EtcdError))
             raise next(faults, MemberUnreachable("no voter answers"))
-        self.alarms = frozenset(alarm.kind for alarm in seen.alarms)
+        self.alarms = frozenset(alarm.kind for alarm in observation.alarms)
         if self._fullest not in voters:
             # A follower with a slow disk would show the growth late.
             self._fullest = answers[voters[0]].leader
         # A member without a leader is cut off, and its figures stand still.
-        self._fullest = max(voters, key=lambda i: (answers[i].leader != 0, self._share(i)))
+        self._fullest = max(voters, key=lambda i: (answers[i].leader != 0, self._fullness(i)))
         return answers[self._fullest]
 
     def _may_have_new_quota(self, member_id: int, status: MemberStatus) -> bool:
@@ -177,7 +192,8 @@ class Sampler:
             return False
         return may_have_restarted(self.observation.status(member_id), status)
 
-    def _share(self, member_id: int) -> float:
+    def _fullness(self, member_id: int) -> float:
+        """Return the share of its quota that a member uses, with a bonus for the one that is followed."""
         sizes = self.sizes[member_id]
         bonus = _FULLER if member_id == self._fullest else 1.0
         return bonus * sizes.db_size_in_use / (sizes.quota or 2**63)

@@ -1,4 +1,7 @@
-"""Keeps quota protection running for one cluster, without Kubernetes, and compacts it regularly if asked."""
+"""Runs quota protection for one cluster without Kubernetes, for `etcdmaint protect`.
+
+Next to the protector's loop, it warns of floods of new objects, and can compact regularly.
+"""
 
 from __future__ import annotations
 
@@ -28,10 +31,11 @@ _SCRAPE = 30.0
 
 
 class ProtectionService:
-    """Runs until `deps.stop` is set. An etcd that is away is waited for.
+    """Keeps the connection and the loops for one cluster, until `deps.stop` is set.
 
-    `interval`: seconds between two regular compactions, 0 for none.
-    `metrics`: the members' latest /metrics, if their logs are estimated for a volume of a stated size.
+    An etcd that does not answer is waited for. `interval` is the seconds between two regular compactions, or 0
+    for none. `metrics` has the members' latest /metrics if a volume size is stated: they show the size of the
+    raft logs.
     """
 
     def __init__(
@@ -62,7 +66,7 @@ class ProtectionService:
         return self._connection.cluster if self._connection.connected else None
 
     async def run(self) -> None:
-        """Take step after step. A rescue that is asked to stop ends after its member."""
+        """Repeat the protector's step until stopped. A rescue first finishes its present member."""
         async with self._connection, asyncio.TaskGroup() as group:
             compacting = group.create_task(self._compactors.run())
             watching = group.create_task(self._watch_for_floods())
@@ -74,7 +78,7 @@ class ProtectionService:
             scraping.cancel()
 
     async def _scrape(self) -> None:
-        """Read /metrics beside the protector's steps, so that a slow page delays no rescue."""
+        """Read /metrics in a task of its own, so that a slow response delays no rescue."""
         while True:
             await self._deps.clock.sleep(_SCRAPE if self.metrics else _RETRY)
             with contextlib.suppress(EtcdmaintError):
@@ -85,6 +89,7 @@ class ProtectionService:
                     }
 
     async def _watch_for_floods(self) -> None:
+        """Poll for a flood of new objects, and log a warning when one begins."""
         while True:
             await self._deps.clock.sleep(min(self.watch.pause, self.protector.pause))
             was_flooded = self.watch.flood is not None
@@ -99,13 +104,14 @@ class ProtectionService:
                 self._deps.recorder.event(Severity.WARNING, flooded.reason, flooded.message)
 
     async def _step(self) -> float:
+        """Connect, take one step of the protector, and return the seconds until the next."""
         now = self._deps.clock.monotonic()
         try:
             target = await self._deps.environment.look()
             cluster = await self._connection.connect(target)
             # A member that was away is dialled again only by a refresh.
-            silent = len(self.protector.sampler.sizes) < len(cluster.members)
-            interval = _RETRY if silent else _REFRESH
+            is_member_missing = len(self.protector.sampler.sizes) < len(cluster.members)
+            interval = _RETRY if is_member_missing else _REFRESH
             due = now - self._refreshed_at >= interval and not self.protector.urgent
             if due or not self.protector.sampler.sizes:
                 await cluster.refresh()

@@ -1,5 +1,5 @@
-"""Compacts history before it fills etcd.
+"""Compacts history before it fills etcd, ahead of the regular compactor.
 
-- When, and how far? `decision`, from the samples in `growth` and the metrics in `backend`.
-- What observes and acts? `prevention`. It holds a round of the `election`.
+Begin with `prevention`, which samples and acts. `decision` says when to compact and how far, from the rates in
+`growth` and the metrics in `backend`. `election` sends the compaction.
 """

@@ -1,6 +1,6 @@
-"""Follows what Status does not tell of the members' backends: compactions, snapshots and the bytes written.
+"""Reads from /metrics what Status does not show: compactions, snapshots and the bytes written.
 
-All of it comes from /metrics. Where that page cannot be read, the planner has only its own measurements.
+`Prevention` uses that to time its compactions. Where /metrics cannot be read, it has only its own measurements.
 """
 
 from __future__ import annotations
@@ -23,10 +23,11 @@ _TIMEOUT = 1.0
 _INTERVAL = 1.0
 _RETRY = 10.0
 _LONGEST_RATE_SPAN = 60.0
-# While steps follow each other, a page is read at least twice in this time.
+# While steps follow each other, /metrics is read at least twice in this time.
 _JUST_WRITTEN = 5.0
 # The last compaction counts however old it is.
-_REMEMBERED_COMPACTIONS, _REMEMBERED_SECONDS = 6, 900.0
+_REMEMBERED_COMPACTIONS = 6
+_REMEMBERED_SECONDS = 900.0
 _SMALLEST_REVISION = 100  # bytes of the file
 
 
@@ -54,7 +55,7 @@ class Backends:
 
     @property
     def sees_snapshots(self) -> bool:
-        """Whether the pages that were read would show every snapshot."""
+        """Whether the metrics that were read would show every snapshot."""
         return self.visible and not any(page.misses_calls for _, page in self._readings.values())
 
     @property
@@ -72,18 +73,24 @@ class Backends:
         return self._readings[member_id][1] if member_id in self._readings else None
 
     def backup(self, member_id: int) -> BackupState:
-        """Return whether a backup is read from a member. All members commit what clients write."""
+        """Return whether a backup is being read from a member: yes, no or unknown.
+
+        All members commit what clients write, so a recent put on any of them counts as a commit of this one.
+        """
         is_written = self._clock.monotonic() - self._written_after <= _JUST_WRITTEN
         return backup_of(self.metrics(member_id), after_commit=is_written)
 
     def backup_among(self, member_ids: Iterable[int]) -> BackupState:
-        """Return the answer of those whose page was ever read, since k3s shows each only on its own host."""
+        """Return whether a backup is being read from any of these members.
+
+        Members whose /metrics was never read are left out, because k3s serves it only on each member's host.
+        """
         return backup_of_any(map(self.backup, self._ever_read.intersection(member_ids)))
 
     def may_be_read(self, member_id: int) -> bool:
-        """Whether a member's page would leave a backup open even if it had just committed."""
-        page = self.metrics(member_id)
-        return page is not None and backup_of(page, after_commit=True) is not BackupState.NO
+        """Whether a member's metrics would not rule out a backup, even if it had just committed."""
+        metrics = self.metrics(member_id)
+        return metrics is not None and backup_of(metrics, after_commit=True) is not BackupState.NO
 
     def reads_snapshot(self, member_id: int) -> bool:
         """Whether a client or another member was reading a snapshot from this one."""
@@ -94,15 +101,25 @@ class Backends:
         return self._copying[member_id] > 0
 
     def compaction_seconds(self, status: MemberStatus, keys: int) -> float:
-        """Return how long the next compaction may take: as the slowest of the last, or by what it walks."""
-        metrics, history = self.metrics(status.header.member_id), 0
+        """Estimate the seconds of the next compaction.
+
+        That is the slowest of the recent ones, or the time to walk all keys and revisions if that is longer.
+        """
+        metrics = self.metrics(status.header.member_id)
+        history = 0
         if metrics and metrics.compacted_revision is not None:
             revisions = status.header.revision - metrics.compacted_revision
             history = min(revisions, status.db_size_in_use // _SMALLEST_REVISION)
-        each = IDLE_SECONDS_PER_REVISION if self._timed else BUSY_SECONDS_PER_REVISION
+        # Assume a busy machine until one of our own compactions has been timed.
+        seconds_per_revision = (
+            IDLE_SECONDS_PER_REVISION if self._timed else BUSY_SECONDS_PER_REVISION
+        )
         since = min(self._clock.monotonic() - _REMEMBERED_SECONDS, self._latest_at)
         return max(
-            [(keys + history) * each, *(took for at, took in self._durations if at >= since)]
+            [
+                (keys + history) * seconds_per_revision,
+                *(took for at, took in self._durations if at >= since),
+            ]
         )
 
     def note_compaction(self, seconds: float) -> None:
@@ -115,29 +132,32 @@ class Backends:
         self._durations.append((self._latest_at, seconds))
 
     async def read(self, cluster: ClusterClient, member_ids: Iterable[int]) -> None:
-        """Read these members, each at most once a second. It takes a second at most, and never raises."""
+        """Read these members' /metrics, each at most once a second. Takes a second at most; never raises."""
         now = self._clock.monotonic()
         due = [each for each in member_ids if now >= self._due.get(each, -math.inf)]
-        pages = await asyncio.gather(*(cluster.metrics(each, timeout=_TIMEOUT) for each in due))
+        responses = await asyncio.gather(*(cluster.metrics(each, timeout=_TIMEOUT) for each in due))
         now = self._clock.monotonic()
-        for member_id, metrics in zip(due, pages, strict=True):
+        for member_id, metrics in zip(due, responses, strict=True):
             self._due[member_id] = now + (_INTERVAL if metrics else _RETRY)
-            then, before = self._readings.pop(member_id, (-math.inf, MemberMetrics()))
+            previous_at, before = self._readings.pop(member_id, (-math.inf, MemberMetrics()))
             if metrics is None:
                 self.write_rate = self.write_rate if self._readings else None
                 continue
             self._readings[member_id] = now, metrics
             self._ever_read.add(member_id)
+            # A restart has reset the counters.
             if before.process_start != metrics.process_start:
-                then, before = -math.inf, MemberMetrics()
-            self._compare(before, metrics, now - then)
+                previous_at = -math.inf
+                before = MemberMetrics()
+            self._compare(before, metrics, now - previous_at)
             if metrics.puts != before.puts:
-                self._written_after = max(self._written_after, then)
+                self._written_after = max(self._written_after, previous_at)
             self._copying[member_id] -= 1
             if metrics.is_compacting or before.compactions not in (None, metrics.compactions):
                 self._copying[member_id] = 2  # etcd counts a compaction before its last commit
 
     def _compare(self, before: MemberMetrics, after: MemberMetrics, seconds: float) -> None:
+        """Derive the write rate, and the duration of any compactions, from two readings of a member."""
         if (compactions := (after.compactions or 0) - (before.compactions or 0)) > 0:
             took = (after.compaction_seconds or 0) - (before.compaction_seconds or 0)
             self._remember(took / compactions)

@@ -1,4 +1,9 @@
-"""The one decision about an early compaction: a revision, or the reason for holding back. Pure."""
+"""Decides whether to compact early, and to which revision. Pure; `Prevention` calls `decide`.
+
+A compaction copies the live values of each page that it changes, and these copies must fit into the quota. So
+it may reach its goal in several *steps*. A *bulk deletion* is one revision that has deleted many keys, which no
+step can divide.
+"""
 
 from __future__ import annotations
 
@@ -30,25 +35,32 @@ class SkipReason(StrEnum):
 
 @dataclass(frozen=True, slots=True)
 class CompactionInputs:
-    """One cluster. No default holds a compaction back, so what is costly to know can be added later."""
+    """What the decision needs to know of one cluster.
+
+    No default prevents a compaction, so the caller can add what is costly to read only when it matters.
+    """
 
     retention: Retention
     compacted: int = 1
+    """The revision to which history is compacted."""
     key_version: int = 0
     key_revision: int = 0
-    """When compact_rev_key was last written. It has `announced` a compaction to a revision."""
+    """The revision at which the election's key, compact_rev_key, was last written."""
     announced: int = 0
+    """The revision to which that key announces a compaction."""
     is_stepping: bool = False
     """Whether the last early compaction was one step of several."""
     snapshots_seen: bool = True
+    """Whether /metrics rules out that a snapshot is being read."""
     has_freed: bool = True
-    """Whether the last early compaction has just freed pages, which it could not beside a snapshot."""
+    """Whether the last early compaction has just freed pages, which it could not during a snapshot."""
     snapshot_wait: float = 0.0
     """While a snapshot is read: the seconds until the writes fill etcd."""
     values: ValueSizes = ValueSizes()  # noqa: RUF009  # frozen
     per_revision: float = 1.0
+    """How many keys one revision changes, on average."""
     bulk_after: int = 0
-    """The revision after this one was counted, and has deleted too many keys for a step."""
+    """The revision after this one is a bulk deletion that did not fit into a step; 0 if none is known."""
     gains_little: bool = False
     """Whether new objects fill etcd, so that a compaction copies more than it frees."""
 
@@ -69,6 +81,7 @@ def decide(growth: Growth, seen: CompactionInputs) -> CompactionStep | SkipReaso
         return SkipReason.OTHERS_TURN
     if (goal := growth.plan(seen.retention, seen.compacted)) is None:
         return SkipReason.TOO_YOUNG
+    # Wait for the snapshot to end, as long as there is time for two compactions.
     if seen.snapshot_wait > 2 * growth.lead:
         return SkipReason.SNAPSHOT
     if seen.compacted == seen.bulk_after and not may_pass_bulk_deletion(growth, seen, 1, ANY_BULK):
@@ -90,21 +103,28 @@ def step_size(
 ) -> int:
     """Return how many of the `wanted` revisions to compact at once, so that the copies fit into `free`."""
     backlog = Backlog(wanted, wanted, seen.per_revision, bulk)
-    # A snapshot can begin at any moment, so a step that fits beside one comes first.
-    careful = _fitting(seen, 0.5 * free, replace(backlog, snapshot=True))
+    # A snapshot can begin at any moment, so prefer a step that would fit even during one.
+    safe_size = _fitting(seen, 0.5 * free, replace(backlog, snapshot=True))
     is_urgent = growth.time_left < 3 * growth.lead
-    # Where a snapshot is not ruled out, a step that fits beside one shows whether pages are freed.
-    is_trial = careful and not (seen.snapshots_seen or seen.has_freed or is_urgent)
-    if seen.gains_little or is_trial:
-        return careful
-    plain, pressing = _fitting(seen, 0.9 * free, backlog), growth.is_pressing(seen.retention)
-    enough = min(wanted, max(1, math.ceil(2 * growth.revision_rate * growth.lead)))
-    if pressing and (is_urgent or plain < enough):
+    # Where a snapshot is not ruled out, such a step shows whether pages are freed.
+    tests_for_snapshot = safe_size and not (seen.snapshots_seen or seen.has_freed or is_urgent)
+    if seen.gains_little or tests_for_snapshot:
+        return safe_size
+    plain_size = _fitting(seen, 0.9 * free, backlog)
+    pressing = growth.is_pressing(seen.retention)
+    # To catch up, a step drops twice the revisions that are written during it: 1,000 for 50 a second and 10 s.
+    needed_size = min(wanted, max(1, math.ceil(2 * growth.revision_rate * growth.lead)))
+    if pressing and (is_urgent or plain_size < needed_size):
         return wanted  # No step keeps up with the writes, so the whole is the safer choice.
-    return careful if careful >= enough or not (seen.snapshots_seen or pressing) else plain
+    return (
+        safe_size
+        if safe_size >= needed_size or not (seen.snapshots_seen or pressing)
+        else plain_size
+    )
 
 
 def _fitting(seen: CompactionInputs, free: float, backlog: Backlog) -> int:
+    """Return how many revisions of the backlog can be compacted with `free` bytes for the copies."""
     return decide_room(CompactionRoom(free=free, values=seen.values), backlog).revisions
 
 

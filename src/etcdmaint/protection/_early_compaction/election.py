@@ -1,6 +1,7 @@
-"""Compacts ahead of time, as one more round of the compact_rev_key election.
+"""Sends an early compaction, as an extra round of the election that API servers use.
 
-API servers learn from that key what is gone, and its compare-and-swap lets several copies run.
+Compactors compete by a compare-and-swap on the key compact_rev_key, and the winner of a *round* compacts. So
+several replicas can run at once, and the API servers learn from the key which history is gone.
 """
 
 from __future__ import annotations
@@ -36,7 +37,7 @@ from etcdmaint.moved import moved_names, with_moved_methods
 __getattr__ = moved_names(__name__)
 
 COMPARISON = 1.0
-"""Seconds. A member that is being defragmented is silent, and must not delay the round."""
+"""Seconds to compare the members' data. One that is being defragmented must not delay the round."""
 # Seconds.
 RETRY = 10.0
 _RIGHTS_INTERVAL = 600.0
@@ -44,7 +45,7 @@ _RIGHTS_INTERVAL = 600.0
 
 @with_moved_methods
 class EarlyCompactor:
-    """Compacts one cluster, and keeps checks that load it from being repeated at every sample."""
+    """Compacts one cluster early, and limits how often the costly checks before that are repeated."""
 
     def __init__(self, clock: Clock, timeout: float) -> None:
         self._clock = clock
@@ -60,8 +61,9 @@ class EarlyCompactor:
         try:
             never = Compare.mod_revision(KEY, -1)
             await member.txn([never], [DeleteOp(KEY)], timeout=self._timeout)
-            # A probe makes writes wait for any long read, and root needs none. Older releases let others
-            # compact too. They count each refused question as a fault of their own, so it is asked once.
+            # A test compaction makes writes wait for any long read, and root needs no test. Older etcd
+            # releases let other users compact too. They count each refused `is_root` as a fault of their
+            # own, so it is not asked again after a refusal.
             self._is_root = self._is_root and await is_root(member, self._timeout)
             if not self._is_root:
                 with contextlib.suppress(RevisionCompacted):
@@ -80,9 +82,10 @@ class EarlyCompactor:
         silent: Collection[int],
         key_version: int,
     ) -> bool:
-        """Start a compaction to this revision; False if compact_rev_key no longer has this version.
+        """Start a compaction to this revision. Return False if compact_rev_key has another version now.
 
-        Raises EtcdError and MembersDiffer. A refusal is raised again for ten seconds, without asking etcd.
+        It first compares the data of all members except the `silent` ones, which do not answer. Raises
+        EtcdError and MembersDiffer. A refusal is raised again for ten seconds, without asking etcd.
         """
         now = self._clock.monotonic()
         if self._refusal is not None and now < self._retry_at:
@@ -92,7 +95,8 @@ class EarlyCompactor:
             await require_same_data(cluster, timeout=COMPARISON, skip=silent, thorough=thorough)
             won = await run_early_round(member, revision, key_version, thorough, self._timeout)
         except (MembersDiffer, PermissionDenied) as error:
-            self._refusal, self._retry_at = error, self._clock.monotonic() + RETRY
+            self._refusal = error
+            self._retry_at = self._clock.monotonic() + RETRY
             raise
         if won and thorough:
             self._compared_at = now
@@ -102,7 +106,10 @@ class EarlyCompactor:
 async def run_early_round(
     member: MemberClient, revision: int, key_version: int, check_right: bool, timeout: float
 ) -> bool:
-    """Return whether the round was won. A winner without the right to compact keeps the others from it."""
+    """Run one round of the election, compact if it is won, and return whether it was.
+
+    `check_right` first tests the right to compact: a winner without it would only block the others.
+    """
     key, head = await read_key(member, timeout=timeout)
     if revision > head or key_version != (key.version if key else 0):
         return False
@@ -115,7 +122,7 @@ async def run_early_round(
     if check_right:
         with contextlib.suppress(RevisionCompacted):
             await member.compact(ALWAYS_COMPACTED, timeout=timeout)
-    held = await run_round(member, State(key_version, revision), timeout=timeout)
-    if held.error is not None:
-        raise held.error
-    return held.result in (Result.WON, Result.RAW)
+    outcome = await run_round(member, State(key_version, revision), timeout=timeout)
+    if outcome.error is not None:
+        raise outcome.error
+    return outcome.result in (Result.WON, Result.RAW)

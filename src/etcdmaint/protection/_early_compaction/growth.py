@@ -1,4 +1,6 @@
-"""Decides from samples of a cluster when to compact early, how far, and when to sample again. Pure.
+"""Measures how fast etcd grows, and plans when to compact early, how far, and when to sample. Pure.
+
+`Prevention` adds the samples. A *cut* is the sample up to whose revision history is to be dropped.
 
 A compaction walks the old live keys first, so it frees its pages at its end, and the next one cannot begin
 before. History therefore peaks at the rate of growth times the history kept and the time of two compactions.
@@ -22,32 +24,35 @@ _SLOWDOWN = 1.5
 _WINDOW = 15.0
 _SHORTEST_PAUSE = 0.5
 _SAMPLES_TO_QUOTA = 20
-_MOST_SAMPLES = 192
+_MAX_SAMPLES = 192
 # A regular compactor keeps two intervals of history at most. After a restart, it wins within three.
 _REGULAR_INTERVALS = 3
 # Shares of the quota: how far below its threshold a compaction aims, and the least that is worth one.
 _RELIEF = 0.08
-_LEAST_GAIN = 0.01
+_MIN_GAIN = 0.01
 
 
 @dataclass(frozen=True, slots=True)
 class Retention:
-    """Seconds: the least history to keep, the same if that does not fit, and the regular interval."""
+    """How much history early compaction keeps, in seconds.
+
+    It keeps at least `keep`, or `keep_when_critical` if that much does not fit into the quota.
+    """
 
     keep: float
     keep_when_critical: float
     regular: float = 0.0
-    """0 where no regular compactor is known to run."""
+    """The regular compactor's interval; 0 where no regular compactor is known to run."""
 
     @property
     def interval(self) -> float:
-        """That of the regular compactor, or else kube-apiserver's default."""
+        """The regular compactor's interval, or else kube-apiserver's default."""
         return self.regular or 300.0
 
 
 @dataclass(frozen=True, slots=True)
 class GrowthSample:
-    """At `at` the store had reached `revision`. `written`: an estimate of the bytes added since the first."""
+    """At the time `at`, etcd had reached `revision`, and about `written` bytes since the first sample."""
 
     at: float
     revision: int
@@ -59,8 +64,8 @@ class Growth:
     """The recent past of one cluster, as its fullest member reports it.
 
     `rate` is in bytes a second, and `written` is its sum since the first sample. The caller sets
-    `compaction_seconds`, and the `new_share` of the writes that stays live. `scattered` are the free bytes
-    that the writes cannot use.
+    `compaction_seconds`, and the `new_share` of the writes that stays live. `scattered` are the
+    fragmented free bytes, which the writes cannot use.
     """
 
     def __init__(self) -> None:
@@ -83,13 +88,16 @@ class Growth:
         obscured: bool = False,
         write_rate: float | None = None,
     ) -> None:
-        """Take in an answer that had arrived by `at`.
+        """Add a member's status that had arrived by `at`, and update the rates.
 
         `obscured`: a compaction or a snapshot has changed the bytes in use, so they do not show the growth.
         It is then taken from `write_rate` (bytes a second), or else from the number of revisions.
         """
-        last, seconds = self._last, max(at - self._at, 0.001)
-        self._last, self._at, self._quota = status, at, quota or 0
+        last = self._last
+        seconds = max(at - self._at, 0.001)
+        self._last = status
+        self._at = at
+        self._quota = quota or 0
         self._is_first = last is None
         revision = status.header.revision
         if last is not None and last.header.member_id == status.header.member_id:
@@ -97,20 +105,22 @@ class Growth:
                 self._samples.clear()  # restored from a snapshot
             revisions = max(0, revision - last.header.revision)
             grown: float = status.db_size_in_use - last.db_size_in_use
-            self._note_free_pages(status, grew=status.db_size > last.db_size and grown >= 0)
+            self._update_used(status, grew=status.db_size > last.db_size and grown >= 0)
             if not revisions:
                 grown = 0
             elif obscured and write_rate is not None:
                 grown = write_rate * seconds
             elif (obscured or grown < 0) and self.revision_rate:
+                # Assume the recent number of bytes for each revision.
                 grown = revisions * self.rate / self.revision_rate
             self.written += max(0, grown)
             # Under NOSPACE the writers only wait, and go on at the same rate afterwards.
             if not (status.errors and last.errors):
                 self._average(max(0, grown) / seconds, revisions / seconds, seconds)
         else:
+            # The first sample of this member. Another member's sizes cannot be compared with it.
             self.scattered = 0
-            self._note_free_pages(status, grew=False)
+            self._update_used(status, grew=False)
             self.written += self.rate * seconds
             self._samples = [each for each in self._samples if each.revision <= revision]
         if not self._samples or revision > self._samples[-1].revision:
@@ -123,8 +133,11 @@ class Growth:
         self.rate += (rate - self.rate) * weight
         self.revision_rate += (revision_rate - self.revision_rate) * weight
 
-    def _note_free_pages(self, status: MemberStatus, *, grew: bool) -> None:
-        """Count as used the free pages beside which the file grows: they are too scattered for the writes."""
+    def _update_used(self, status: MemberStatus, *, grew: bool) -> None:
+        """Update the used bytes. Free pages count as used if the file grows in spite of them.
+
+        They are then too fragmented for the writes.
+        """
         free = max(0, status.db_size - status.db_size_in_use)
         if grew and self._free_while_growing is not None:
             # One sample may span a compaction, which freed its pages after the file had grown.
@@ -144,11 +157,11 @@ class Growth:
         return self.time_left_at(self.rate)
 
     def time_left_at(self, rate: float) -> float:
-        """As `time_left`, at so many bytes a second."""
+        """Return the seconds until the quota is reached at `rate` bytes a second."""
         return seconds_until_full(self._quota - self._used, history_rate=rate if self._quota else 0)
 
     def pause(self, longest: float) -> float:
-        """Seconds until the next sample."""
+        """Return the seconds until the next sample: a twentieth of the time until a compaction must begin."""
         if self._is_first and 2 * self._used > self._quota > 0:
             return min(longest, _REACTION)  # the rate is not known yet
         return min(longest, max(_SHORTEST_PAUSE, (self.time_left - self.lead) / _SAMPLES_TO_QUOTA))
@@ -160,7 +173,7 @@ class Growth:
     @property
     def is_due(self) -> bool:
         """Whether etcd is nearly full by the end of a compaction that begins now."""
-        return bool(self._quota) and self._after(1) > NEARLY_FULL * self._quota
+        return bool(self._quota) and self._used_after(1) > NEARLY_FULL * self._quota
 
     def is_near(self, retention: Retention) -> bool:
         """Whether etcd may be full before the regular compactor has had another round."""
@@ -168,16 +181,16 @@ class Growth:
 
     def is_pressing(self, retention: Retention) -> bool:
         """Whether there is no time for a compaction that frees too little, and another one after it."""
-        return self.is_near(retention) and self._after(2) > HEADROOM_LIMIT * self._quota
+        return self.is_near(retention) and self._used_after(2) > HEADROOM_LIMIT * self._quota
 
     @property
     def free(self) -> float:
-        """The bytes that the writes have left by the end of a compaction that begins now."""
-        return self._quota - self._after(1)
+        """The bytes of the quota that are still free by the end of a compaction that begins now."""
+        return self._quota - self._used_after(1)
 
     def has_grown_since(self, revision: int) -> bool:
-        """Whether enough was written behind a revision to be worth a compaction."""
-        return self.written_since(revision) >= _LEAST_GAIN * self._quota
+        """Whether enough was written since a revision to be worth a compaction."""
+        return self.written_since(revision) >= _MIN_GAIN * self._quota
 
     @property
     def copy_room(self) -> float:
@@ -186,13 +199,13 @@ class Growth:
         return max(float(HEADROOM_LIMIT) * self._quota - self._used, free / 2)
 
     def is_crowded(self, compacted: int, share: float = 1.0) -> bool:
-        """Whether this share of the writes behind a revision is more than a compaction may copy."""
+        """Whether this share of the writes since `compacted` is more than a compaction may copy."""
         if not (self._quota and self._samples):
             return False
         return share * self.written_since(compacted) > self.copy_room
 
     def written_since(self, revision: int) -> float:
-        """Return the bytes written behind a revision, as far as the samples go back."""
+        """Return the bytes written since a revision, as far as the samples go back."""
         return self.written - self._written_at(revision)
 
     def leaves_the_round(self, retention: Retention, key_revision: int) -> bool:
@@ -205,12 +218,13 @@ class Growth:
         return not (waited or self.is_near(retention))
 
     def plan(self, retention: Retention, compacted: int) -> GrowthSample | None:
-        """Return the sample up to which to compact now, if history is `compacted` so far; else None."""
+        """Return the cut to compact to now, or None. `compacted` is the revision compacted so far."""
         if not self.is_due:
             return None
         compacted = max(compacted, 1)  # the empty store: a compaction to it cannot be seen
         keep = retention.keep
         if not self.is_near(retention):
+            # There is time, so drop only what a regular compactor would have dropped by now.
             keep = max(keep, _REGULAR_INTERVALS * retention.interval)
         cut = self._cut(float(NEARLY_FULL), keep, compacted, retention)
         if self._is_critical(retention, compacted, cut):
@@ -224,7 +238,7 @@ class Growth:
         """Return the bytes written between a revision and a sample, as far as the samples go back."""
         return cut.written - self._written_at(compacted)
 
-    def _after(self, compactions: int) -> float:
+    def _used_after(self, compactions: int) -> float:
         """Return the bytes used after the time of so many compactions, if these free nothing."""
         return self._used + compactions * self.lead * self.rate
 
@@ -232,54 +246,70 @@ class Growth:
         """Whether the normal history does not fit, and the next chance to keep less would come too late."""
         if not self._samples or not self.is_near(retention):
             return False
-        gone = self._written_at(compacted)
-        for_history = self._quota - self._used + self.written - gone
+        written_at_compacted = self._written_at(compacted)
+        room_for_history = self._quota - self._used + self.written - written_at_compacted
         # New objects that lie between the history are copied when it goes. So waiting for it costs more room.
-        copied = min(self.new_share, 1 - self.new_share)
+        copied_share = min(self.new_share, 1 - self.new_share)
         if retention.keep + 2 * self.lead <= seconds_that_fit(
-            HEADROOM_LIMIT * for_history, (1 + 2 * copied) * self.rate
+            HEADROOM_LIMIT * room_for_history, (1 + 2 * copied_share) * self.rate
         ):
             return False
-        peak = self._after(1) + copied * (self.written - gone)
+        peak = self._used_after(1) + copied_share * (self.written - written_at_compacted)
         if cut is not None:
-            peak = max(peak, self._after(2) - (1 - self.new_share) * (cut.written - gone))
+            peak = max(
+                peak,
+                self._used_after(2) - (1 - self.new_share) * (cut.written - written_at_compacted),
+            )
         return peak > HEADROOM_LIMIT * self._quota
 
     def _cut(
         self, threshold: float, keep: float, compacted: int, retention: Retention
     ) -> GrowthSample | None:
-        """The oldest sample that gets well below a share of the quota, else the newest that leaves `keep`."""
+        """Return the oldest cut that brings etcd well below `threshold`, a share of the quota.
+
+        If there is none, take the newest. A cut leaves at least `keep` seconds of history. Return None if no
+        sample is that old, or the cut frees too little.
+        """
         allowed = [s for s in self._samples if s.revision > compacted and self._at - s.at >= keep]
         if not allowed:
             return None
         # How much is older than the samples shows only when it is gone.
-        unknown = compacted < self._samples[0].revision
-        if unknown and not self.is_near(retention):
+        has_unsampled_history = compacted < self._samples[0].revision
+        if has_unsampled_history and not self.is_near(retention):
             return allowed[0]
         # The next compaction can begin when this one has ended, and takes as long. The first may take longer
         # than was estimated.
-        relief = max((1 + unknown) * _RELIEF * self._quota, self.lead * self.rate)
-        excess = self._after(1) + relief - threshold * self._quota
-        gone = self._written_at(compacted)
-        cut = next((each for each in allowed if each.written - gone >= excess), allowed[-1])
-        return cut if unknown or cut.written - gone >= _LEAST_GAIN * self._quota else None
+        relief = max((1 + has_unsampled_history) * _RELIEF * self._quota, self.lead * self.rate)
+        excess = self._used_after(1) + relief - threshold * self._quota
+        written_at_compacted = self._written_at(compacted)
+        cut = next(
+            (each for each in allowed if each.written - written_at_compacted >= excess), allowed[-1]
+        )
+        return (
+            cut
+            if has_unsampled_history
+            or cut.written - written_at_compacted >= _MIN_GAIN * self._quota
+            else None
+        )
 
     def _is_better_soon(self, cut: GrowthSample, keep: float) -> bool:
         """Whether the next sample frees much more, and is old enough before a compaction to this one ends.
 
         That is so when a burst has begun between two samples that are far apart.
         """
-        after = next((each for each in self._samples if each.at > cut.at), cut)
-        wait = after.at + keep - self._at
-        worth = after.written - cut.written > self.rate * (wait + self.compaction_seconds / 2)
+        next_sample = next((each for each in self._samples if each.at > cut.at), cut)
+        wait = next_sample.at + keep - self._at
+        is_worth_waiting = next_sample.written - cut.written > self.rate * (
+            wait + self.compaction_seconds / 2
+        )
         in_time = self.time_left > wait + self.lead
-        return worth and in_time and 0 < wait < self.compaction_seconds
+        return is_worth_waiting and in_time and 0 < wait < self.compaction_seconds
 
     def _regular_cut(self, retention: Retention, compacted: int) -> GrowthSample | None:
-        """The sample to which the regular compactor would compact.
+        """Return the cut to which the regular compactor would compact, or None.
 
-        Each early round costs it its own, so doing its work too lets the rounds end. Where none is known to
-        run, that is done only if it leaves one the time to win again.
+        Each early round makes the regular compactor skip its own, so doing its work too lets the early rounds
+        end. Where none is known to run, that is done only if it leaves one the time to win again.
         """
         age = max(retention.keep, retention.interval)
         cut = _latest(*(each for each in self._samples if self._at - each.at >= age))
@@ -300,9 +330,10 @@ class Growth:
         return before.written
 
     def _thin_out(self) -> None:
-        """Drop the sample whose neighbours are closest for their age."""
-        samples, now = self._samples, self._at + 1
-        if len(samples) > _MOST_SAMPLES:
+        """With too many samples, drop the one whose neighbours are closest together for their age."""
+        samples = self._samples
+        now = self._at + 1
+        if len(samples) > _MAX_SAMPLES:
             gaps = [
                 (b.at - a.at) / (now - b.at) for a, b in zip(samples, samples[2:], strict=False)
             ]

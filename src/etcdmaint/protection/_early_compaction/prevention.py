@@ -1,6 +1,10 @@
 """Keeps one cluster below its quota: samples it, and starts one early compaction at a time.
 
-This module observes and acts, and `decision` decides. Sampling goes on while a compaction runs.
+The protector calls `Prevention.sample` and then `compact` in each iteration. This module observes and acts, and
+`decision` decides. Sampling goes on while a compaction runs.
+
+A compaction needs room in the quota itself, because it copies the live values of each page that it changes. So
+a large one is taken in *steps*. While a snapshot is read from a member, that member frees no pages.
 """
 
 from __future__ import annotations
@@ -54,7 +58,7 @@ from etcdmaint.target import Target
 _URGENT_WITHIN = 300.0
 _LONGEST_PAUSE = 2.0  # between two samples while a compaction runs
 _LONGEST_UNSEEN_SNAPSHOT = 600.0
-_SHARE_KEEPS = 15.0
+_NEW_SHARE_MAX_AGE = 15.0
 # With this share of new objects among the writes, a compaction copies more than twice what it frees.
 _MOSTLY_NEW = 2 / 3
 
@@ -69,22 +73,27 @@ class Prevention:
         self.compactor = EarlyCompactor(deps.clock, deps.timing.rpc_timeout)
         self.contents = Contents(deps.clock)
         self.held_for_disk_at = -math.inf
-        """When an early compaction was last left out, since a member's disk could not bear its log."""
+        """When an early compaction was last skipped, because a member's disk had no room for its raft log."""
         self._deps = deps
         self._clock = deps.clock
         self._timeout = deps.timing.rpc_timeout
         self._sampler = sampler
         self._fuse = fuse or RaftLogGuard(deps.clock, sampler)
         self._backends = Backends(deps.clock)
+        # The ID of the fullest voter, its newest revision, and the revision after which a bulk deletion blocks
+        # the steps.
         self._followed = self._head = self._bulk_after = 0
         # When our last compaction began, and by how much the bytes in use exceeded `Growth.written` then.
-        self._began_at, self._baseline = -math.inf, 0.0
+        self._began_at = -math.inf
+        self._baseline = 0.0
+        # `is_behind` asks the caller to take the next compaction step without the usual pause.
         self._compacting = self.is_behind = False
         self._stepping_until = self._share_read_at = -math.inf
-        self._told: set[SkipReason] = set()
+        self._logged_reasons: set[SkipReason] = set()
         # The last sample of the contents, and the bytes of history when it was taken.
-        self._sampled, self._history = self.contents.latest, math.inf
-        # The last revision at which new objects were filling etcd.
+        self._sampled = self.contents.latest
+        self._history = math.inf
+        # The last revision at which new objects were filling etcd (a flood).
         self._flood_until = 0
         # The last compaction that is known to have ended, and on which voters.
         self._finished = 0, set[int]()
@@ -98,23 +107,26 @@ class Prevention:
     async def sample(
         self, cluster: ClusterClient, target: Target, *, everyone: bool = False
     ) -> MemberStatus:
-        """Sample the fullest voter, or `everyone`, and return that voter's status."""
-        held, self.is_behind = self._holds_pages(self._followed), False
+        """Sample the fullest voter, or `everyone`, update `growth`, and return that voter's status."""
+        holds_pages = self._holds_pages(self._followed)
+        self.is_behind = False
         status = await self._sampler.sample(
             cluster, target, urgent=self.urgent, everyone=everyone or self._compacting
         )
-        at, self._followed = self._clock.monotonic(), status.header.member_id
-        was_urgent, quota = self.urgent, self._sampler.sizes[self._followed].quota
+        at = self._clock.monotonic()
+        self._followed = status.header.member_id
+        was_urgent = self.urgent
+        quota = self._sampler.sizes[self._followed].quota
         # From half of the quota on, the copies of another client's compaction could pass for a burst.
         write_rate = None
-        if was_urgent or held or 2 * status.db_size_in_use > (quota or math.inf):
+        if was_urgent or holds_pages or 2 * status.db_size_in_use > (quota or math.inf):
             await self._backends.read(cluster, [self._followed])
             write_rate = self._backends.write_rate
         copying = write_rate is not None and self._backends.is_copying(self._followed)
-        # Beside a backup, the pages that each commit replaces stay in use, and would pass for a burst.
+        # During a backup, the pages that each commit replaces stay in use, and would pass for a burst.
         may_hold = write_rate is not None and self._backends.may_be_read(self._followed)
-        held = held or may_hold or self._holds_pages(self._followed)
-        obscured = self._compacting or copying or held
+        holds_pages = holds_pages or may_hold or self._holds_pages(self._followed)
+        obscured = self._compacting or copying or holds_pages
         self.growth.add(at, status, quota, obscured=obscured, write_rate=write_rate)
         if self.urgent and not was_urgent:
             await self._backends.read(cluster, [self._followed])
@@ -137,66 +149,72 @@ class Prevention:
 
         `before` is awaited while the history is still there.
         """
-        growth, member = self.growth, cluster.client(self._followed)
+        growth = self.growth
+        member = cluster.client(self._followed)
         if self.urgent and not self._backends.visible:
-            # The number of keys tells how early to begin.
+            # Without /metrics, only a sample gives the number of keys, and so a compaction's duration.
             await self._values_if_time(cluster, target)
         if self.urgent and growth.is_due:
             await self._read_new_share(member, target)
         elif not (growth.is_due or self.urgent):
-            self._told.clear()
-            growth.new_share, self._flood_until, self._bulk_after = 0.0, 0, 0
-        seen = await self._observe(cluster, target, retention)
-        if isinstance(step := decide(growth, seen), CompactionStep):
+            # The quota is far away again.
+            self._logged_reasons.clear()
+            growth.new_share = 0.0
+            self._flood_until = 0
+            self._bulk_after = 0
+        inputs = await self._observe(cluster, target, retention)
+        if isinstance(step := decide(growth, inputs), CompactionStep):
             await before()
-            if (confirmed := await self._confirm(cluster, target, seen)) is None:
+            if (confirmed := await self._confirm(cluster, target, inputs)) is None:
                 return None
             step = confirmed
         if isinstance(step, SkipReason):
-            return self._held_back(step)
-        revision, kept = step.revision, growth.age_of(step.revision)
-        if not await self._run(cluster, target, revision, seen.key_version):
-            return self._held_back(SkipReason.OVERTAKEN)
-        self._note_step(retention, complete=revision == step.goal.revision)
-        told = f"compacted early to revision {revision}, and kept {rough_duration(kept)} of history"
-        self._deps.recorder.event(Severity.NORMAL, "Compacted", told)
-        return kept
+            return self._log_skip(step)
+        revision = step.revision
+        kept_seconds = growth.age_of(step.revision)
+        if not await self._run(cluster, target, revision, inputs.key_version):
+            return self._log_skip(SkipReason.OVERTAKEN)
+        self._record_step(retention, complete=revision == step.goal.revision)
+        message = f"compacted early to revision {revision}, and kept {rough_duration(kept_seconds)} of history"
+        self._deps.recorder.event(Severity.NORMAL, "Compacted", message)
+        return kept_seconds
 
     async def _observe(
         self, cluster: ClusterClient, target: Target, retention: Retention
     ) -> CompactionInputs:
-        """Read what is cheapest first, and no more once something holds the compaction back."""
-        growth, member, seen = (
-            self.growth,
-            cluster.client(self._followed),
-            CompactionInputs(retention),
-        )
-        if isinstance(decide(growth, seen), CompactionStep):
-            seen = await self._with_election(member, seen)
-        if isinstance(decide(growth, seen), CompactionStep):
+        """Collect the inputs of the decision, the cheapest first. Stop once they rule a compaction out."""
+        growth = self.growth
+        member = cluster.client(self._followed)
+        inputs = CompactionInputs(retention)
+        if isinstance(decide(growth, inputs), CompactionStep):
+            inputs = await self._with_election(member, inputs)
+        if isinstance(decide(growth, inputs), CompactionStep):
             wait = await self._snapshot_wait(cluster)
             backup = self._backends.backup_among(self._sampler.sizes)
-            seen = replace(
-                seen,
+            inputs = replace(
+                inputs,
                 snapshot_wait=wait,
                 snapshots_seen=backup is BackupState.NO,
                 has_freed=self._has_just_freed_pages(),
             )
-        if isinstance(decide(growth, seen), CompactionStep):
+        if isinstance(decide(growth, inputs), CompactionStep):
             values = await self._values_if_time(cluster, target)
             keys = keys_per_revision(values.count, self._backends.puts, self._head)
-            seen = replace(seen, values=values, per_revision=keys, gains_little=self._gains_little)
-        return seen
+            inputs = replace(
+                inputs, values=values, per_revision=keys, gains_little=self._gains_little
+            )
+        return inputs
 
     async def _with_election(
-        self, member: MemberClient, seen: CompactionInputs
+        self, member: MemberClient, inputs: CompactionInputs
     ) -> CompactionInputs:
+        """Return the inputs with the compacted revision and the state of compact_rev_key."""
         key, head = await read_key(member, timeout=self._timeout)
         compacted = max(1, await read_compacted(member, timeout=self._timeout))
         if not compacted < self._flood_until <= head:
             self._flood_until = 0  # compacted, or restored from a snapshot
         return replace(
-            seen,
+            inputs,
             compacted=compacted,
             key_version=key.version if key else 0,
             key_revision=key.mod_revision if key else 0,
@@ -206,6 +224,7 @@ class Prevention:
         )
 
     async def _snapshot_wait(self, cluster: ClusterClient) -> float:
+        """Return the seconds until etcd is full if a snapshot keeps pages from being freed, else 0."""
         await self._backends.read(cluster, self._sampler.sizes)
         if not any(map(self._holds_pages, self._sampler.sizes)):
             return 0.0
@@ -214,14 +233,20 @@ class Prevention:
         return self.growth.time_left_at(rate or 0.0)
 
     async def _confirm(
-        self, cluster: ClusterClient, target: Target, seen: CompactionInputs
+        self, cluster: ClusterClient, target: Target, inputs: CompactionInputs
     ) -> CompactionStep | SkipReason | None:
-        """Let earlier compactions end, and decide again by a new sample. None if the fuse holds."""
-        growth, member, compacted = self.growth, cluster.client(self._followed), seen.compacted
+        """Wait for earlier compactions to end, and decide again by a new sample.
+
+        The step is shortened if it has a bulk deletion that does not fit. Return None if the raft log guard
+        puts protection on hold.
+        """
+        growth = self.growth
+        member = cluster.client(self._followed)
+        compacted = inputs.compacted
         if not await self._wait_until_finished(cluster, target, compacted):
             return SkipReason.INTERRUPTED
-        seen = replace(seen, gains_little=self._gains_little)
-        if isinstance(step := decide(growth, seen), SkipReason):
+        inputs = replace(inputs, gains_little=self._gains_little)
+        if isinstance(step := decide(growth, inputs), SkipReason):
             return step
         if max(1, await read_compacted(member, timeout=self._timeout)) != compacted:
             return SkipReason.OVERTAKEN
@@ -229,7 +254,8 @@ class Prevention:
             if hold.reason == NoDiskSpace.reason:
                 self.held_for_disk_at = self._clock.monotonic()
             return None
-        size, fits = step.revision - compacted, partial(may_pass_bulk_deletion, growth, seen)
+        size = step.revision - compacted
+        fits = partial(may_pass_bulk_deletion, growth, inputs)
         try:
             size = await halved_for_bulk(member, compacted, size, fits, self._timeout)
         except RevisionCompacted:
@@ -238,19 +264,22 @@ class Prevention:
         return replace(step, revision=compacted + size) if size else SkipReason.NO_ROOM
 
     def _fill_after(self, step: CompactionStep, compacted: int) -> NextFill:
-        """The writer gets the room that is left, and what this compaction frees."""
-        sizes, growth = self._sampler.sizes[self._followed], self.growth
-        left = max(0, (sizes.quota or 0) - sizes.db_size_in_use)
+        """Return what clients could write after this compaction: the free quota, and what it frees."""
+        sizes = self._sampler.sizes[self._followed]
+        growth = self.growth
+        free_bytes = max(0, (sizes.quota or 0) - sizes.db_size_in_use)
         # This is live data, or history from before the first sample.
         older = max(0, sizes.db_size_in_use - int(growth.written_since(compacted)))
         live = self.contents.latest.bytes
         freed = int(growth.frees(step.goal, compacted)) + max(0, older - live)
-        return NextFill(left + freed, anyway=left, copy=copy_of(live), goes_on=True, is_early=True)
+        return NextFill(
+            free_bytes + freed, anyway=free_bytes, copy=copy_of(live), goes_on=True, is_early=True
+        )
 
     async def _read_new_share(self, member: MemberClient, target: Target) -> None:
-        """Learn now and then how much of the latest writes is new objects."""
+        """Measure, at most every 15 seconds, which share of the latest writes is new objects."""
         now = self._clock.monotonic()
-        if now >= self._share_read_at + _SHARE_KEEPS:
+        if now >= self._share_read_at + _NEW_SHARE_MAX_AGE:
             self._share_read_at = now
             with contextlib.suppress(EtcdError, TimeoutError):
                 async with asyncio.timeout(min(self.growth.time_left / 4, self._timeout)):
@@ -268,18 +297,21 @@ class Prevention:
 
     @property
     def _is_flood(self) -> bool:
-        """Whether most writes are new objects, beside less history than there is room."""
-        # The member can fall silent during a compaction.
+        """Whether most writes are new objects, and the history is smaller than the free quota."""
+        # The member can stop answering during a compaction.
         sizes = self._sampler.sizes.get(self._followed)
         room = (sizes.quota or 0) - sizes.db_size_in_use if sizes else 0
         return self.growth.new_share > _MOSTLY_NEW and self._history < room
 
-    def _held_back(self, reason: SkipReason) -> float | None:
-        """Log each reason once, until the quota is far away again. No history was dropped."""
-        if reason is not SkipReason.NOT_DUE and reason not in self._told:
-            self._told.add(reason)
-            told = f"etcd nears its quota, and is not compacted early: {reason}"
-            self._deps.recorder.event(Severity.NORMAL, "NotCompacted", told)
+    def _log_skip(self, reason: SkipReason) -> float | None:
+        """Log why no compaction is started, each reason once until the quota is far away again.
+
+        Return None, which is the result of `compact` when no history was dropped.
+        """
+        if reason is not SkipReason.NOT_DUE and reason not in self._logged_reasons:
+            self._logged_reasons.add(reason)
+            message = f"etcd nears its quota, and is not compacted early: {reason}"
+            self._deps.recorder.event(Severity.NORMAL, "NotCompacted", message)
         return None
 
     async def has_room_to_compact(self, cluster: ClusterClient, target: Target) -> bool:
@@ -290,32 +322,38 @@ class Prevention:
         room = CompactionRoom(free=sizes.quota - sizes.db_size_in_use, in_use=sizes.db_size_in_use)
         if decide_room(room).is_all:
             return True
-        member, values = cluster.client(self._followed), await self._values_if_time(cluster, target)
+        member = cluster.client(self._followed)
+        values = await self._values_if_time(cluster, target)
         await self._backends.read(cluster, self._sampler.sizes)
         room = replace(room, values=values)
         backlog = replace(ANY_HISTORY, snapshot=any(map(self._holds_pages, self._sampler.sizes)))
         if decide_room(room, backlog).is_all:
             return True
         history = await read_history(member, timeout=self._timeout)
-        usual = history.kept * keys_per_revision(
+        usual_keys = history.kept * keys_per_revision(
             values.count, self._backends.puts, history.revision
         )
-        lost = await keys_lost(member, history.compacted_revision, history.revision, self._timeout)
-        # A round takes no steps, so its history counts as one revision with all of these keys.
-        further = math.ceil(max(usual, lost)) - 1
-        return decide_room(room, replace(backlog, bulk=further)).is_all
+        lost_keys = await keys_lost(
+            member, history.compacted_revision, history.revision, self._timeout
+        )
+        # A regular round takes no steps, so its history counts as one revision with all of these keys.
+        bulk_keys = math.ceil(max(usual_keys, lost_keys)) - 1
+        return decide_room(room, replace(backlog, bulk=bulk_keys)).is_all
 
     async def _run(
         self, cluster: ClusterClient, target: Target, revision: int, version: int
     ) -> bool:
-        """Hold a round of the election, and time the compaction if it is won."""
+        """Compact to `revision` as a round of the election, wait for it, and record how long it took.
+
+        Return False if another compactor came first, or the compaction is no longer wanted.
+        """
         if self._deps.is_wanted and not await self._deps.is_wanted():
             return False
-        silent = {each.id for each in cluster.members} - self._sampler.sizes.keys()
+        unanswered = {each.id for each in cluster.members} - self._sampler.sizes.keys()
         member = cluster.client(self._followed)
         # Another member can be a little fuller than the followed one, and no compaction has added that.
         in_use = max(each.db_size_in_use for each in self._sampler.sizes.values())
-        if not await self.compactor.hold_round(cluster, member, revision, silent, version):
+        if not await self.compactor.hold_round(cluster, member, revision, unanswered, version):
             return False
         began = self._clock.monotonic()
         baseline = in_use - self.growth.written
@@ -326,11 +364,12 @@ class Prevention:
         with contextlib.suppress(EtcdError):
             if await self._wait_until_finished(cluster, target, revision):
                 self._backends.note_compaction(self._clock.monotonic() - began)
-        self._began_at, self._baseline = began, baseline
+        self._began_at = began
+        self._baseline = baseline
         return True
 
-    def _note_step(self, retention: Retention, *, complete: bool) -> None:
-        """Let the steps of one compaction follow each other, for one interval at most."""
+    def _record_step(self, retention: Retention, *, complete: bool) -> None:
+        """Record whether further steps are to follow this one. They may do so for one regular interval."""
         now = self._clock.monotonic()
         # Small steps that wait for the next sample fall behind the writes, until only a risky one is left.
         is_near = not self._gains_little and self.growth.is_near(retention)
@@ -341,6 +380,7 @@ class Prevention:
             self._stepping_until = now + retention.interval
 
     async def _values_if_time(self, cluster: ClusterClient, target: Target) -> ValueSizes:
+        """Return the sizes of the values. Take no new sample if the quota is too near to wait for one."""
         if self.growth.time_left < 3 * self.growth.lead:
             return self.contents.latest
         return await self.contents.values(cluster, target, self.growth.time_left)
@@ -348,15 +388,17 @@ class Prevention:
     def _holds_pages(self, member_id: int) -> bool:
         """Whether a snapshot keeps a member from freeing pages.
 
-        Where that is unknown, it shows only when our last compaction has left more in use than was written.
+        If /metrics cannot show that, assume it when our last compaction has left more in use than was written.
         """
-        sizes, age = self._sampler.sizes.get(member_id), self._clock.monotonic() - self._began_at
+        sizes = self._sampler.sizes.get(member_id)
+        age = self._clock.monotonic() - self._began_at
         backup = self._backends.backup(member_id)
         if backup is not BackupState.UNKNOWN or sizes is None or age > _LONGEST_UNSEEN_SNAPSHOT:
             return backup is BackupState.YES
         return self._added_by_compaction(sizes) > HELD_SHARE * (sizes.quota or math.inf)
 
     def _has_just_freed_pages(self) -> bool:
+        """Whether our last compaction was recent and freed pages on every member, as no snapshot allows."""
         is_recent = self._clock.monotonic() - self._began_at < 2 * self.growth.lead
         added = map(self._added_by_compaction, self._sampler.sizes.values())
         return is_recent and all(each < 0 for each in added)
@@ -370,13 +412,17 @@ class Prevention:
     ) -> bool:
         """Wait until the voters that answer have ended a compaction. False if NOSPACE or a stop came first.
 
-        The probe makes all writes wait for any long read, so no compaction is probed twice.
+        It keeps sampling meanwhile. The request that waits makes all writes wait for any long read, so it is
+        not repeated for a compaction that is known to have ended.
         """
         if self._finished == (revision, self._sampler.voters):
             await self.sample(cluster, target, everyone=True)
             return not self._is_interrupted()
-        sampler, followed, ended = self._sampler, self._followed, asyncio.Event()
-        waiting, errors = set(sampler.voters), dict[int, EtcdError]()
+        sampler = self._sampler
+        followed = self._followed
+        ended = asyncio.Event()
+        waiting = set(sampler.voters)
+        errors = dict[int, EtcdError]()
 
         async def wait_for(member_id: int) -> None:
             try:

@@ -42,7 +42,8 @@ class EarlyCompactor(election.EarlyCompactor):
                 announce=announce,
             )
         except (MembersDiffer, PermissionDenied) as error:
-            self._refusal, self._retry_at = error, self._clock.monotonic() + election.RETRY
+            self._refusal = error
+            self._retry_at = self._clock.monotonic() + election.RETRY
             raise
         if won and thorough:
             self._compared_at = now

@@ -9,7 +9,9 @@ from etcdmaint.protection._early_compaction import growth
 from etcdmaint.protection._early_compaction.decision import CompactionInputs, step_size
 from etcdmaint.protection._early_compaction.growth import GrowthSample, Retention
 
-_PAUSE_SECONDS, _INTERVALS, _LEAST_SHARE = 0.5, 3, 0.01
+_PAUSE_SECONDS = 0.5
+_INTERVALS = 3
+_LEAST_SHARE = 0.01
 
 
 class Growth(growth.Growth):

@@ -1,5 +1,5 @@
-"""Makes a full etcd accept writes again.
+"""Makes a full etcd accept writes again: compacts, defragments, and disarms NOSPACE.
 
-- What are the steps? `rescue`, and `history_cut` for its compaction. `defrag.alarms` disarms NOSPACE.
-- When does it run without a person? `healer`, unless `obstacles` or `live_data` find that it cannot help.
+Begin with `rescue`, which has the steps. `history_cut` is its compaction, and `defrag.alarms` disarms NOSPACE.
+`healer` runs it without a person, unless `obstacles` or `live_data` find that it cannot help.
 """

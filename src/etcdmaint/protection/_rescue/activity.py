@@ -1,6 +1,6 @@
-"""Tells a rescue that needs CPU time from one that waits or is refused.
+"""Distinguishes a rescue that needs CPU time from one that waits or is refused.
 
-An operator that is short of CPU holds back other clusters' routine work while a rescue is at work.
+An operator that is short of CPU delays other clusters' routine work while a rescue is active.
 """
 
 from __future__ import annotations
@@ -14,7 +14,7 @@ from etcdmaint.defrag.record import RunState
 from etcdmaint.defrag.run import EventRecorder, MemberTurn
 
 SHORT_TURN: Final = 5.0
-"""Seconds for which a rescue still counts as at work after it has asked a member to defragment.
+"""Seconds for which a rescue still counts as active after it has asked a member to defragment.
 
 Routine work that has begun is not interrupted. If a short defragmentation let it all begin, the rest of the
 rescue would share the CPU with it.
@@ -22,7 +22,7 @@ rescue would share the CPU with it.
 
 
 class RescueActivity:
-    """A rescue is at work from the start of the outage until it is held up, and again once a sweep goes on."""
+    """Tracks whether a rescue is active: from the outage's start until it waits, and when a run goes on."""
 
     def __init__(self, clock: Clock) -> None:
         self._clock = clock
@@ -51,13 +51,13 @@ class RescueActivity:
         self._asked_at = self._clock.monotonic()
 
     def note_sweep(self, state: RunState) -> None:
-        """Follow the record of one of the rescue's sweeps."""
+        """Update the activity from the record of one of the rescue's runs."""
         if state.in_flight is None:
             self._asked_at = None
         if state.begun:
             self._is_under_way = not state.waiting
         elif state.phase.terminal:
-            # A sweep that has never started was refused.
+            # A run that has never started was refused.
             self._is_under_way = state.started_at is not None
 
 

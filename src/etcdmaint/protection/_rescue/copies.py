@@ -1,7 +1,8 @@
-"""Tells whether the pages that a compaction of a full etcd copies fit on the members' disks.
+"""Checks whether the pages that a compaction of a full etcd copies fit on the members' disks.
 
-A full quota leaves etcd readable, and a full disk ends it. The copies are live values, so a disk that has no
-room for them has none for a defragmentation either: leaving such a compaction out costs no rescue.
+The automatic rescue and the regular compactor ask that under NOSPACE. A full quota leaves etcd readable, but a
+full disk stops it. The copies are live values, so a disk that has no room for them has none for a
+defragmentation either: leaving such a compaction out costs no rescue.
 """
 
 from __future__ import annotations
@@ -41,7 +42,7 @@ async def why_disk_may_fill(target: Target, seen: Observation, *counts: Values) 
 
 
 class RoundDiskCheck:
-    """Checks the regular rounds of one compactor. A store that does not change is counted once."""
+    """Checks the disks before a regular compaction of a full etcd. An unchanged store is counted once."""
 
     def __init__(self, clock: Clock, timeout: float) -> None:
         self._live = LiveData(clock, timeout)

@@ -1,6 +1,6 @@
-"""Tells how much of the live data that was read has been deleted since, without reading a value.
+"""Estimates for `LiveData` how much of the counted data has been deleted since, without reading a value.
 
-A full etcd takes no writes, so the number of keys in a range can only fall.
+A full etcd accepts no puts, so the number of keys in a range can only fall.
 """
 
 from __future__ import annotations
@@ -17,6 +17,8 @@ _RANGES = 50
 
 @dataclass(slots=True)
 class _Range:
+    """The keys from `start` up to the next range: their number, their bytes, and the largest entry."""
+
     start: bytes
     keys: int = 0
     size: int = 0
@@ -43,12 +45,12 @@ class DeletionEstimator:
 
     async def shares(self, member: MemberClient) -> tuple[float, float]:
         """Return the share of the bytes that is likely gone, and the most that can be. Raises EtcdError."""
-        likely = most = 0.0
-        ends = [*(each.start for each in self._ranges[1:]), b"\0"]
-        for each, end in zip(self._ranges, ends, strict=True):
-            found = await member.range(each.start, end, count_only=True, serializable=True)
-            if (gone := each.keys - found.count) > 0:
-                likely += each.size * gone / each.keys
-                most += min(each.size, gone * each.largest)
-        total = max(sum(each.size for each in self._ranges), 1)
-        return likely / total, most / total
+        likely = at_most = 0.0
+        ends = [*(key_range.start for key_range in self._ranges[1:]), b"\0"]
+        for key_range, end in zip(self._ranges, ends, strict=True):
+            response = await member.range(key_range.start, end, count_only=True, serializable=True)
+            if (gone := key_range.keys - response.count) > 0:
+                likely += key_range.size * gone / key_range.keys
+                at_most += min(key_range.size, gone * key_range.largest)
+        total = max(sum(key_range.size for key_range in self._ranges), 1)
+        return likely / total, at_most / total

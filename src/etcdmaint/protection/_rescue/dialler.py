@@ -30,13 +30,15 @@ class RescueDialler:
 
     def remember(self, cluster: ClusterClient, target: Target, answering: Collection[int]) -> None:
         """Note where these members of the target's cluster are reached."""
-        self._seeds, self._cluster_id = target.seeds, cluster.cluster_id
+        self._seeds = target.seeds
+        self._cluster_id = cluster.cluster_id
         self._members = [cluster.endpoint(m.id) for m in cluster.members if m.id in answering]
 
     async def connect(
         self, seeds: Sequence[Endpoint], access: Access, **options: Any
     ) -> ClusterClient:
-        """As `ClusterClient.connect`. Raises WrongMember if only another cluster answers."""
+        """Connect as `ClusterClient.connect` does. Raises WrongMember if only another cluster answers."""
+        # None of the given endpoints is known to answer any more.
         if seeds == self._seeds and self._members and access.vacant.issuperset(seeds):
             seeds = self._members
         try:

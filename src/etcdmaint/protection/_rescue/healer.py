@@ -1,7 +1,8 @@
-"""Runs the rescue without a person, and keeps the tickets ready for it.
+"""Runs the rescue without a person, and keeps its tickets ready. The protector calls it.
 
-Any number of healers may look after one cluster: the tickets let one work at a time. None keeps a record. The
-sizes, the alarm and a ticket that is still held show a successor what remains to do.
+*Tickets* are keys that are written while etcd has room, and serve as the lock under NOSPACE, when etcd accepts
+only deletions. Any number of healers may protect one cluster: the tickets let one work at a time. None keeps a
+record. The sizes, the alarm and a ticket that is still held show a successor what remains to do.
 """
 
 from __future__ import annotations
@@ -77,7 +78,10 @@ _NO_ROOM = Condition(
 
 @dataclass(slots=True)
 class _Unreported:
-    """A ticket that is still held after NOSPACE has gone, since when, and the `action` of its holder."""
+    """A ticket that is still held after NOSPACE has gone, since when, and what its holder has done.
+
+    `overdue`: the holder has had time to release it and to report, so this process reports the `action`.
+    """
 
     number: int
     since: float
@@ -101,19 +105,25 @@ class Healer:
         self._live = LiveData(deps.clock, self._timeout)
         self._presence = Presence(deps.clock, deps.timing.absence_limit)
         self._failures = 0
-        self._in_vain = ""
-        """Says what this process has dropped during this outage, before it met an obstacle."""
-        self._retry_at = self._supply_at = self._root_at = self._cut_off_at = -math.inf
+        self._dropped_history_note = ""
+        """A sentence on the history that this process dropped in this outage, before it met an obstacle."""
+        # The monotonic times from which on each of these is due again.
+        self._retry_at = self._refill_at = self._check_rights_at = (
+            self._check_cut_off_at
+        ) = -math.inf
         self._restock_at = -math.inf
         self._saw_outage = False
         self._unreported: _Unreported | None = None
 
     def recheck(self) -> None:
         """Have `prepare` read the tickets again: a restore may have removed them."""
-        self._supply_at = self._restock_at = -math.inf
+        self._refill_at = self._restock_at = -math.inf
 
     async def end_hold(self, member: MemberClient, sizes: MemberSizes) -> None:
-        """In place of `prepare`, where no new hold can come: end one from an earlier outage."""
+        """Replace the spent tickets, which ends a hold of protection from an earlier outage.
+
+        The protector calls it in place of `prepare` where no new hold can come.
+        """
         if (now := self._deps.clock.monotonic()) >= self._restock_at and has_room_for_tickets(
             sizes
         ):
@@ -123,10 +133,10 @@ class Healer:
 
     async def check_rights(self, member: MemberClient) -> None:
         """Raise PermissionDenied unless this user may defragment. etcd 3.4 and 3.5.21 let anyone compact."""
-        if self._deps.clock.monotonic() >= self._root_at:
+        if self._deps.clock.monotonic() >= self._check_rights_at:
             with contextlib.suppress(RPCTimeout):
                 await require_root(member, self._timeout)
-            self._root_at = self._deps.clock.monotonic() + _ROOT_INTERVAL
+            self._check_rights_at = self._deps.clock.monotonic() + _ROOT_INTERVAL
 
     async def prepare(
         self, member: MemberClient, member_id: int, sizes: MemberSizes
@@ -135,13 +145,16 @@ class Healer:
 
         Return why there can be no tickets, or None.
         """
-        clock, timing = self._deps.clock, self._deps.timing
+        clock = self._deps.clock
+        timing = self._deps.timing
         self._presence.note_writes()
         if not self._presence.cut_off:
-            self._failures, self._retry_at = 0, -math.inf
-        if clock.monotonic() < self._supply_at:
+            self._failures = 0
+            self._retry_at = -math.inf
+        if clock.monotonic() < self._refill_at:
             return None
-        self._live, self._in_vain = LiveData(clock, self._timeout), ""
+        self._live = LiveData(clock, self._timeout)
+        self._dropped_history_note = ""
         # A member that was left out arms NOSPACE again when it is back.
         unchanged = clock.monotonic() - self._presence.changed_at
         if unchanged > _LONGEST_BACKOFF and not self._presence.disarmed_without:
@@ -158,48 +171,59 @@ class Healer:
         if tickets.held:
             await self._watch_holder(member, tickets.lowest)
         else:
-            self._supply_at, self._unreported = clock.monotonic() + _SUPPLY_INTERVAL, None
+            self._refill_at = clock.monotonic() + _SUPPLY_INTERVAL
+            self._unreported = None
         self._saw_outage = False
         return None
 
     async def _watch_holder(self, member: MemberClient, number: int) -> None:
-        """Follow a ticket that is held without NOSPACE. Every rescue ends with such a moment."""
-        clock, left = self._deps.clock, self._unreported
-        if left is None or left.number != number:
+        """Watch a ticket that is held without NOSPACE, and free it once its time has run out.
+
+        That is no fault at first: every rescue disarms the alarm before it releases its ticket.
+        """
+        clock = self._deps.clock
+        unreported = self._unreported
+        if unreported is None or unreported.number != number:
             action = await self._finish_rescue(member)
-            left = self._unreported = _Unreported(number, clock.monotonic(), action)
-        held_for = clock.monotonic() - left.since
-        found = await self._tickets.read(member)
-        if found.lowest != number:
+            unreported = self._unreported = _Unreported(number, clock.monotonic(), action)
+        held_for = clock.monotonic() - unreported.since
+        tickets = await self._tickets.read(member)
+        if tickets.lowest != number:
             self._unreported = None
-        elif self._tickets.holder(found):
-            left.overdue = held_for >= 2 * self._timeout
+        elif self._tickets.holder(tickets):
+            unreported.overdue = held_for >= 2 * self._timeout
         else:
             await self._tickets.free(member)
-            left.overdue = True
+            unreported.overdue = True
 
     async def _finish_rescue(self, member: MemberClient) -> str:
-        """Take the last step for a holder that may have died. Return what it did, or "" if nothing shows."""
+        """Publish the compacted revision for a holder that may have died before it could.
+
+        Return a sentence on what that holder did, or "" if nothing shows it.
+        """
         history = ManualCompaction(self._timeout, _LONGEST_COMPACTION)
         compacted = await history.compacted(member)
-        then = await read_tickets(member, timeout=self._timeout, revision=compacted)
-        if compacted and then.held:
+        tickets_at_compaction = await read_tickets(
+            member, timeout=self._timeout, revision=compacted
+        )
+        if compacted and tickets_at_compaction.held:
             await history.publish(member, compacted)
             return f"{RESCUED}: dropped history up to revision {compacted}, disarmed NOSPACE."
         return f"{RESCUED}: disarmed NOSPACE." if self._saw_outage else ""
 
     def unreported(self) -> str:
         """Return, once, the action of a rescue whose process has not released its ticket or reported it."""
-        left = self._unreported
-        if left is None or not left.overdue:
+        unreported = self._unreported
+        if unreported is None or not unreported.overdue:
             return ""
-        action, left.action = left.action, ""
+        action = unreported.action
+        unreported.action = ""
         return action and f"{action} The process that did this has not reported it."
 
     async def estimate_live(
         self, member: MemberClient, keyspace: Keyspace, *, has_room: bool = False
     ) -> int:
-        """Under NOSPACE: return `LiveData.estimate`."""
+        """Under NOSPACE: return a quick estimate of the live bytes. See `LiveData.estimate`."""
         return await self._live.estimate(member, keyspace, has_room=has_room)
 
     @property
@@ -222,10 +246,12 @@ class Healer:
         The rescue ends with the `brake`, if there is one.
         """
         self._saw_outage = True
-        self._supply_at, deps = -math.inf, self._deps
+        self._refill_at = -math.inf
+        deps = self._deps
         await self._tickets.release_once(member)
         tickets = await self._tickets.read(member)
-        holder, taken = self._tickets.holder(tickets), self._tickets.taken
+        holder = self._tickets.holder(tickets)
+        taken = self._tickets.taken
         self.is_overtaken = bool(holder) and tickets.lowest != self._tickets.abandoned
         if not (holder or self._tickets.suffice(tickets)):
             return _NO_TICKETS
@@ -249,51 +275,60 @@ class Healer:
         brake: LateBrake | None,
         find_remaining: _FindRemaining | None,
     ) -> Condition | None:
+        """Start a rescue, unless live data is too large, the back-off lasts, or there is an obstacle."""
         deps = self._deps
         share = brake.limit if brake else HEADROOM_LIMIT
         if size := await self._live.too_large(member, sizes, tickets, share):
             obstacle = too_large(size, sizes.quota or 0, leases=self._live.leases)
-            return replace(obstacle, message=f"Not rescued: {obstacle.message}.{self._in_vain}")
+            return replace(
+                obstacle, message=f"Not rescued: {obstacle.message}.{self._dropped_history_note}"
+            )
         await self._check_cut_off()
         if deps.clock.monotonic() < self._retry_at:
             return None
         if find_obstacle is not None:
-            self._root_at = -math.inf
+            self._check_rights_at = -math.inf
             await self.check_rights(member)
             if blocked := await find_obstacle(lambda: self._live.measure(member)):
                 self._retry_at = deps.clock.monotonic() + _OBSTACLE_INTERVAL
-                return replace(blocked, message=blocked.message + self._in_vain)
+                return replace(blocked, message=blocked.message + self._dropped_history_note)
         return await self._rescue(brake, find_remaining)
 
     async def _require_no_obstacle(
         self, find: _FindRemaining, cluster: ClusterClient, member: MemberClient, compacted: int
     ) -> None:
+        """Raise RunOver if `find` shows that defragmenting the members cannot help."""
         if obstacle := await find(cluster, member, partial(self._live.measure, member, compacted)):
             raise RunOver(Ending.UNSAFE, obstacle.reason, obstacle.message)
 
     async def _check_cut_off(self) -> None:
         """End the backoff once the members that arm NOSPACE from out of reach answer, or have stopped."""
-        clock, timing, presence = self._deps.clock, self._deps.timing, self._presence
-        due = self._cut_off_at <= clock.monotonic() < self._retry_at < math.inf
+        clock = self._deps.clock
+        timing = self._deps.timing
+        presence = self._presence
+        due = self._check_cut_off_at <= clock.monotonic() < self._retry_at < math.inf
         if not (presence.cut_off and due):
             return
         async with ClusterConnection(timing.dial_timeout, None, self._connect) as connection:
-            seen = await observe(
+            observation = await observe(
                 await connection.connect(await self._deps.environment.look()),
                 timeout=self._timeout,
                 metrics_timeout=timing.metrics_timeout,
                 also_down=presence.left_out,
             )
-        self._cut_off_at = clock.monotonic() + _OBSTACLE_INTERVAL
-        presence.note(seen.statuses)
-        if all(is_running(seen, each) is False for each in presence.cut_off):
+        self._check_cut_off_at = clock.monotonic() + _OBSTACLE_INTERVAL
+        presence.note(observation.statuses)
+        if all(is_running(observation, each) is False for each in presence.cut_off):
             presence.cut_off.clear()
-            self._failures, self._retry_at = 0, -math.inf
+            self._failures = 0
+            self._retry_at = -math.inf
 
     async def _rescue(
         self, brake: LateBrake | None, find: _FindRemaining | None
     ) -> Condition | None:
-        deps, taken = self._deps, self._tickets.taken
+        """Run one rescue, set the back-off, and return the new condition, or None if it is unchanged."""
+        deps = self._deps
+        taken = self._tickets.taken
         request = replace(deps.request, uid=str(uuid.uuid4()))
         rescue = Rescue(
             replace(deps, request=request, presence=self._presence),
@@ -317,9 +352,11 @@ class Healer:
         finally:
             # An attempt that the health check refuses costs no ticket, and is soon repeated.
             self._failures += self._tickets.taken > taken
+            # 8 s after the first failure, then doubling up to 15 minutes.
             backoff = min(_LONGEST_BACKOFF, 2.0 ** min(self._failures + 2, 10))
             self._retry_at = deps.clock.monotonic() + backoff
         self._live.defragmented = rescued.ending is Ending.ALARM_LEFT and not rescued.disarmed
+        # Another attempt would take a member down again, so none is made in this outage.
         if rescue.harms:
             self._retry_at = math.inf
         elif rescued.reason == ForeignDefragmentation.reason:
@@ -328,14 +365,19 @@ class Healer:
             why = f"Not rescued: {rescued.message}. {CUT_OFF_REMEDY}."
             return Condition(False, MemberUnreachable.reason, why)
         elif rescued.disarmed:
-            self._failures, self._retry_at, self._saw_outage = 0, -math.inf, False
-            self._live, self._in_vain = LiveData(deps.clock, self._timeout), ""
-            return Condition(True, RESCUED, _done(rescued))
+            self._failures = 0
+            self._retry_at = -math.inf
+            self._saw_outage = False
+            self._live = LiveData(deps.clock, self._timeout)
+            self._dropped_history_note = ""
+            return Condition(True, RESCUED, _describe_rescue(rescued))
         if rescued.ending in (Ending.DONE, Ending.HELD, Ending.STOPPED):
             return None
         if rescued.ending is Ending.UNSAFE and rescued.compacted:
-            self._in_vain = f" History was dropped up to revision {rescued.compacted}."
-        return Condition(False, rescued.reason, f"Not rescued: {rescued.message}.{self._in_vain}")
+            self._dropped_history_note = f" History was dropped up to revision {rescued.compacted}."
+        return Condition(
+            False, rescued.reason, f"Not rescued: {rescued.message}.{self._dropped_history_note}"
+        )
 
     def say(self, text: str) -> None:
         """Report a step of the rescue."""
@@ -346,7 +388,8 @@ class Healer:
         await self._deps.clock.sleep(seconds)
 
 
-def _done(rescued: Rescued) -> str:
+def _describe_rescue(rescued: Rescued) -> str:
+    """Return the sentences that say what a successful rescue has done."""
     steps = [f"dropped history up to revision {rescued.compacted}"] if rescued.compacted else []
     if members := sum(run.state.defragmented for run in rescued.sweeps):
         reclaimed = format_size(sum(run.state.reclaimed_bytes for run in rescued.sweeps))

@@ -1,4 +1,7 @@
-"""The compaction of a rescue: one revision, for the members that answer now and for those that come back."""
+"""Compacts history for a rescue: to one revision, also on members that come back later.
+
+Meanwhile it renews the rescue's *ticket*, the key that serves as the lock under NOSPACE.
+"""
 
 from __future__ import annotations
 
@@ -24,7 +27,7 @@ class HistoryCompactor(Protocol):
     """Compacts the history of etcd: `compaction.manual.ManualCompaction`."""
 
     async def compacted(self, member: MemberClient) -> int:
-        """The revision to which history is compacted now."""
+        """Return the revision to which history is compacted now."""
 
     async def compact(self, members: Sequence[MemberClient], revision: int) -> None:
         """Compact to this revision, and return when every member has done it."""
@@ -33,21 +36,24 @@ class HistoryCompactor(Protocol):
         """Whether the other compactors know of this revision; also true where there are none."""
 
     async def publish(self, member: MemberClient, revision: int) -> bool:
-        """Tell the other compactors, once etcd takes writes; whether they had to be told."""
+        """Announce the revision to the other compactors. Return whether they did not know it yet."""
 
 
 class ProgressReporter(Protocol):
-    """Tells a person what happens between the sweeps, and waits."""
+    """Reports to a person what happens between the defragmentation runs, and waits."""
 
     def say(self, text: str) -> None:
-        """One sentence for each step."""
+        """Report one step, in one sentence."""
 
     async def count_down(self, seconds: float, what: str) -> None:
         """Wait so many seconds, or until asked to stop."""
 
 
 class RescueCompaction:
-    """`revision` is 0 until the members are asked to compact. `done` has those that have finished."""
+    """The compaction of one rescue: call `announce`, then `compact` until every voter has done it.
+
+    `revision` is 0 until the members are asked to compact. `done` has the IDs of those that have finished.
+    """
 
     def __init__(
         self,
@@ -81,7 +87,8 @@ class RescueCompaction:
 
     async def compact(self, connection: ClusterConnection) -> None:
         """Return when every voter has compacted, except those that the rescue goes on without."""
-        client, cluster = connection.client(), connection.cluster
+        client = connection.client()
+        cluster = connection.cluster
         voters = {m.id for m in cluster.members if not m.is_learner} - connection.down - self.done
         if not voters:
             return
@@ -102,11 +109,12 @@ class RescueCompaction:
         self.done |= voters
 
     async def keeping_ticket(self, client: MemberClient, work: Awaitable[None]) -> None:
-        """Wait for work that may outlast the takeover time. Raises LockLost.
+        """Await `work`, and renew the ticket so that no other client takes over. Raises LockLost.
 
         An automatic rescue that is asked to stop raises RunOver, and leaves the rest to another.
         """
-        clock, timing = self._deps.clock, self._deps.timing
+        clock = self._deps.clock
+        timing = self._deps.timing
         stop = self._deps.stop if self._tickets.automatic else asyncio.Event()
 
         async def renew() -> None:

@@ -1,8 +1,10 @@
-"""Finds what would keep an automatic rescue from healing a cluster.
+"""Finds what would keep an automatic rescue from healing a cluster. The protector asks three times.
 
-Before an outage, an obstacle ends the promise of the condition Protected. Under NOSPACE, it holds back the
-compaction if it shows at once, and otherwise the defragmentation. All ask the same questions, about the members
-as they are after a compaction.
+- `ahead`, before an outage: an obstacle makes the condition Protected false.
+- `now`, under NOSPACE: an obstacle prevents the compaction.
+- `remaining`, after the compaction: an obstacle prevents the defragmentation.
+
+Each judges the members as they would be after a compaction. A *turn* is one member's defragmentation.
 """
 
 from __future__ import annotations
@@ -49,14 +51,15 @@ from etcdmaint.target import Target
 LiveSize = Callable[[], Awaitable[int]]
 """Returns the size of a file with only the live data, or 0 if it is not known."""
 
-# Seconds for which probes, kept turns and metrics are used again, and the same while they are an obstacle.
-_VALID, _VALID_WHEN_BLOCKED = 300.0, 30.0
+# Seconds for which liveness probes, past turns and metrics are used again; fewer with an obstacle or an alarm.
+_MAX_AGE = 300.0
+_MAX_AGE_WHEN_BLOCKED = 30.0
 # No liveness probe allows less, so a shorter defragmentation needs no request to the Kubernetes API.
 _SHORTEST_PROBE = 1.0
 # A size that was computed must be this far above the limit: a defragmentation may pack it a little better.
 _UNCERTAINTY = 1.03
 # What the health check refuses for longer than an election or a restart takes.
-_LASTING = frozenset({"MemberNotStarted", "MembersDisagree", "DowngradeEnabled"})
+_LASTING_REASONS = frozenset({"MemberNotStarted", "MembersDisagree", "DowngradeEnabled"})
 
 
 @dataclass(frozen=True, slots=True)
@@ -92,17 +95,18 @@ class Obstacles:
         if down := self._sampler.down:
             why = f"A rescue would wait for the members that do not answer: {', '.join(down)}."
             return Condition(False, MemberUnreachable.reason, why)
-        seen, known = self._sampler.observation, True
+        observation = self._sampler.observation
+        has_estimate = True
 
         async def size() -> int:
-            nonlocal known
-            known = bool(found := await estimate())
-            return max(found, 1)
+            nonlocal has_estimate
+            has_estimate = bool(live_bytes := await estimate())
+            return max(live_bytes, 1)
 
-        obstacle = self._of_cluster(target, seen.members) or await self._of_sizes(
-            cluster, member, target, seen.voters, [size]
+        obstacle = self._cluster_obstacle(target, observation.members) or await self._size_obstacle(
+            cluster, member, target, observation.voters, [size]
         )
-        if not (obstacle or known):
+        if not (obstacle or has_estimate):
             why = "It is not known whether a rescue could help: no sample of the live data has finished."
             return Condition(None, "LiveDataUnknown", why)
         return obstacle and replace(obstacle, message=f"A rescue cannot help: {obstacle.message}.")
@@ -120,10 +124,10 @@ class Obstacles:
     ) -> Condition | None:
         """Under NOSPACE: return why a rescue cannot heal the cluster, or None.
 
-        `live` tell the size of the live data, each better than the one before and at a higher cost.
+        `live` return the size of the live data, each better than the one before and at a higher cost.
         The next is asked only to confirm an obstacle.
-        `again`: this outage follows closely on another, so its writer is still at work.
-        `held`: early compaction has left it to NOSPACE to stop that writer, so it is at work too.
+        `again`: this outage follows closely on another, so its writer is still running.
+        `held`: early compaction was on hold, and left it to NOSPACE to stop a writer that is still running.
         `share`: how much of the quota the live data may take.
         `counts`: as for `why_disk_may_fill`. Without any, only the room for the defragmentation is checked.
         """
@@ -138,8 +142,8 @@ class Obstacles:
             takes_over=True,
         )
         # If no member is full, the alarm only has to be disarmed.
-        if obstacle is None and (full := self._full):
-            obstacle = self._of_cluster(target, full) or await self._of_rescue(
+        if obstacle is None and (full := self._full_members):
+            obstacle = self._cluster_obstacle(target, full) or await self._rescue_obstacle(
                 cluster, member, target, live, share, counts
             )
         return obstacle and replace(obstacle, message=f"Not rescued: {obstacle.message}.")
@@ -155,14 +159,17 @@ class Obstacles:
         """During a rescue: sample the members again, and return why defragmenting them cannot help, or None."""
         await self._sampler.sample(cluster, target, everyone=True)
         target = self._sampler.believed(target)
-        return await self._of_sizes(cluster, member, target, self._full, [measure], share)
+        return await self._size_obstacle(
+            cluster, member, target, self._full_members, [measure], share
+        )
 
     @property
-    def _full(self) -> list[Member]:
-        sizes, members = self._sampler.sizes, self._sampler.observation.members
+    def _full_members(self) -> list[Member]:
+        sizes = self._sampler.sizes
+        members = self._sampler.observation.members
         return [each for each in members if each.id in sizes and _is_full(sizes[each.id])]
 
-    async def _of_rescue(
+    async def _rescue_obstacle(
         self,
         cluster: ClusterClient,
         member: MemberClient,
@@ -172,22 +179,24 @@ class Obstacles:
         counts: Sequence[Values],
     ) -> Condition | None:
         """Return an obstacle to the compaction or to the defragmentation. Each must fit the disk by itself."""
-        await self._read_limits(cluster, member, target, self._full)
+        await self._read_limits(cluster, member, target, self._full_members)
         metrics = {member_id: each.metrics for member_id, each in self._limits.items()}
-        seen = replace(self._sampler.observation, metrics=metrics)
-        if await why_disk_may_fill(target, seen):
+        observation = replace(self._sampler.observation, metrics=metrics)
+        if await why_disk_may_fill(target, observation):
             live = live[-1:]  # the values have to be counted anyway
-        if obstacle := await self._of_sizes(cluster, member, target, self._full, live, share):
+        if obstacle := await self._size_obstacle(
+            cluster, member, target, self._full_members, live, share
+        ):
             return obstacle
-        lacking = await why_disk_may_fill(target, seen, *counts) if counts else ""
+        lacking = await why_disk_may_fill(target, observation, *counts) if counts else ""
         return Condition(False, NoDiskSpace.reason, lacking) if lacking else None
 
-    def _of_cluster(self, target: Target, members: Sequence[Member]) -> Condition | None:
+    def _cluster_obstacle(self, target: Target, members: Sequence[Member]) -> Condition | None:
         """Return an obstacle that does not depend on sizes, if these members have to be defragmented."""
-        seen = self._sampler.observation
+        observation = self._sampler.observation
         if AlarmKind.CORRUPT in self._sampler.alarms:
             return Condition(False, NotProtected.CORRUPT, "the CORRUPT alarm is armed")
-        if unsafe := refused_releases(status.version for _, status in seen.voices()):
+        if unsafe := refused_releases(status.version for _, status in observation.voices()):
             why = f"it will not defragment {next(iter(unsafe.values()))}"
             return Condition(False, UnsafeEtcdVersion.reason, why)
         for member in members:
@@ -199,13 +208,13 @@ class Obstacles:
                 why = f"the container of member {member} has restarted {desired.restarts} times"
                 return Condition(False, NotProtected.RESTARTS, why)
         try:
-            judge(replace(seen, metrics={}), desired=target.desired)
+            judge(replace(observation, metrics={}), desired=target.desired)
         except ClusterNotHealthy as refused:
-            if refused.reason in _LASTING:
+            if refused.reason in _LASTING_REASONS:
                 return Condition(False, refused.reason, str(refused))
         return None
 
-    async def _of_sizes(
+    async def _size_obstacle(
         self,
         cluster: ClusterClient,
         member: MemberClient,
@@ -222,8 +231,8 @@ class Obstacles:
         await self._read_limits(cluster, member, target, members)
 
         def first_obstacle(size: float) -> Condition | None:
-            found = (self._of_member(target, each, size, share) for each in members)
-            return next(filter(None, found), None)
+            obstacles = (self._member_obstacle(target, each, size, share) for each in members)
+            return next(filter(None, obstacles), None)
 
         obstacle = first_obstacle(math.inf)
         for measure in live:
@@ -232,20 +241,28 @@ class Obstacles:
         self._blocked = obstacle is not None
         return obstacle
 
-    def _of_member(
+    def _member_obstacle(
         self, target: Target, member: Member, live: float, share: Fraction
     ) -> Condition | None:
-        now, limits = self._sampler.sizes[member.id], self._limits[member.id]
-        quota, in_use = now.quota or 0, int(min(now.db_size_in_use, live))
-        # A promise needs more certainty than an attempt.
-        doubt = _UNCERTAINTY if self._sampler.alarms else 1.0
-        if quota and in_use > doubt * share * quota:
+        """Return why a full member with `live` bytes of live data could not be healed, or None.
+
+        The data may exceed `share` of the quota, its copy may not fit on the disk, or its turn may take too
+        long.
+        """
+        sizes = self._sampler.sizes[member.id]
+        limits = self._limits[member.id]
+        quota = sizes.quota or 0
+        in_use = int(min(sizes.db_size_in_use, live))
+        # Under NOSPACE, a close case is worth an attempt. Before, it must not be reported as protected.
+        tolerance = _UNCERTAINTY if self._sampler.alarms else 1.0
+        if quota and in_use > tolerance * share * quota:
             return too_large(in_use, quota, sampled=not self._sampler.alarms)
         status = self._sampler.observation.status(member.id)
-        full = MemberSizes(max(now.db_size, quota), in_use, quota)
+        full = MemberSizes(max(sizes.db_size, quota), in_use, quota)
         if lacking := why_copy_does_not_fit(target, status, limits.metrics, full, urgent=True):
             return Condition(False, NoDiskSpace.reason, f"member {member}: {lacking}")
-        field, probes = target.fields.max_turn, limits.probes
+        field = target.fields.max_turn
+        probes = limits.probes
         turns = [
             each for each in limits.turns if counts_when_full(each, probes, target.controllers)
         ]
@@ -267,17 +284,20 @@ class Obstacles:
         target: Target,
         members: Sequence[Member],
     ) -> None:
-        clock, timing = self._deps.clock, self._deps.timing
-        valid = _VALID_WHEN_BLOCKED if self._blocked or self._sampler.alarms else _VALID
-        known = (target, self._sampler.alarms) == self._read_for and all(
+        """Read the past turns, and each member's liveness probes and metrics, unless they are recent."""
+        clock = self._deps.clock
+        timing = self._deps.timing
+        max_age = _MAX_AGE_WHEN_BLOCKED if self._blocked or self._sampler.alarms else _MAX_AGE
+        is_cached = (target, self._sampler.alarms) == self._read_for and all(
             each.id in self._limits for each in members
         )
-        if known and clock.monotonic() - self._read_at < valid:
+        if is_cached and clock.monotonic() - self._read_at < max_age:
             return
         turns = still_valid(await read_turns(client, timeout=timing.rpc_timeout), clock.now())
 
         async def read(member: Member) -> _Limits:
-            limits, in_use = _Limits(turns, Probes()), self._sampler.sizes[member.id].db_size_in_use
+            limits = _Limits(turns, Probes())
+            in_use = self._sampler.sizes[member.id].db_size_in_use
             if RESERVE * predict(member.id, in_use, (), turns).seconds > _SHORTEST_PROBE:
                 probes = await self._deps.environment.probes(target, cluster, member)
                 limits = replace(limits, probes=probes)
@@ -288,7 +308,8 @@ class Obstacles:
 
         limits = await asyncio.gather(*map(read, members))
         self._limits = {member.id: each for member, each in zip(members, limits, strict=True)}
-        self._read_for, self._read_at = (target, self._sampler.alarms), clock.monotonic()
+        self._read_for = target, self._sampler.alarms
+        self._read_at = clock.monotonic()
 
 
 def _is_full(sizes: MemberSizes) -> bool:

@@ -17,7 +17,10 @@ _RESCUER_REPORTS_WITHIN = 30.0
 
 
 class WithdrawnRefusal:
-    """Keeps the reason of a refusal. A person who ends an outage records no incident, so it is told later."""
+    """Removes our refusal from an incident, and restores its reason if no replica reports a rescue.
+
+    A person who ends an outage records no incident, so that reason is all that explains it.
+    """
 
     def __init__(self) -> None:
         self._outage: Incident | None = None
@@ -28,7 +31,8 @@ class WithdrawnRefusal:
         for each in incidents:
             present = each.type is IncidentType.NO_SPACE and each.last_seen_at >= since
             if present and each.action and not stored_text.is_rescue(each.action):
-                self._outage, self._due = each, math.inf
+                self._outage = each
+                self._due = math.inf
                 return _with_action(incidents, each, None)
         return incidents
 
@@ -40,15 +44,17 @@ class WithdrawnRefusal:
         """Return the incidents with the reason, once a replica has had the time to report its rescue."""
         if now < self._due:
             return incidents
-        refused, self._outage, self._due = self._outage, None, math.inf
+        refused = self._outage
+        self._outage = None
+        self._due = math.inf
         if refused is None:
             return incidents
         for each in incidents:
             same = (each.type, each.first_seen_at) == (refused.type, refused.first_seen_at)
             if same and not each.action:
                 why = (refused.action or "").removeprefix("Not rescued: ")
-                told = f'Another client ended the outage. Before that, the automatic rescue had said: "{why}"'
-                return _with_action(incidents, each, told)
+                action = f'Another client ended the outage. Before that, the automatic rescue had said: "{why}"'
+                return _with_action(incidents, each, action)
         return incidents
 
 

@@ -1,9 +1,13 @@
-"""Makes a full etcd accept writes again, for a person or for quota protection.
+"""Makes a full etcd accept writes again, for `etcdmaint rescue` and for quota protection.
 
 It compacts history, defragments every member and disarms the alarm. Compaction comes first because a
 defragmentation copies all that is in use, and a copy that fills the disk stops the member. It is left out
 only where defragmenting alone is known to fit and to be enough. After an interruption it can begin again,
 and it does so by itself while members come and go.
+
+A *run* (`Sweep`) is one pass over the members, which defragments them and then tries to disarm NOSPACE. A
+rescue may need several. *Tickets* are keys that were written in advance, and serve as the lock while etcd
+refuses writes. A *brake* stops the client that has filled etcd from creating more objects.
 """
 
 from __future__ import annotations
@@ -64,23 +68,26 @@ from etcdmaint.protection._rescue.history_cut import RescueCompaction
 
 # A file with a smaller share of free pages is not worth a defragmentation.
 _FREE_SHARE = Fraction(1, 10)
-# More than the moves of a few rescues add to the history.
+# More revisions than the ticket deletions of a few rescues add to the history.
 _REVISIONS_OF_TICKETS = 50
 # The endings of an attempt that a member can cause by going or coming back.
-_PASSING = frozenset({Ending.DEFERRED, Ending.FAILED, Ending.ALARM_LEFT})
+_TRANSIENT_ENDINGS = frozenset({Ending.DEFERRED, Ending.FAILED, Ending.ALARM_LEFT})
 
 _T = TypeVar("_T")
 
 
 @dataclass(frozen=True, slots=True)
 class Findings:
-    """What was seen, before anything is done.
+    """What `Rescue.look` has found, before anything is changed.
 
-    `full`: the members whose NOSPACE alarm is armed. `holder`: who has the cluster's lock, which is to be
-    broken. `untold`: the last step of an earlier rescue is missing. `head` is the newest revision, and
-    history is compacted to `compacted`; `live_keys` (0 if not counted) keep their newest revision.
-    `unsafe_versions`: the members' releases that may not be defragmented. `lockable`: there are tickets.
-    `warnings`: what the defragmentations would note, if the rescue `warns`.
+    - `rows`: the members, as a dry run sees them. `full`: those whose NOSPACE alarm is armed.
+    - `holder`: who has the cluster's lock, which is to be broken.
+    - `head`: the newest revision. History is compacted to `compacted`.
+    - `live_keys`: the keys, which keep their newest revision; 0 if not counted.
+    - `untold`: the other compactors do not know of `compacted`, the last step of an earlier rescue.
+    - `unsafe_versions`: the members' releases that may not be defragmented.
+    - `lockable`: there are enough tickets. `left_to_a_person`: quota protection is on hold.
+    - `warnings`: what the defragmentations would note, if the rescue `warns`.
     """
 
     rows: tuple[MemberRow, ...] = ()
@@ -98,7 +105,7 @@ class Findings:
 
 @dataclass(frozen=True, slots=True)
 class Rescued:
-    """How it ended; `sweeps` in their order, `compacted` 0 where no history was dropped."""
+    """How a rescue ended. `sweeps` are its runs in order. `compacted` is 0 if no history was dropped."""
 
     ending: Ending
     reason: str
@@ -121,12 +128,12 @@ class Rescued:
 
     @property
     def left_out(self) -> list[str]:
-        """The notes of the last sweep on members that were down."""
+        """The notes of the last run on members that were down."""
         return _left_out(self.sweeps)
 
     @property
     def cut_off(self) -> bool:
-        """Whether the last sweep found a member that cannot be reached, and arms NOSPACE again."""
+        """Whether the last run found a member that cannot be reached, and arms NOSPACE again."""
         return bool(_last_notes(self.sweeps, "MemberCutOff"))
 
 
@@ -135,14 +142,14 @@ class Rescue:
     """One rescue: call `look`, ask the person, then call `carry_out`."""
 
     deps: RunDependencies
-    """With the rule of the first sweep."""
+    """Its request has the rule of the first run."""
     _: KW_ONLY
     history: HistoryCompactor
     reporter: ProgressReporter
     break_lock: bool = False
     connect: Connect = ClusterClient.connect
     tickets: TicketLock | None = None
-    """The first sweep takes a ticket, which is held until the rescue ends."""
+    """The first run takes a ticket, which is held until the rescue ends."""
     warns: bool = False
     """Whether `look` takes another dry run, for the warnings that a person needs before the question."""
     brake: LateBrake | None = None
@@ -152,12 +159,12 @@ class Rescue:
     on_wait: Callable[[], None] = lambda: None
     """It is called before the rescue waits for members that come and go."""
     _braked: str = field(default="", init=False)
-    _sweeps: list[RunResult] = field(default_factory=list, init=False)
+    _runs: list[RunResult] = field(default_factory=list, init=False)
     _unsafe: dict[str, str] = field(default_factory=dict, init=False)
     _presence: Presence = field(init=False)
     _cut: RescueCompaction = field(init=False)
     _finished: set[int] = field(default_factory=set, init=False)
-    """The members that have had their turn since history was dropped."""
+    """The members that were defragmented, or did not need it, since history was dropped."""
 
     def __post_init__(self) -> None:
         self._cut = RescueCompaction(self.deps, self.history, self.reporter, self._tickets)
@@ -173,21 +180,24 @@ class Rescue:
         return tuple(self._presence.seen.values())
 
     async def look(self) -> Findings:
-        """Check the cluster, the alarms and the members by the rule; change nothing.
+        """Return the state of the cluster and its alarms, and a dry run's rows. Change nothing.
 
-        Raises RunOver where it may not begin, and EtcdError where no member can be asked.
+        Raises RunOver if the rescue may not begin, and EtcdError if no member can be asked.
         """
         # Nothing is changed, so it need not wait for a member that it has seen.
         self._presence = Presence(self.deps.clock, 0.0)
         async with ClusterConnection(
             self.deps.timing.dial_timeout, None, self.connect
         ) as connection:
-            return await self._repeating(partial(self._look, connection), connection)
+            return await self._retry_while_members_change(
+                partial(self._look, connection), connection
+            )
 
     async def _look(self, connection: ClusterConnection) -> Findings:
         rows = await self._dry_run(defragment=False)
         await connection.connect(await self.deps.environment.look())
-        full, client = await self._armed(connection), connection.client()
+        full = await self._members_with_nospace(connection)
+        client = connection.client()
         tickets = await self._tickets.read(client)
         holder = (await self._holder(client) or self._tickets.holder(tickets)) if full else ""
         if holder and not self.break_lock:
@@ -215,12 +225,13 @@ class Rescue:
         )
 
     async def _warnings(self) -> tuple[str, ...]:
-        trial = await self._run(dry_run=True, patience=0.0, defragment=True, rule=Rule(all=True))
-        about_alarm = trial.state.noted(*ABOUT_ALARM)
-        return tuple(note for note in trial.state.notes if note not in about_alarm)
+        """Return the notes of a dry run over all members, except those about the alarm."""
+        dry_run = await self._run(dry_run=True, patience=0.0, defragment=True, rule=Rule(all=True))
+        about_alarm = dry_run.state.noted(*ABOUT_ALARM)
+        return tuple(note for note in dry_run.state.notes if note not in about_alarm)
 
     async def carry_out(self, keep: float) -> Rescued:
-        """Do it. `keep` is how many seconds to wait before history is dropped.
+        """Run the rescue, and return how it ended. It waits `keep` seconds before it drops history.
 
         Raises EtcdError where a step failed: what was done before stands, and it can be run again.
         """
@@ -244,11 +255,14 @@ class Rescue:
         return self._ended(Ending.FAILED, error.reason, str(error))
 
     async def _heal_and_release(self, connection: ClusterConnection, keep: float) -> Rescued:
+        """Run the attempts, and then release the ticket. After a cancellation, let it run out instead."""
         try:
-            return await self._repeating(partial(self._heal, connection, keep), connection)
+            return await self._retry_while_members_change(
+                partial(self._heal, connection, keep), connection
+            )
         except BaseException as error:
             if not isinstance(error, EtcdmaintError):
-                self._tickets.abandon()  # cut off, perhaps with a member in flight
+                self._tickets.abandon()  # a member may still be defragmenting
             raise
         finally:
             if self._tickets.held:
@@ -257,38 +271,52 @@ class Rescue:
                     # Each attempt asks another member.
                     await retry(lambda: self._tickets.release_once(connection.client()))
 
-    async def _repeating(
+    async def _retry_while_members_change(
         self, attempt: Callable[[], Awaitable[_T]], connection: ClusterConnection
     ) -> _T:
-        """Repeat an attempt that fails while members come and go, for as long as the rescue gets on."""
-        clock, timing, presence = self.deps.clock, self.deps.timing, self._presence
-        first = advanced = clock.monotonic()
-        told = ""
+        """Repeat an attempt that fails while members come and go, as long as the rescue makes progress.
+
+        Raise the failure if it has another cause, or nothing has advanced for `timing.settle_limit`.
+        """
+        clock = self.deps.clock
+        timing = self.deps.timing
+        presence = self._presence
+        started_at = advanced_at = clock.monotonic()
+        logged_reason = ""
         # A member that restarts may be away at the start. An automatic rescue is repeated anyway.
-        meeting = min(timing.absence_limit, self.deps.request.patience or 0.0)
+        wait_for_unseen = min(timing.absence_limit, self.deps.request.patience or 0.0)
         while True:
-            began, progress = clock.monotonic(), len(self._cut.done) + len(self._finished)
+            began = clock.monotonic()
+            progress = len(self._cut.done) + len(self._finished)
             try:
                 return await attempt()
             except (RunOver, EtcdError) as failure:
-                lasting = isinstance(failure, RunOver) and failure.ending not in _PASSING
-                lasting |= failure.reason == PAUSED or bool(presence.behind_backup)
+                is_lasting = (
+                    isinstance(failure, RunOver) and failure.ending not in _TRANSIENT_ENDINGS
+                )
+                is_lasting |= failure.reason == PAUSED or bool(presence.behind_backup)
                 full = any("NOSPACE" in "".join(each.errors) for each in presence.seen.values())
-                if lasting or self.harms or not (full or _disarmed(self._sweeps)):
+                if is_lasting or self.harms or not (full or _disarmed(self._runs)):
                     raise
                 with suppress(EtcdError):
                     await connection.connect(await self.deps.environment.look())
                     await self._ask_members(connection)
                 now = clock.monotonic()
                 if len(self._cut.done) + len(self._finished) > progress:
-                    advanced = now
+                    advanced_at = now
+                # Retry only if a member has recently gone or come back, or one that never answered may still
+                # come.
                 unsettled = presence.changed_at >= began - timing.absence_limit
-                awaited = presence.has_unseen_member and now - first < meeting
-                if not (unsettled or awaited) or now - advanced > timing.settle_limit:
+                awaited = presence.has_unseen_member and now - started_at < wait_for_unseen
+                if not (unsettled or awaited) or now - advanced_at > timing.settle_limit:
                     raise
-                if failure.reason != told:
-                    told = failure.reason
-                    guess = "" if told == DEFRAGMENTING else ", since a member may be restarting"
+                if failure.reason != logged_reason:
+                    logged_reason = failure.reason
+                    guess = (
+                        ""
+                        if logged_reason == DEFRAGMENTING
+                        else ", since a member may be restarting"
+                    )
                     self.reporter.say(f"waiting{guess}: {failure}")
             self.on_wait()
             if await wait_for_event(clock, 2 * timing.queue_interval, self.deps.stop):
@@ -302,41 +330,49 @@ class Rescue:
         return any(
             (row.reason == "MemberRestarted" and self._presence.is_harmed_by_turn(row.member_id))
             or (row.reason == NoDiskSpace.reason and row.outcome is Outcome.FAILED)
-            for run in self._sweeps
+            for run in self._runs
             for row in run.state.rows
         )
 
     async def _is_full(self, connection: ClusterConnection) -> bool:
-        """Whether NOSPACE is armed, and not by writes that this rescue has let in."""
-        return bool(await self._armed(connection)) and not _opened(self._sweeps)
+        """Whether NOSPACE is armed, and not anew by writes that this rescue has allowed."""
+        return bool(await self._members_with_nospace(connection)) and not _allowed_writes(
+            self._runs
+        )
 
     async def _heal(self, connection: ClusterConnection, keep: float) -> Rescued:
+        """Make one attempt, skipping what earlier attempts have done.
+
+        1. Try to disarm NOSPACE without dropping history, by defragmenting alone or at once.
+        2. If etcd is still full, compact and defragment.
+        3. Check that the alarm is gone, and publish the compacted revision to the other compactors.
+        """
         if not self._cut.revision and await self._is_full(connection):
             if await self._plan_without_compaction(connection):
                 await self._check(connection)
-                await self._sweep("defragmenting the members that have enough free space")
+                await self._run_and_record("defragmenting the members that have enough free space")
             else:
-                share = (
-                    HEADROOM_LIMIT if await self._has_history(connection) else self._fullest_share
-                )
-                told = "checking whether NOSPACE can be disarmed now"
-                await self._sweep(told, defragment=False, disarm_below=share)
+                # Accept a fuller etcd, as a brake allows, only if no compaction could make more room.
+                share = HEADROOM_LIMIT if await self._has_history(connection) else self._max_usage
+                message = "checking whether NOSPACE can be disarmed now"
+                await self._run_and_record(message, defragment=False, disarm_below=share)
         if await self._is_full(connection) and await self._drop_history(connection, keep):
             if self._unsafe:
                 defects = "; ".join(self._unsafe.values())
-                told = f"history is compacted, but no member is defragmented: {defects}"
-                raise RunOver(Ending.UNSAFE, UnsafeEtcdVersion.reason, told)
+                message = f"history is compacted, but no member is defragmented: {defects}"
+                raise RunOver(Ending.UNSAFE, UnsafeEtcdVersion.reason, message)
             await self._defragment(connection)
-        if cut_off := _last_notes(self._sweeps, "MemberCutOff"):
+        if cut_off := _last_notes(self._runs, "MemberCutOff"):
             return self._ended(Ending.ALARM_LEFT, "AlarmArmed", ". ".join(cut_off))
-        if still := await self._armed(connection):
-            if self._sweeps and only_skipped(last := self._sweeps[-1].state):
+        if still_full := await self._members_with_nospace(connection):
+            if self._runs and only_skipped(last := self._runs[-1].state):
                 return self._ended(Ending.FAILED, last.reason, last.message)
-            notes = self._sweeps[-1].state.alarm_notes if self._sweeps else ""
-            told = notes or f"NOSPACE is still armed for {', '.join(still)}"
-            if _opened(self._sweeps):
-                return self._ended(Ending.ALARM_LEFT, "AlarmArmed", told)
-            raise RunOver(Ending.ALARM_LEFT, "AlarmArmed", told)
+            notes = self._runs[-1].state.alarm_notes if self._runs else ""
+            message = notes or f"NOSPACE is still armed for {', '.join(still_full)}"
+            # etcd has filled again, which another attempt would not change. An error could be retried.
+            if _allowed_writes(self._runs):
+                return self._ended(Ending.ALARM_LEFT, "AlarmArmed", message)
+            raise RunOver(Ending.ALARM_LEFT, "AlarmArmed", message)
         client = connection.client()
         compacted = await self.history.compacted(client)
         try:
@@ -348,45 +384,48 @@ class Rescue:
             again = "NOSPACE was disarmed, but a client has filled etcd again"
             return self._ended(Ending.ALARM_LEFT, "AlarmArmed", again)
         healed = "NOSPACE is disarmed, etcd takes writes again"
-        return self._ended(Ending.DONE, "Complete", ". ".join((healed, *_left_out(self._sweeps))))
+        return self._ended(Ending.DONE, "Complete", ". ".join((healed, *_left_out(self._runs))))
 
     async def _defragment(self, connection: ClusterConnection) -> None:
-        """Defragment the members that have compacted, and have not had their turn since."""
+        """Defragment the members that have compacted and are not finished, and try to disarm NOSPACE."""
         present = {member.id for member in connection.cluster.members} - connection.down
-        rule, due = self._rule_after_compaction(), present & self._cut.done - self._finished
+        rule = self._rule_after_compaction()
+        due = present & self._cut.done - self._finished
+        # Only absent members are left, and one of them is expected back.
         if not due and any(map(self._presence.expected, connection.down - self._finished)):
             return
         if due and not self._finished:
             await self._check(connection)
         target = await self.deps.environment.look()
-        seen = Observation(
+        observation = Observation(
             members=connection.cluster.members, statuses={}, names=target.member_names
         )
-        names = sorted(map(seen.name, due))
-        whom = "every member" if len(due) == len(seen.voters) else ", ".join(names)
-        told = f"defragmenting {whom}, to give back what history used" if due else ""
+        names = sorted(map(observation.name, due))
+        whom = "every member" if len(due) == len(observation.voters) else ", ".join(names)
+        message = f"defragmenting {whom}, to give back what history used" if due else ""
         try:
-            await self._sweep(
-                told,
+            await self._run_and_record(
+                message,
                 rule=replace(rule, members=frozenset(names)),
                 defragment=bool(due),
                 urgent=True,
-                disarm_below=self._fullest_share,
+                disarm_below=self._max_usage,
             )
         finally:
-            for row in self._sweeps[-1].state.rows if self._sweeps else ():
+            for row in self._runs[-1].state.rows if self._runs else ():
                 passed = row.outcome is Outcome.DEFRAGMENTED or row.reason == "BelowThreshold"
                 if passed and row.member_id in due:
                     self._finished.add(row.member_id)
 
     async def _check(self, connection: ClusterConnection) -> None:
+        """Call `check`, if there is one, and renew the ticket meanwhile."""
         if self.check is not None:
             client = connection.client()
             work = self.check(connection.cluster, client, self._cut.revision)
             await (self._cut.keeping_ticket(client, work) if self._tickets.held else work)
 
     @property
-    def _fullest_share(self) -> Fraction:
+    def _max_usage(self) -> Fraction:
         """The share of its quota with which a member may be left, once nothing can make it smaller."""
         return self.brake.limit if self.brake else HEADROOM_LIMIT
 
@@ -413,8 +452,11 @@ class Rescue:
         return rows if all(_heals_without_compaction(row, volume) for row in rows) else ()
 
     def _rule_after_compaction(self) -> Rule:
-        """Every member, except one that an earlier attempt has left small and without free pages."""
-        rows = [row for run in self._sweeps for row in run.state.rows]
+        """Return a rule for every member, except one that is small and has few free pages already.
+
+        That exception needs each voter's quota, from an earlier run of this rescue.
+        """
+        rows = [row for run in self._runs for row in run.state.rows]
         if rows and all(row.quota_bytes or row.role is Role.LEARNER for row in rows):
             return Rule(
                 quota_usage_above=NEARLY_FULL, fragmentation_above=_FREE_SHARE, min_reclaim=0
@@ -424,7 +466,7 @@ class Rescue:
     async def _drop_history(self, connection: ClusterConnection, keep: float) -> bool:
         """Wait, and compact every member to the revision from before; False if that is not needed any more."""
         await self._cut.announce(connection.client(), keep)
-        if keep and not self._cut.revision and not await self._armed(connection):
+        if keep and not self._cut.revision and not await self._members_with_nospace(connection):
             self.reporter.say("another client has disarmed NOSPACE: no history is dropped")
             return False
         await self._cut.compact(connection)
@@ -436,16 +478,20 @@ class Rescue:
             raise result.as_error()
         return result.state.rows
 
-    async def _sweep(self, what: str, **changes: Any) -> None:
-        """Run a sweep. A member that is skipped does not end the rescue; one that fails does."""
+    async def _run_and_record(self, what: str, **changes: Any) -> None:
+        """Report `what`, start a run, keep its result, and set the brake once NOSPACE is disarmed.
+
+        A member that is skipped does not end the rescue. One that fails raises RunOver.
+        """
         if what:
             self.reporter.say(what)
-        number = len(self._sweeps) + 1
+        number = len(self._runs) + 1
         # What is broken is the lock that was shown, not that of whoever comes later.
-        break_lock, self.break_lock = self.break_lock, False
+        break_lock = self.break_lock
+        self.break_lock = False
         uid = f"{self.deps.request.uid}-{number}"
         result = await self._run(break_lock=break_lock, uid=uid, **changes)
-        self._sweeps.append(result)
+        self._runs.append(result)
         # etcd cannot store a brake until the last of its alarms is disarmed.
         is_braked = self._braked and not isinstance(self._braked, NotBraked)
         if self.brake and not is_braked and _disarmed([result]):
@@ -455,7 +501,7 @@ class Rescue:
             raise result.as_error()
 
     async def _run(self, *, break_lock: bool = False, **changes: Any) -> RunResult:
-        """Run a sweep, with these changes to the request."""
+        """Start a run with these changes to the request, and return its result."""
         request = replace(self.deps.request, **changes)
         deps = replace(self.deps, request=request, presence=self._presence)
         return await Sweep(
@@ -463,7 +509,7 @@ class Rescue:
         ).run()
 
     async def _ask_members(self, connection: ClusterConnection) -> None:
-        """Note which members answer, and which the rescue goes on without."""
+        """Record which members answer, and set `connection.down` to those that the rescue skips."""
         await connection.cluster.refresh()
         # A member whose disk hangs keeps its connection.
         statuses = await connection.cluster.statuses(self.deps.timing.rpc_timeout)
@@ -472,9 +518,10 @@ class Rescue:
         named = (member.id for member in connection.cluster.members if member.is_among(accepted))
         connection.down = frozenset(i for i in named if isinstance(statuses[i], EtcdError))
 
-    async def _armed(self, connection: ClusterConnection) -> tuple[str, ...]:
+    async def _members_with_nospace(self, connection: ClusterConnection) -> tuple[str, ...]:
         """Name the members whose NOSPACE alarm is armed."""
-        cluster, timeout = connection.cluster, self.deps.timing.rpc_timeout
+        cluster = connection.cluster
+        timeout = self.deps.timing.rpc_timeout
         await self._ask_members(connection)
         alarms = await connection.client().alarms(timeout=timeout)
         names = {member.id: str(member) for member in cluster.members}
@@ -482,17 +529,17 @@ class Rescue:
         return tuple(sorted(ArmedAlarm(AlarmKind.NOSPACE, i, names.get(i)).owner for i in armed))
 
     async def _holder(self, client: MemberClient) -> str:
-        """Say which other client holds the cluster's lock, and since when (D61, D64)."""
+        """Say which other client holds the cluster's lock and since when, or return "" (D61, D64)."""
         lock = await read_lock(client, timeout=self.deps.timing.rpc_timeout)
-        held = blocked_by(lock, self.deps.leadership.holder, self.deps.request.uid)
-        return f"{shown(held.holder)}{age(held.since, self.deps.clock.now())}" if held else ""
+        other = blocked_by(lock, self.deps.leadership.holder, self.deps.request.uid)
+        return f"{shown(other.holder)}{age(other.since, self.deps.clock.now())}" if other else ""
 
     def _ended(self, ending: Ending, reason: str, message: str) -> Rescued:
         return Rescued(
             ending,
             reason,
             message,
-            tuple(self._sweeps),
+            tuple(self._runs),
             self._cut.revision if self._cut.done else 0,
             tuple(self._unsafe),
             self._braked,
@@ -503,8 +550,8 @@ def _disarmed(sweeps: Sequence[RunResult]) -> bool:
     return any(run.state.noted("AlarmDisarmed") for run in sweeps)
 
 
-def _opened(sweeps: Sequence[RunResult]) -> bool:
-    """Whether a sweep has let writes in. Each member has its own alarm, and one that is left refuses them."""
+def _allowed_writes(sweeps: Sequence[RunResult]) -> bool:
+    """Whether a run has disarmed every alarm. Each member has its own, and one is enough to refuse writes."""
     return _disarmed([run for run in sweeps if NOT_DISARMED not in run.state.alarm_notes])
 
 
@@ -518,7 +565,8 @@ def _last_notes(sweeps: Sequence[RunResult], *reasons: str) -> list[str]:
 
 def _heals_without_compaction(row: MemberRow, volume: int) -> bool:
     """Whether a member of a dry run is small enough already, or will be after a defragmentation that fits."""
-    file, in_use = row.db_size_before or 0, row.db_size_in_use_before or 0
+    file = row.db_size_before or 0
+    in_use = row.db_size_in_use_before or 0
     if row.reason != "WouldDefragment":
         return row.role is Role.LEARNER or file <= HEADROOM_LIMIT * (row.quota_bytes or 0)
     # The history that filled the member may all be in its WAL, and a copy that does not fit stops it.

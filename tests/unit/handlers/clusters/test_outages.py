@@ -160,6 +160,6 @@ def test_a_repeated_rescue_shows_another_etcd_for_as_long_as_that_answers(replic
     row = MemberRow(name="a", member_id=1, reason=IN_FLIGHT)
     shown = []
     for reason in "WaitingForMember", "WrongMember", "WaitingForMember":
-        replica.protector._follow_sweep(RunState(phase=Phase.RUNNING, reason=reason, rows=(row,)))
+        replica.protector._on_run_record(RunState(phase=Phase.RUNNING, reason=reason, rows=(row,)))
         shown.append(replica.protected.proven.reason)
     assert shown == ["Rescuing", "WrongMember", "Rescuing"]
