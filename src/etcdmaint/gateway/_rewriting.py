@@ -1,7 +1,8 @@
 """Replaces the frames in a protobuf message with their plaintexts, in two passes.
 
-A message begins with its length. So the first pass lists the *edits*: each frame, and the head of each field
-that contains one. The second pass copies the message with those edits, and inflates a frame when it gets there.
+A *frame* is a compressed value. A message begins with its length. So the first pass lists the *edits*: each
+frame, and the head of each field that contains one. The second pass copies the message with those edits, and
+inflates a frame when it gets there.
 
 The gateway has one thread, and an answer can have hundreds of thousands of values. So the edits are packed
 into one bytearray. Python objects for each value would set off garbage collections, which stop every call.

@@ -1,8 +1,11 @@
-"""Gathers the messages of a stream, and bounds the memory that they take on a connection.
+"""Collects whole gRPC messages from a stream for `relay`, and limits the memory that they take.
 
-A connection holds what fits into the windows of its streams, 4 MiB of messages that do not, and one that is
-larger still. A message that has not moved for a second stops counting, or one unread stream would hold up all
-others. That stream's window stays closed, so it holds two messages at most.
+A message that does not fit into its stream's flow-control window needs a *reservation* from the connection's
+`Budget`. Only then may the peer send the rest. So a connection holds what fits into the windows of its streams,
+4 MiB of reservations, and one that is larger still.
+
+A message that has not moved for a second is *stalled*, and stops counting. Otherwise one unread stream would
+block all others. That stream's window stays closed, so it holds two messages at most.
 """
 
 from __future__ import annotations
@@ -17,7 +20,7 @@ from etcdmaint.gateway.http2 import Http2Connection, Stream
 from etcdmaint.gateway.messages import PREFIX
 
 HELD: Final = 4 << 20
-"""Bytes of messages larger than a stream's window that a connection holds beside one larger still."""
+"""The bytes that a connection may have reserved at a time, apart from one reservation that is larger."""
 STALLED_SECONDS: Final = 1.0
 
 
@@ -44,12 +47,13 @@ class Budget:
 
     def __init__(self, loop: asyncio.AbstractEventLoop | None = None) -> None:
         self._loop = loop
+        # The reserved bytes: of reservations up to HELD, of the one above it, and of the stalled ones.
         self._small = self._large = self._stalled = 0
         self._waiting: list[Reservation] = []
 
     @property
     def held(self) -> int:
-        """Bytes."""
+        """The bytes of all granted reservations."""
         return self._small + self._large + self._stalled
 
     def reserve(
@@ -58,14 +62,14 @@ class Budget:
         """Call `allow` once there is room for so many bytes, which may be now."""
         room = Reservation(size, allow, progress=progress)
         self._waiting.append(room)
-        self._share_out()
+        self._grant_waiting()
         return room
 
     def release(self, room: Reservation) -> int:
-        """Give room back; how many bytes were allowed for it."""
+        """Give up a reservation. Return the bytes that were granted for it, or 0 if it was still waiting."""
         if not room.allowed:
             self._waiting.remove(room)
-            self._share_out()
+            self._grant_waiting()
             return 0
         if room.timer is not None:
             room.timer.cancel()
@@ -75,48 +79,52 @@ class Budget:
             self._free(room)
         return room.size
 
-    def _watch(self, room: Reservation, before: object = None) -> None:
-        if self._loop is None or room.progress is None:
+    def _watch(self, reservation: Reservation, before: object = None) -> None:
+        """Check a reservation each second, and mark it as stalled once it has made no progress."""
+        if self._loop is None or reservation.progress is None:
             return
-        if (now := room.progress()) != before:
-            room.timer = self._loop.call_later(STALLED_SECONDS, self._watch, room, now)
+        if (progress := reservation.progress()) != before:
+            reservation.timer = self._loop.call_later(
+                STALLED_SECONDS, self._watch, reservation, progress
+            )
             return
         # The timer that has just fired refers to the reservation, which would be a cycle.
-        room.timer = None
-        room.stalled = True
-        self._stalled += room.size
-        self._free(room)
+        reservation.timer = None
+        reservation.stalled = True
+        self._stalled += reservation.size
+        self._free(reservation)
 
-    def _free(self, room: Reservation) -> None:
-        if room.size > HELD:
+    def _free(self, reservation: Reservation) -> None:
+        if reservation.size > HELD:
             self._large = 0
         else:
-            self._small -= room.size
-        self._share_out()
+            self._small -= reservation.size
+        self._grant_waiting()
 
-    def _share_out(self) -> None:
+    def _grant_waiting(self) -> None:
+        """Grant the waiting reservations that fit now, in their order."""
         full = False
-        for room in tuple(self._waiting):
-            if room.size > HELD:
+        for reservation in tuple(self._waiting):
+            if reservation.size > HELD:
                 if self._large:
                     continue
-                self._large = room.size
-            elif full or self._small + room.size > HELD:
-                # None overtakes it, or it would wait for ever.
+                self._large = reservation.size
+            elif full or self._small + reservation.size > HELD:
+                # Later small ones must not overtake it, or it could wait for ever.
                 full = True
                 continue
             else:
-                self._small += room.size
-            self._waiting.remove(room)
-            room.allowed = True
-            self._watch(room)
-            room.allow(room.size)
+                self._small += reservation.size
+            self._waiting.remove(reservation)
+            reservation.allowed = True
+            self._watch(reservation)
+            reservation.allow(reservation.size)
 
 
 class MessageReader:
-    """Gathers the messages that arrive on a stream, and has the peer send as much more as they need.
+    """Collects the messages that arrive on a stream, and lets the peer send as much more as they need.
 
-    They leave on the stream `onward`.
+    They are forwarded on the stream `onward`, whose progress shows that they are not stalled.
     """
 
     __slots__ = (
@@ -126,7 +134,7 @@ class MessageReader:
         "_held",
         "_need",
         "_onward",
-        "_room",
+        "_reservation",
         "_stream",
     )
 
@@ -143,23 +151,24 @@ class MessageReader:
         self._budget = budget
         self._buffer = bytearray()
         self._need = PREFIX
-        self._room: Reservation | None = None
-        # Of the messages that are whole and have not left, in their order.
+        self._reservation: Reservation | None = None
+        # The size and reservation of each complete message that has not been sent on, in their order.
         self._held: list[tuple[int, Reservation | None]] = []
 
     def add(self, data: bytes) -> list[bytes | bytearray]:
-        """The messages that are whole now."""
+        """Add received data, and return the messages that are complete now."""
         size = len(data)
         if (
             not self._buffer
             and size >= PREFIX
             and size == PREFIX + int.from_bytes(data[1:5], "big")
         ):
+            # The data is exactly one message, and needs no buffer.
             self._held.append((size, None))
             return [data]
         buffer = self._buffer
         buffer += data
-        found: list[bytes | bytearray] = []
+        messages: list[bytes | bytearray] = []
         while len(buffer) >= self._need:
             need = PREFIX + int.from_bytes(buffer[1:5], "big")
             if len(buffer) < need:
@@ -167,37 +176,39 @@ class MessageReader:
                 missing = need - len(buffer) - self._stream.receive_window
                 if missing > 0:
                     grant = partial(self._connection.grant, self._stream)
-                    self._room = self._budget.reserve(missing, grant, self._progress)
+                    self._reservation = self._budget.reserve(missing, grant, self._progress)
                 break
             # Most often nothing follows: a large message is not copied.
             rest = buffer[need:]
             del buffer[need:]
-            found.append(buffer)
-            self._held.append((need, self._room))
-            buffer, self._need, self._room = rest, PREFIX, None
+            messages.append(buffer)
+            self._held.append((need, self._reservation))
+            buffer = rest
+            self._need = PREFIX
+            self._reservation = None
         self._buffer = buffer
-        return found
+        return messages
 
     def _progress(self) -> object:
         return len(self._buffer), len(self._held), self._onward.turns
 
     def taken(self) -> None:
-        """The oldest message has left: the peer may send as much again."""
+        """Record that the oldest message was sent on: release its reservation, and let the peer send more."""
         if self._held:
-            size, room = self._held.pop(0)
-            if room is not None:
-                size -= self._budget.release(room)
+            size, reservation = self._held.pop(0)
+            if reservation is not None:
+                size -= self._budget.release(reservation)
             self._connection.taken(self._stream, size)
 
     def rest(self) -> bytes:
-        """What there is of a message that is not whole."""
+        """Return the received part of an incomplete message."""
         return bytes(self._buffer)
 
     def close(self) -> None:
-        """Nothing of this stream is wanted any more."""
-        rooms = [self._room, *(room for _, room in self._held)]
+        """Release all reservations, because the stream has ended."""
+        reservations = [self._reservation, *(reservation for _, reservation in self._held)]
         self._held.clear()
-        self._room = None
-        for room in rooms:
-            if room is not None:
-                self._budget.release(room)
+        self._reservation = None
+        for reservation in reservations:
+            if reservation is not None:
+                self._budget.release(reservation)

@@ -21,57 +21,66 @@ MOST_HEADER_BYTES: Final = 1 << 16
 
 _TABLE_BYTES: Final = 4096
 _ENTRY_OVERHEAD: Final = 32
-_MOST_KNOWN: Final = 16
+_MAX_CACHED_BLOCKS: Final = 16
 _STATIC: Final = len(HeaderTable.STATIC_TABLE)
-_INDEXED, _ADDED, _TABLE_SIZE, _HUFFMAN = 0x80, 0x40, 0x20, 0x80
+_INDEXED = 0x80
+_ADDED = 0x40
+_TABLE_SIZE = 0x20
+_HUFFMAN = 0x80
 
 
 class BlockDecoder:
-    """Follows the table of one peer."""
+    """Decodes the header blocks of one peer, and keeps the HPACK table that they build up."""
 
     def __init__(self) -> None:
         self._table: list[Header] = list(HeaderTable.STATIC_TABLE)
-        self._size, self._limit = 0, _TABLE_BYTES
-        self._known: dict[bytes, Headers] = {}
+        self._size = 0
+        self._limit = _TABLE_BYTES
+        self._cache: dict[bytes, Headers] = {}
 
     def decode(self, block: bytes) -> Headers:
         """Return the headers of a block. Raises HPACKDecodingError."""
-        if known := self._known.get(block):
-            return known
-        table, found = self._table, list[Header]()
-        at, size, end = 0, 0, len(block)
+        if cached := self._cache.get(block):
+            return cached
+        table = self._table
+        decoded = list[Header]()
+        position = 0
+        size = 0
+        end = len(block)
         try:
-            while at < end:
-                first = block[at]
+            while position < end:
+                first = block[position]
                 if _INDEXED < first < 0xFF:
+                    # The usual case: an index that fits into one byte.
                     header = table[first - _INDEXED - 1]
-                    at += 1
+                    position += 1
                 elif first & _INDEXED:
-                    index, at = _integer(block, at, 7)
+                    index, position = _integer(block, position, 7)
                     if not index:
                         raise HPACKDecodingError("index 0")
                     header = table[index - 1]
                 elif first & (_ADDED | _TABLE_SIZE) == _TABLE_SIZE:
-                    self._limit, at = _integer(block, at, 5)
-                    if found or self._limit > _TABLE_BYTES:
+                    self._limit, position = _integer(block, position, 5)
+                    if decoded or self._limit > _TABLE_BYTES:
                         raise HPACKDecodingError("an invalid change of the table's size")
                     self._evict()
                     continue
                 else:
-                    header, at = self._literal(block, at)
-                found.append(header)
+                    header, position = self._literal(block, position)
+                decoded.append(header)
                 size += len(header[0]) + len(header[1]) + _ENTRY_OVERHEAD
         except IndexError:
             raise HPACKDecodingError("a field is cut off, or not in the table") from None
         if size > MOST_HEADER_BYTES:
             raise HPACKDecodingError("the headers are too long")
-        headers = tuple(found)
-        if len(headers) == end and len(self._known) < _MOST_KNOWN:
-            # Only indexes: it means the same until the table changes.
-            self._known[block] = headers
+        headers = tuple(decoded)
+        if len(headers) == end and len(self._cache) < _MAX_CACHED_BLOCKS:
+            # One byte a header means only indexes, so the block decodes alike until the table changes.
+            self._cache[block] = headers
         return headers
 
     def _literal(self, block: bytes, at: int) -> tuple[Header, int]:
+        """Decode a literal header, add it to the table if it asks for that, and return it with its end."""
         added = block[at] & _ADDED
         index, at = _integer(block, at, 6 if added else 4)
         name, at = (self._table[index - 1][0], at) if index else _string(block, at)
@@ -83,7 +92,7 @@ class BlockDecoder:
         return (name, value), at
 
     def _evict(self) -> None:
-        self._known.clear()
+        self._cache.clear()
         while self._size > self._limit:
             name, value = self._table.pop()
             self._size -= len(name) + len(value) + _ENTRY_OVERHEAD

@@ -1,10 +1,13 @@
-"""One HTTP/2 connection (RFC 9113): frames, header blocks and flow control, for either role.
+"""Implements one HTTP/2 connection (RFC 9113), as client or server: frames, headers and flow control.
 
-A gateway changes the size of what it passes on, so flow control, SETTINGS, PINGs and the compression of
-headers end at each connection. What is to be sent on a stream waits there as a queue of outputs, and an output
-makes its bytes only when the peer takes them: memory follows from the peer's windows, not from what is stored.
+`relay` subclasses `Http2Connection` for both of its sides. A gateway changes the size of what it passes on, so
+flow control, SETTINGS, PINGs and the compression of headers end at each connection.
 
-h2 would do this, but takes longer for one call than all of the gateway.
+What is to be sent on a stream waits there as a queue of *outputs*. An output is one *piece* of data or headers,
+or a generator that makes its pieces only when the peer can take them. So the peer's windows limit the memory,
+whatever is stored in etcd.
+
+The library h2 would do this, but takes longer for one call than all of the gateway.
 """
 
 from __future__ import annotations
@@ -35,17 +38,30 @@ _PREFACE: Final = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"
 # Length in two parts, type, flags, stream.
 _FRAME_HEADER: Final = struct.Struct(">BHBBL")
 _SETTING: Final = struct.Struct(">HL")
-_DATA, _HEADERS, _RST_STREAM, _SETTINGS, _PUSH_PROMISE = 0, 1, 3, 4, 5
-_PING, _GOAWAY, _WINDOW_UPDATE, _CONTINUATION = 6, 7, 8, 9
-_END_STREAM, _ACK, _END_HEADERS, _PADDED, _PRIORITY = 1, 1, 4, 8, 32
-_ENABLE_PUSH, _MAX_STREAMS, _INITIAL_WINDOW = 2, 3, 4
-# What every peer takes; none of etcd's and of its clients' takes more.
+_DATA = 0
+_HEADERS = 1
+_RST_STREAM = 3
+_SETTINGS = 4
+_PUSH_PROMISE = 5
+_PING = 6
+_GOAWAY = 7
+_WINDOW_UPDATE = 8
+_CONTINUATION = 9
+_END_STREAM = 1
+_ACK = 1
+_END_HEADERS = 4
+_PADDED = 8
+_PRIORITY = 32
+_ENABLE_PUSH = 2
+_MAX_STREAMS = 3
+_INITIAL_WINDOW = 4
+# The frame size that every peer must accept. Neither etcd nor its clients accept more.
 _LARGEST_FRAME: Final = 16_384
 _LARGEST_WINDOW: Final = (1 << 31) - 1
-# Streams are bounded one by one, the connection as a whole is not: else one stream could stop all others.
+# Only streams are limited. With a small window for the connection, one stream could stop all others.
 _CONNECTION_WINDOW: Final = 1 << 30
-# A stream sends so many bytes before the next stream's turn, and a connection before the event loop's.
-_TURN: Final = 1 << 16
+# After so many bytes, a stream lets the next stream send, and a connection yields to the event loop.
+_BYTES_AT_A_TIME: Final = 1 << 16
 _PING_BODY: Final = b"etcdmain"
 # grpc-go sizes its windows by this ping, and sends the next one with the first data after the answer. Answered
 # at once, it doubles the reads and writes of a call.
@@ -79,7 +95,10 @@ class ProtocolError(Exception):
 
 @dataclass(slots=True, eq=False)
 class Stream:
-    """One stream: what may be sent on it, and what waits to be."""
+    """One stream: its flow control, and what waits to be sent on it.
+
+    `ended` and `peer_ended` say which side has sent its last frame.
+    """
 
     id: int
     send_window: int
@@ -87,8 +106,10 @@ class Stream:
     receive_window: int = WINDOW
     """Bytes that the peer may still send."""
     owed: int = 0
+    """Bytes that were passed on, and have not been granted to the peer again."""
     outputs: deque[Output] = field(default_factory=deque)
     piece: Piece | None = None
+    """The unsent rest of a piece, which goes before `outputs`."""
     ended: bool = False
     peer_ended: bool = False
     closed: bool = False
@@ -102,7 +123,7 @@ class HeaderReader(BlockDecoder):
     """Reads the header blocks of a connection."""
 
     def read(self, block: bytes) -> Headers:
-        """Raises ProtocolError."""
+        """Return the headers of a block. Raises ProtocolError."""
         try:
             return self.decode(block)
         except hpack.HPACKError:
@@ -112,7 +133,7 @@ class HeaderReader(BlockDecoder):
 
 
 class Http2Connection(asyncio.Protocol):
-    """One connection. Subclasses say what becomes of what arrives, by the methods `on_…`."""
+    """One connection. Subclasses handle what arrives, in the methods `on_…`."""
 
     def __init__(self, *, client: bool) -> None:
         self.streams: dict[int, Stream] = {}
@@ -129,49 +150,52 @@ class Http2Connection(asyncio.Protocol):
         """The highest number of a stream that the peer has begun."""
         self._loop = asyncio.get_running_loop()
         self._transport: asyncio.Transport | None = None
+        # The received bytes of an incomplete frame.
         self._rest = b""
         self._preface_due = not client
         self._headers = HeaderReader()
+        # An incomplete header block: its stream ID, the flags of its first frame, and its bytes so far.
         self._block: tuple[int, int, bytes] | None = None
         self._consumed = 0
+        # The connection's send window, and the one with which a new stream begins.
         self._window = self._stream_window = 65_535
         self._out: list[bytes | bytearray | memoryview] = []
         self._flush_due = self._round_due = self._paused = False
         self._ready: deque[Stream] = deque()
-        # In the order in which they began to wait.
+        # The streams that wait for a window, in the order in which they began to wait.
         self._blocked: dict[Stream, None] = {}
         self._ping: asyncio.Future[None] | None = None
 
-    # What subclasses do with it
+    # Callbacks for subclasses
 
     def on_settings(self) -> None:
-        """SETTINGS have arrived: the peer speaks HTTP/2."""
+        """Handle the arrival of SETTINGS, which shows that the peer speaks HTTP/2."""
 
     def on_headers(self, stream: Stream, headers: Headers, end: bool) -> None:
-        """Headers or trailers; from a client also those of a new stream, which has no `call` yet."""
+        """Handle headers or trailers. A new stream of a client has no `call` yet."""
         raise NotImplementedError
 
     def on_data(self, stream: Stream, data: bytes, end: bool) -> None:
-        """Data. Whoever is done with it says so by `taken`."""
+        """Handle data. Call `taken` once it is passed on, so that the peer may send more."""
         raise NotImplementedError
 
     def on_reset(self, stream: Stream, code: int) -> None:
-        """The peer has reset the stream."""
+        """Handle the peer's reset of a stream."""
         raise NotImplementedError
 
     def on_closed(self, stream: Stream) -> None:
-        """The stream is over, in whatever way."""
+        """Handle the end of a stream, whatever its cause."""
 
     def on_goaway(self, last_id: int) -> None:
-        """The peer takes no more streams, and has not touched those above `last_id`."""
+        """Handle GOAWAY: the peer accepts no more streams, and has not processed those above `last_id`."""
 
     def on_lost(self, why: str) -> None:
-        """The connection is over, by whomever."""
+        """Handle the end of the connection, whichever side has ended it."""
 
     # Sending
 
     def open(self, headers: Headers) -> Stream:
-        """Begin a stream (a client's part)."""
+        """Begin a stream with these headers, and return it. Only a client does that."""
         stream = Stream(self._next_id, self._stream_window)
         self._next_id += 2
         self.streams[stream.id] = stream
@@ -179,7 +203,7 @@ class Http2Connection(asyncio.Protocol):
         return stream
 
     def send(self, stream: Stream, output: Output, *, later: bool = False) -> None:
-        """Send this after everything that already waits on the stream; nothing where it is over.
+        """Queue an output behind all that waits on the stream. Drop it if the stream is closed.
 
         `later` lets whatever else has just arrived be sent first.
         """
@@ -209,14 +233,14 @@ class Http2Connection(asyncio.Protocol):
             self._write(_WINDOW_UPDATE, 0, stream.id, size.to_bytes(4, "big"))
 
     def taken(self, stream: Stream, size: int) -> None:
-        """So many bytes of the stream have left: the peer may send as many, once they are worth a frame."""
+        """Record that `size` received bytes were passed on. Grant them anew once they are half a window."""
         stream.owed += size
         if stream.owed >= WINDOW // 2:
             self.grant(stream, stream.owed)
             stream.owed = 0
 
     def reset(self, stream: Stream, code: int) -> None:
-        """Give the stream up, with all that waits on it."""
+        """Reset the stream, and drop all that waits on it."""
         if not stream.closed:
             self._write(_RST_STREAM, 0, stream.id, code.to_bytes(4, "big"))
             self._forget(stream)
@@ -274,33 +298,34 @@ class Http2Connection(asyncio.Protocol):
             self._transport.resume_reading()
 
     def connection_lost(self, exc: Exception | None) -> None:
-        """Tell the user, once."""
+        """Close all streams, and call `on_lost` once."""
         self._end(str(exc) if exc else "the peer closed the connection")
 
     def pause_writing(self) -> None:
-        """The peer does not read: make nothing more for it."""
+        """Stop producing output, because the peer does not read."""
         self._paused = True
 
     def resume_writing(self) -> None:
-        """It reads again."""
+        """Produce output again."""
         self._paused = False
         self._pump()
 
     def data_received(self, data: bytes) -> None:
-        """Take every frame that is whole, and send the result without waiting for the event loop."""
+        """Handle every complete frame, and flush the partner's output without waiting for the event loop."""
         if self.closed:
             return
         partner = self.partner
         partner._flush_due = True  # noqa: SLF001  # of this class
         try:
-            self._take_frames(data)
+            self._receive_frames(data)
         finally:
             partner._flush()  # noqa: SLF001  # of this class
 
-    def _take_frames(self, data: bytes) -> None:
+    def _receive_frames(self, data: bytes) -> None:
         if self._rest:
             data = self._rest + data
-        position, end = 0, len(data)
+        position = 0
+        end = len(data)
         try:
             if self._preface_due:
                 if not _PREFACE.startswith(data[:24]):
@@ -310,7 +335,8 @@ class Http2Connection(asyncio.Protocol):
                 if end < 24:
                     self._rest = data
                     return
-                self._preface_due, position = False, 24
+                self._preface_due = False
+                position = 24
             while end - position >= 9:
                 high, low, kind, flags, stream_id = _FRAME_HEADER.unpack_from(data, position)
                 size = high << 16 | low
@@ -319,16 +345,17 @@ class Http2Connection(asyncio.Protocol):
                 after = position + 9 + size
                 if after > end:
                     break
-                body, position = data[position + 9 : after], after
+                body = data[position + 9 : after]
+                position = after
                 stream_id &= _LARGEST_WINDOW
                 if self._block is not None and kind != _CONTINUATION:
                     raise ProtocolError(ErrorCode.PROTOCOL_ERROR, "a header block is interrupted")
                 if kind == _DATA:
-                    self._take_data(stream_id, flags, body)
+                    self._receive_data(stream_id, flags, body)
                 elif kind in (_HEADERS, _CONTINUATION):
-                    self._take_headers(kind, stream_id, flags, body)
+                    self._receive_headers(kind, stream_id, flags, body)
                 else:
-                    self._take_other(kind, stream_id, flags, body)
+                    self._receive_control_frame(kind, stream_id, flags, body)
                 if self.closed:
                     return
         except ProtocolError as fault:
@@ -338,7 +365,7 @@ class Http2Connection(asyncio.Protocol):
 
     # Receiving
 
-    def _take_data(self, stream_id: int, flags: int, body: bytes) -> None:
+    def _receive_data(self, stream_id: int, flags: int, body: bytes) -> None:
         size = len(body)
         self._consumed += size
         if self._consumed >= _CONNECTION_WINDOW // 2:
@@ -359,13 +386,13 @@ class Http2Connection(asyncio.Protocol):
         self.on_data(stream, body, end)
         self._check_ended(stream)
 
-    def _take_headers(self, kind: int, stream_id: int, flags: int, block: bytes) -> None:
-        began = flags
+    def _receive_headers(self, kind: int, stream_id: int, flags: int, block: bytes) -> None:
+        first_flags = flags
         if kind == _CONTINUATION:
             if self._block is None or self._block[0] != stream_id:
                 raise ProtocolError(ErrorCode.PROTOCOL_ERROR, "a continuation of nothing")
-            _, began, before = self._block
-            block = before + block
+            _, first_flags, earlier_part = self._block
+            block = earlier_part + block
             if len(block) > MOST_HEADER_BYTES:
                 raise ProtocolError(ErrorCode.PROTOCOL_ERROR, "a header block is too long")
         else:
@@ -374,10 +401,10 @@ class Http2Connection(asyncio.Protocol):
             if flags & _PRIORITY:
                 block = block[5:]
         if not flags & _END_HEADERS:
-            self._block = stream_id, began, block
+            self._block = stream_id, first_flags, block
             return
         self._block = None
-        # Also of a stream that is over: the table has to be followed.
+        # Decode even the headers of a closed stream, because they may change the HPACK table.
         headers = self._headers.read(block)
         stream = self.streams.get(stream_id)
         if stream is None:
@@ -389,12 +416,12 @@ class Http2Connection(asyncio.Protocol):
                 )
             self.last_stream_id = stream_id
             stream = self.streams[stream_id] = Stream(stream_id, self._stream_window)
-        end = bool(began & _END_STREAM)
+        end = bool(first_flags & _END_STREAM)
         stream.peer_ended |= end
         self.on_headers(stream, headers, end)
         self._check_ended(stream)
 
-    def _take_other(self, kind: int, stream_id: int, flags: int, body: bytes) -> None:
+    def _receive_control_frame(self, kind: int, stream_id: int, flags: int, body: bytes) -> None:
         if kind == _WINDOW_UPDATE and len(body) == 4:
             self._widen(stream_id, int.from_bytes(body, "big") & _LARGEST_WINDOW)
         elif kind == _RST_STREAM and len(body) == 4:
@@ -403,7 +430,7 @@ class Http2Connection(asyncio.Protocol):
                 self._forget(stream, reset_code=int.from_bytes(body, "big"))
         elif kind == _SETTINGS and not len(body) % 6:
             if not flags & _ACK:
-                self._take_settings(body)
+                self._receive_settings(body)
         elif kind == _PING and len(body) == 8:
             if not flags & _ACK and body == _BANDWIDTH_PING:
                 self._loop.call_later(_BANDWIDTH_PING_DELAY, self._write, _PING, _ACK, 0, body)
@@ -418,7 +445,7 @@ class Http2Connection(asyncio.Protocol):
         elif kind in (_WINDOW_UPDATE, _RST_STREAM, _SETTINGS, _PING, _GOAWAY):
             raise ProtocolError(ErrorCode.FRAME_SIZE_ERROR, "a frame has the wrong size")
 
-    def _take_settings(self, body: bytes) -> None:
+    def _receive_settings(self, body: bytes) -> None:
         for name, value in _SETTING.iter_unpack(body):
             if name == _INITIAL_WINDOW:
                 for stream in self.streams.values():
@@ -431,6 +458,7 @@ class Http2Connection(asyncio.Protocol):
         self.on_settings()
 
     def _widen(self, stream_id: int, size: int) -> None:
+        """Apply a WINDOW_UPDATE to a stream, or to the connection for stream 0."""
         if not stream_id:
             self._window = _widened(self._window, size)
             self._unblock(self._blocked)
@@ -449,11 +477,11 @@ class Http2Connection(asyncio.Protocol):
             self._pump()
 
     def _pump(self) -> None:
-        """Send what waits, each stream in its turn, as far as the peer takes it."""
-        left = _TURN
+        """Send what waits, one stream after another, as far as the peer's windows allow."""
+        remaining_bytes = _BYTES_AT_A_TIME
         while self._ready and not (self._round_due or self._paused or self.closed):
-            if left > 0:
-                left -= self._advance(self._ready.popleft())
+            if remaining_bytes > 0:
+                remaining_bytes -= self._advance(self._ready.popleft())
             else:
                 # What else this process has to do is more urgent than a large answer.
                 self._round_due = True
@@ -464,7 +492,10 @@ class Http2Connection(asyncio.Protocol):
         self._pump()
 
     def _advance(self, stream: Stream) -> int:
-        """Send on this stream what may be sent in one turn; how many bytes that cost."""
+        """Send about 64 KiB of a stream at most, and queue the stream again if more waits.
+
+        Return the bytes sent. An empty piece alone counts as 64 KiB, so that `_pump` yields to the event loop.
+        """
         sent = 0
         while (piece := stream.piece or self._next_piece(stream)) is not None:
             payload, end = piece
@@ -472,29 +503,30 @@ class Http2Connection(asyncio.Protocol):
             if isinstance(payload, tuple):
                 self._write_headers(stream, payload, end)
             else:
-                room = min(stream.send_window, self._window, _TURN)
+                room = min(stream.send_window, self._window, _BYTES_AT_A_TIME)
                 if len(payload) > room:
                     if room <= 0:
                         stream.piece = piece
                         if sent:
-                            # Behind those that got nothing.
+                            # Queue it again, so that it waits behind the streams that have sent nothing.
                             self._ready.append(stream)
                         else:
                             self._blocked[stream] = None
                         return sent
                     view = memoryview(payload)
                     stream.piece = view[room:], end
-                    payload, end = view[:room], False
+                    payload = view[:room]
+                    end = False
                 self._write_data(stream, payload, end)
                 sent += len(payload)
             if end:
                 stream.ended = True
                 self._check_ended(stream)
                 return sent
-            if sent >= _TURN or not payload:
+            if sent >= _BYTES_AT_A_TIME or not payload:
                 if stream.piece or stream.outputs:
                     self._ready.append(stream)
-                return sent or _TURN
+                return sent or _BYTES_AT_A_TIME
         return sent
 
     def _next_piece(self, stream: Stream) -> Piece | None:
@@ -511,6 +543,7 @@ class Http2Connection(asyncio.Protocol):
         return None
 
     def _check_ended(self, stream: Stream) -> None:
+        """Close a stream that both sides have ended, or reset it once its answer is complete."""
         if stream.ended and stream.peer_ended:
             self._forget(stream)
         elif stream.peer_ended if self._client else stream.ended:
@@ -524,7 +557,9 @@ class Http2Connection(asyncio.Protocol):
         stream.closed = True
         del self.streams[stream.id]
         self._blocked.pop(stream, None)
-        outputs, stream.outputs, stream.piece = stream.outputs, deque(), None
+        outputs = stream.outputs
+        stream.outputs = deque()
+        stream.piece = None
         for output in outputs:
             _discard(output)
         self.on_closed(stream)
@@ -535,10 +570,13 @@ class Http2Connection(asyncio.Protocol):
 
     def _write_headers(self, stream: Stream, headers: Headers, end: bool) -> None:
         block = b"".join(map(encode_header, headers))
-        kind, flags = _HEADERS, _END_STREAM if end else 0
+        kind = _HEADERS
+        flags = _END_STREAM if end else 0
         while len(block) > _LARGEST_FRAME:
             self._write(kind, flags, stream.id, block[:_LARGEST_FRAME])
-            block, kind, flags = block[_LARGEST_FRAME:], _CONTINUATION, 0
+            block = block[_LARGEST_FRAME:]
+            kind = _CONTINUATION
+            flags = 0
         self._write(kind, flags | _END_HEADERS, stream.id, block)
 
     def _write_data(
@@ -552,10 +590,10 @@ class Http2Connection(asyncio.Protocol):
             self._write(_DATA, _END_STREAM if end else 0, stream.id, payload)
             return
         # An empty frame is of use only to end the stream.
-        for at in range(0, size or int(end), _LARGEST_FRAME):
-            after = at + _LARGEST_FRAME
+        for offset in range(0, size or int(end), _LARGEST_FRAME):
+            after = offset + _LARGEST_FRAME
             flags = _END_STREAM if end and after >= size else 0
-            self._write(_DATA, flags, stream.id, payload[at:after])
+            self._write(_DATA, flags, stream.id, payload[offset:after])
 
     def _write(
         self, kind: int, flags: int, stream_id: int, body: bytes | bytearray | memoryview
@@ -568,9 +606,10 @@ class Http2Connection(asyncio.Protocol):
             self._loop.call_soon(self._flush)
 
     def _flush(self) -> None:
-        """Hand over in one piece what this turn of the event loop has brought."""
+        """Write all buffered frames to the transport in one piece."""
         self._flush_due = False
-        out, self._out = self._out, []
+        out = self._out
+        self._out = []
         if out and self._transport is not None and not self.closed:
             self._transport.write(b"".join(out))
 

@@ -27,7 +27,7 @@ def peer_name(sock: ssl.SSLSocket) -> str:
 
 @lru_cache(maxsize=1)
 def certificate_name(pem: bytes) -> str | None:
-    """Return the same for the first certificate of a PEM file; None if it cannot be read."""
+    """Return the last common name of a PEM file's first certificate, or None if it cannot be read."""
     from cryptography import x509
 
     try:
@@ -44,7 +44,7 @@ def without_rights(headers: Headers) -> Headers:
 
 
 def refusal(name: str, trailers: Headers) -> CallFailed | None:
-    """Explain that etcd has refused such a call; None if it has not."""
+    """Return an error that explains why etcd has refused a call `without_rights`, or None if it has not."""
     if not dict(trailers).get(b"grpc-message", b"").endswith(b"invalid auth token"):
         return None
     return CallFailed(

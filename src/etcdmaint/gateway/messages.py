@@ -1,8 +1,11 @@
-"""Finds the stored values in etcd's messages, and replaces them.
+"""Finds the stored values in etcd's gRPC messages, and replaces them, for `relay` and `policy`.
 
-Answers are rewritten in place: everything but the values stays byte for byte, also fields that etcd will only
-learn. A message tells its length first, and a frame declares what it inflates to, so the length of an answer is
-known before anything is inflated, and it is inflated piece by piece as the client takes it.
+A *frame* is a compressed value. `examine` finds the puts of a request, and `conditional` ties a request with
+frames to the policy. `unframed` inflates the frames of an answer.
+
+Everything else of an answer stays byte for byte, also fields that later etcd releases add. A message begins
+with its length, and a frame declares what it inflates to. So the length of an answer is known before anything
+is inflated, and it is inflated piece by piece as the client takes it.
 """
 
 from __future__ import annotations
@@ -26,7 +29,7 @@ PREFIX: Final = 5
 """Bytes before each gRPC message: whether it is compressed, and its length."""
 
 _FRAME: Final = b"\0k8s"
-_STEP: Final = 1 << 20
+_SEARCH_BYTES: Final = 1 << 20
 _DAMAGED: Final = "etcdmaint gateway: etcd's answer is damaged"
 _BY_VALUE: Final = "etcdmaint gateway: etcd stores other values than clients see"
 _LARGEST_CHUNK: Final = 4 << 20
@@ -34,7 +37,7 @@ _LARGEST_MESSAGE: Final = (1 << 31) - 1
 
 
 STATUS_NAMES: Final = {b"%d" % code.value[0]: code.name for code in StatusCode}
-"""The names of gRPC's status codes, by what trailers have."""
+"""The names of gRPC's status codes, by the number that the trailers have."""
 
 
 class CallFailed(Exception):
@@ -48,6 +51,7 @@ class CallFailed(Exception):
         return type(self), (self.status, *self.args), vars(self)
 
 
+# The paths to the stored values in each answer, by the field numbers of etcd's rpc.proto.
 _KEY_VALUE: Final[Places] = {}
 _RANGE: Final[Places] = {2: _KEY_VALUE}
 _PUT: Final[Places] = {2: _KEY_VALUE}
@@ -70,13 +74,13 @@ ANSWERS: Final[dict[bytes, Places]] = {
 
 _TXN_PATH: Final = b"/etcdserverpb.KV/Txn"
 REQUESTS: Final = frozenset({_TXN_PATH, b"/etcdserverpb.KV/Range", b"/etcdserverpb.KV/RangeStream"})
-"""The methods whose requests are looked into: what compares or sorts by stored values would go wrong."""
+"""The methods whose requests are parsed: for puts, and because comparing or sorting frames would go wrong."""
 
 
 def examine(path: bytes, message: bytes | bytearray, root: bytes) -> tuple[Any, list[Any], bytes]:
-    """Look into a request of REQUESTS; it, every PutRequest in it, and the key that a Range asks for.
+    """Parse a request of REQUESTS. Return it, every PutRequest in it, and the key that a Range asks for.
 
-    Raises CallFailed for what cannot be looked into, and for what asks etcd about values below `root`.
+    Raises CallFailed if it cannot be parsed, or if it compares or sorts by values below `root`.
     """
     if message[0]:
         raise CallFailed(
@@ -94,12 +98,13 @@ def examine(path: bytes, message: bytes | bytearray, root: bytes) -> tuple[Any, 
 
 
 def conditional(request: Any, key: bytes, revision: int, lease: int) -> bytes:
-    """A gRPC message with this TxnRequest, which etcd carries out only if `key` was last written then.
+    """Return this TxnRequest as a gRPC message that etcd carries out only if the policy is unchanged.
 
-    `lease` is the one that it got. Revisions come again after a restore, and leases do not.
+    The policy's `key` must still have this `revision` and `lease`. Revisions come again after a restore, and
+    leases do not. It changes `request`.
 
-    What writes stays where it is: before July 2026, etcd's quota did not count what lies in a request within
-    another one.
+    The request is extended, and not nested in another: before July 2026, etcd's quota did not count the writes
+    of a nested transaction.
     """
     policy = (
         pb.Compare(key=key, target=pb.Compare.MOD, mod_revision=revision),
@@ -114,9 +119,10 @@ def conditional(request: Any, key: bytes, revision: int, lease: int) -> bytes:
 
 
 def unconditional(message: bytes | bytearray) -> bytes | bytearray | None:
-    """The answer to the request that `conditional` was given; None where etcd did not carry it out.
+    """Turn the answer to a `conditional` request into the answer to the client's own request.
 
-    Raises CallFailed for an answer that cannot be read.
+    Return None if the policy has changed, so that etcd did nothing. Raises CallFailed for an answer that cannot
+    be read.
     """
     try:
         answer = pb.TxnResponse.FromString(memoryview(message)[PREFIX:])
@@ -138,8 +144,9 @@ def _prefixed(message: Any) -> bytes:
 
 
 def _puts(request: Any, root: bytes) -> Iterator[Any]:
+    """Yield the puts of a transaction and of those nested in it. Raises CallFailed as `examine` does."""
     for compare in request.compare:
-        if compare.target == pb.Compare.VALUE and _meets(compare, root):
+        if compare.target == pb.Compare.VALUE and _overlaps_root(compare, root):
             raise CallFailed(StatusCode.INVALID_ARGUMENT, f"{_BY_VALUE}: it cannot compare them")
     for operation in (*request.success, *request.failure):
         kind = operation.WhichOneof("request")
@@ -152,13 +159,14 @@ def _puts(request: Any, root: bytes) -> Iterator[Any]:
 
 
 def _check_range(request: Any, root: bytes) -> None:
-    if request.sort_target == pb.RangeRequest.VALUE and _meets(request, root):
+    if request.sort_target == pb.RangeRequest.VALUE and _overlaps_root(request, root):
         raise CallFailed(StatusCode.INVALID_ARGUMENT, f"{_BY_VALUE}: it cannot sort by them")
 
 
-def _meets(spot: Any, root: bytes) -> bool:
+def _overlaps_root(request: Any, root: bytes) -> bool:
     """Whether a key or a range has keys below `root`."""
-    key, end = spot.key, spot.range_end
+    key = request.key
+    end = request.range_end
     if not end:
         return bool(key.startswith(root))
     return bool(key < prefix_end(root) and (end == b"\0" or end > root))
@@ -167,7 +175,7 @@ def _meets(spot: Any, root: bytes) -> bool:
 def unframed(
     message: bytes | bytearray, places: Places, read: Read
 ) -> Generator[bytes | bytearray, None, None]:
-    """The message with every frame in it inflated, in pieces; an empty one lets others go first.
+    """Yield the message in pieces, with every frame inflated. An empty piece lets other calls go first.
 
     Damaged values stay as they are, so that the API server calls that one object corrupt. Raises CallFailed
     for a frame that may be healthy and cannot be read: an API server that is handed such bytes lets an
@@ -175,11 +183,11 @@ def unframed(
     """
     if message[0]:
         raise CallFailed(StatusCode.INTERNAL, "etcdmaint gateway: etcd's answer is compressed")
-    # A MiB at a time, or a large answer would hold up all others.
-    for at in range(PREFIX, len(message), _STEP):
-        if message.find(_FRAME, at, at + _STEP + len(_FRAME) - 1) >= 0:
+    # Pass an answer without frames on as it is. Search a MiB at a time, so as not to block other calls.
+    for position in range(PREFIX, len(message), _SEARCH_BYTES):
+        if message.find(_FRAME, position, position + _SEARCH_BYTES + len(_FRAME) - 1) >= 0:
             break
-        if at + _STEP < len(message):
+        if position + _SEARCH_BYTES < len(message):
             yield b""
     else:
         yield message

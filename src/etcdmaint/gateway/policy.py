@@ -1,6 +1,10 @@
-"""Compresses values by the policy in etcd, and decompresses every compressed value.
+"""Compresses values by the policy in etcd, and decompresses every *frame*, or compressed value.
 
-The gateway reads the policy when it starts, and then watches it. Decompression needs no policy.
+The *policy* is a key in etcd that names the resources to compress. The gateway reads it when it starts, and
+then watches it. Decompression needs no policy.
+
+Each gateway also keeps a *record* of its state in etcd, for the operator. The record counts the *probes*: reads
+of an object that does not exist, by which the operator finds out whether an API server uses a gateway.
 """
 
 from __future__ import annotations
@@ -39,10 +43,10 @@ log = logging.getLogger(__name__)
 
 _RETRY: Final = 1.0
 _RECORD_SECONDS: Final = 60
-_LEAST_PAUSE: Final = 0.2
-_MOST_PROBES: Final = 32
-# Group, resource and namespace take less. API servers pass on namespaces of any length, and what is noted is
-# written into etcd.
+_MIN_PAUSE: Final = 0.2
+_MAX_PROBES: Final = 32
+# Bytes of a probe's key. Real ones are shorter, but API servers pass on namespaces of any length, and the
+# record writes the key into etcd.
 _LONGEST_PROBE: Final = 512
 _PROBE_END: Final = f"/{PROBE}".encode()
 
@@ -56,8 +60,9 @@ class ValueTransformer:
         self.records = records_prefix(prefix)
         """The prefix of the gateways' records."""
         self.probes: dict[str, int] = {}
-        """As `GatewayRecord` has them."""
+        """How often each probe's key was asked for."""
         self.damaged_at: dict[str, int] = {}
+        """By resource, the Unix time at which a value last did not survive compression."""
         self.record_changed = asyncio.Event()
         """Set when the record of this gateway has to be written again."""
         self._prefix = prefix.encode()
@@ -65,7 +70,7 @@ class ValueTransformer:
         self.adopt(None, 0)
 
     def adopt(self, policy: GatewayPolicy | None, revision: int, lease: int = 0) -> None:
-        """Apply the policy that was written at this revision, with this lease; without one, none."""
+        """Apply the policy that was written at this revision, with this lease. None compresses nothing."""
         self.revision = revision
         self._lease = lease
         self._compress = frozenset(policy.compress if policy else ())
@@ -75,14 +80,14 @@ class ValueTransformer:
         self.record_changed.set()
 
     def request(self, path: bytes, message: bytes | bytearray) -> tuple[bytes | bytearray, int]:
-        """Look into a request; what to send in its place. Raises CallFailed.
+        """Compress the puts of a request. Return the message to send, and a revision. Raises CallFailed.
 
-        A number beside it is the revision of the policy that it rests on: etcd carries it out only while that
-        is the newest. 0: it is as it was, and rests on none.
+        The revision is that of the policy, which etcd checks before it carries out the new message. It is 0 if
+        the message is unchanged.
         """
-        request, puts, asked = examine(path, message, self._transformers.keys.root)
-        if asked.endswith(_PROBE_END) and len(asked) <= _LONGEST_PROBE:
-            self._note_probe(asked.decode("utf-8", "replace"))
+        request, puts, range_key = examine(path, message, self._transformers.keys.root)
+        if range_key.endswith(_PROBE_END) and len(range_key) <= _LONGEST_PROBE:
+            self._count_probe(range_key.decode("utf-8", "replace"))
         frames = [(put, frame) for put in puts if (frame := self._framed(put)) is not None]
         if not frames:
             return message, 0
@@ -91,24 +96,27 @@ class ValueTransformer:
         return conditional(request, self.key, self.revision, self._lease), self.revision
 
     def outdated(self, revision: int) -> None:
-        """Frame nothing until the next policy arrives: etcd has another one than that of this revision."""
+        """Stop compressing until the next policy arrives, because etcd no longer has that of this revision."""
         if revision == self.revision:
             self.adopt(None, 0)
 
     def stored(self, value: bytes, key: bytes) -> bytes:
-        """The plaintext of a frame. Raises FrameError."""
+        """Return the plaintext of a frame. Raises FrameError."""
         transformer = self._transformers.for_key(key)
         return decode(value) if transformer is None else transformer.from_storage(value, key)[0]
 
-    def _note_probe(self, key: str) -> None:
-        # The newest one is the last.
+    def _count_probe(self, key: str) -> None:
+        # Move the key to the end, so that the oldest is dropped first.
         self.probes[key] = self.probes.pop(key, 0) + 1
-        if len(self.probes) > _MOST_PROBES:
+        if len(self.probes) > _MAX_PROBES:
             del self.probes[next(iter(self.probes))]
         self.record_changed.set()
 
     def _framed(self, put: Any) -> bytes | None:
-        """The frame to store in place of a PutRequest's value; verifies also what is stored as it is."""
+        """Return the frame to store in place of a put's value, or None to store the value as it is.
+
+        A resource that the policy only verifies is compressed and checked too, but stored as it is.
+        """
         transformer = self._transformers.for_key(put.key)
         if transformer is None:
             return None
@@ -149,12 +157,16 @@ class PolicyFollower:
         """Why the policy may be out of date, None while it is followed."""
 
     async def run(self) -> None:
-        """Do both for ever. Whatever ends a watch, the policy is read anew: etcd may have been restored."""
+        """Follow the policy and write the record, for ever.
+
+        Whatever ends a watch, the policy is read anew: etcd may have been restored.
+        """
         async with asyncio.TaskGroup() as group:
             group.create_task(self._repeat(self._follow))
             group.create_task(self._repeat(self._report))
 
     async def _repeat(self, work: Callable[[MemberClient], Awaitable[None]]) -> None:
+        """Run `work` at one member after another, moving on a second after it ends or fails."""
         for member in itertools.cycle(self._members):
             try:
                 async with self._connect(member) as client:
@@ -166,32 +178,39 @@ class PolicyFollower:
             await asyncio.sleep(_RETRY)
 
     async def _follow(self, member: MemberClient) -> None:
+        """Read the policy, and then apply each change until the watch ends."""
         key = self._values.key
-        found = await member.range(key)
-        self._take(found.kvs[0] if found.kvs else None)
-        async with member.watch(key, start_revision=found.header.revision + 1) as batches:
+        response = await member.range(key)
+        self._take(response.kvs[0] if response.kvs else None)
+        async with member.watch(key, start_revision=response.header.revision + 1) as batches:
             async for batch in batches:
                 for event in batch.events:
                     self._take(event.kv if event.kind is EventKind.PUT else None)
 
     def _take(self, kv: KeyValue | None) -> None:
-        self.fault, policy, revision, lease = None, None, 0, 0
+        """Apply the policy in this entry. Apply none if the entry is None or cannot be parsed."""
+        self.fault = None
+        policy = None
+        revision = 0
+        lease = 0
         if kv is not None:
             try:
                 policy = GatewayPolicy.parse(kv.value)
-                revision, lease = kv.mod_revision, kv.lease
+                revision = kv.mod_revision
+                lease = kv.lease
             except InvalidInput as error:
                 # A gateway compresses nothing by a policy that it cannot read.
                 self.fault = str(error)
                 log.error("the policy in etcd cannot be used", extra={"why": str(error)})
         if revision != self._values.revision:
-            told = policy.policy.hash if policy else "none"
-            log.info("new policy", extra={"policy": told, "revision": revision})
+            policy_hash = policy.policy.hash if policy else "none"
+            log.info("new policy", extra={"policy": policy_hash, "revision": revision})
         self._values.adopt(policy, revision, lease)
 
     async def _report(self, member: MemberClient) -> None:
-        """Keep the record as long as this process runs: it goes with its lease."""
-        values, key = self._values, self._values.records + self._name.encode()
+        """Write the record whenever it changes, and renew its lease. It expires after this process ends."""
+        values = self._values
+        key = self._values.records + self._name.encode()
         lease, seconds = await member.lease_grant(_RECORD_SECONDS)
         while True:
             values.record_changed.clear()
@@ -200,7 +219,7 @@ class PolicyFollower:
             )
             await member.put(key, record.render(), lease=lease)
             # An API server could be made to ask for the probe all the time.
-            await asyncio.sleep(_LEAST_PAUSE)
+            await asyncio.sleep(_MIN_PAUSE)
             while not values.record_changed.is_set():
                 await member.lease_keep_alive(lease)
                 with suppress(TimeoutError):

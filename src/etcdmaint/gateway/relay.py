@@ -1,8 +1,12 @@
-"""Joins a client's connection to one of its own to an etcd member, and looks into what can hold values.
+"""Relays one client's connection to an etcd member, and rewrites the messages that can hold values.
 
-Everything else passes by its meaning: streams, metadata, trailers, resets. The member is the client's choice,
-so nothing is retried, cached or answered for etcd, and where the member cannot be reached the connection ends,
-which a client of etcd understands.
+`server` creates one `Relay` for each client. `_Client` is its connection from the client, and `_Member` the one
+to etcd. A request with compressed values is *conditional*: etcd carries it out only if the policy is unchanged.
+Otherwise the relay sends the original request.
+
+Everything else is passed on: streams, metadata, trailers, resets. The member is the client's choice, so no
+failed call is retried, and nothing is cached. If the member cannot be reached, the connection ends, which a
+client of etcd understands.
 """
 
 from __future__ import annotations
@@ -39,7 +43,7 @@ PING_INTERVAL: Final = 30.0
 PING_TIMEOUT: Final = 10.0
 
 _ANY_STREAM: Final = (1 << 31) - 1
-_COMPRESSION: Final = b"grpc-accept-encoding"
+_ACCEPT_ENCODING: Final = b"grpc-accept-encoding"
 
 
 @dataclass(slots=True, eq=False)
@@ -53,10 +57,13 @@ class Call:
     member: Stream = field(init=False)
     requests: MessageReader | None = None
     answers: MessageReader | None = None
+    """These collect whole messages. Each is None if the data is passed on without being read."""
     revision: int = 0
-    """Of the policy that the request rests on, while it is not known whether etcd carries it out."""
+    """The policy's revision in a conditional request, until etcd has answered. Otherwise 0."""
     original: bytes | bytearray = b""
+    """The client's own request, to be sent if the policy has changed."""
     held: Headers | None = None
+    """The answer's headers, withheld until it is known that the request need not be repeated."""
 
 
 class _Side(Http2Connection):
@@ -74,13 +81,13 @@ class _Side(Http2Connection):
 
 
 class _Client(_Side):
-    """Takes calls, and has the member's connection carry them out."""
+    """The connection from the client. It forwards each call to the member's connection."""
 
     def __init__(self, relay: Relay) -> None:
         super().__init__(relay, client=False)
 
     def on_headers(self, stream: Stream, headers: Headers, end: bool) -> None:
-        """A new call, or what follows its messages."""
+        """Begin a call at the member, or forward the trailers of one."""
         relay = self._relay
         if stream.call is not None:
             relay.member.send(stream.call.member, (headers, end))
@@ -98,17 +105,18 @@ class _Client(_Side):
             relay.member.send(call.member, (b"", True))
 
     def on_data(self, stream: Stream, data: bytes, end: bool) -> None:
-        """A part of a request."""
-        relay, call = self._relay, stream.call
+        """Forward a part of a request. Where it is examined, forward each whole message, compressed."""
+        relay = self._relay
+        call = stream.call
         reader = call.requests
         if reader is None:
             taken = partial(self.taken, stream, len(data))
-            relay.member.send(call.member, _passed(data, end, taken))
+            relay.member.send(call.member, _send_then(data, end, taken))
             return
         messages = reader.add(data)
-        # It is copied, so it is asked for only once.
+        # `rest` copies the incomplete message, so call it only once.
         rest = reader.rest() if end else b""
-        for at, message in enumerate(messages, 1):
+        for number, message in enumerate(messages, 1):
             begun = time.perf_counter()
             try:
                 changed, call.revision = relay.values.request(call.path, message)
@@ -117,14 +125,14 @@ class _Client(_Side):
                 return
             if call.revision:
                 call.original = message
-            last = end and at == len(messages) and not rest
-            relay.member.send(call.member, _passed(changed, last, reader.taken))
+            is_last = end and number == len(messages) and not rest
+            relay.member.send(call.member, _send_then(changed, is_last, reader.taken))
             relay.metrics.passed(call.method, time.perf_counter() - begun)
         if end and (rest or not messages):
             relay.member.send(call.member, (rest, True))
 
     def fail(self, call: Call, failure: CallFailed) -> None:
-        """Answer a call of which the client has heard nothing yet."""
+        """Answer a call with this failure. The client must not have received any of its answer yet."""
         start = ((b":status", b"200"), (b"content-type", b"application/grpc"))
         self.send(call.client, (start + self._relay.member.give_up(call, failure), True))
 
@@ -145,7 +153,7 @@ class _Client(_Side):
 
 
 class _Member(_Side):
-    """Carries calls out, and has the client's connection answer them. `scheme` is that of its own address."""
+    """The connection to the member. It forwards answers to the client. `scheme` is that of its address."""
 
     def __init__(self, relay: Relay, scheme: bytes) -> None:
         super().__init__(relay, client=True)
@@ -155,13 +163,14 @@ class _Member(_Side):
 
     def begin(self, call: Call) -> None:
         """Send the headers of a call."""
-        # A compressed answer could not be looked into; etcd's own scheme decides whose certificate it sees.
+        # Accept no gRPC compression, which would hide the values. Use the member's own scheme, which decides
+        # whose certificate etcd sees.
         scheme = b":scheme", self._scheme
         headers = tuple(
             [
                 scheme if each[0] == b":scheme" else each
                 for each in call.headers
-                if each[0] != _COMPRESSION
+                if each[0] != _ACCEPT_ENCODING
             ]
         )
         if self._relay.unlisted_name is not None:
@@ -172,8 +181,9 @@ class _Member(_Side):
             call.answers = MessageReader(self, call.member, self.budget, call.client)
 
     def on_headers(self, stream: Stream, headers: Headers, end: bool) -> None:
-        """What comes before the messages, or after them."""
-        call, client = stream.call, self._relay.client
+        """Forward an answer's headers or trailers. Explain a refusal that `without_rights` has caused."""
+        call = stream.call
+        client = self._relay.client
         if call.revision and not end:
             call.held = headers
             return
@@ -192,34 +202,38 @@ class _Member(_Side):
         client.send(call.client, (headers, end))
 
     def on_data(self, stream: Stream, data: bytes, end: bool) -> None:
-        """A part of an answer."""
-        call, client = stream.call, self._relay.client
+        """Forward a part of an answer. Where it may hold values, forward each whole message, inflated."""
+        call = stream.call
+        client = self._relay.client
         reader = call.answers
         if reader is None:
             taken = partial(self.taken, stream, len(data))
-            client.send(call.client, _passed(data, end, taken))
+            client.send(call.client, _send_then(data, end, taken))
             return
         for message in reader.add(data):
             if call.revision:
                 try:
-                    inner = unconditional(message)
+                    answer = unconditional(message)
                 except CallFailed as failure:
                     client.fail(call, failure)
                     return
-                if inner is None:
+                if answer is None:
                     self._repeat(call)
                     return
-                message, call.revision, call.original = inner, 0, b""
+                message = answer
+                call.revision = 0
+                call.original = b""
                 self._release_headers(call)
             # The event of a write arrives with its answer, which must not wait until that is inflated.
-            event = call.method == "Watch"
-            client.send(call.client, self._answer(call, reader, message), later=event)
+            is_event = call.method == "Watch"
+            client.send(call.client, self._answer(call, reader, message), later=is_event)
         if end:
             client.send(call.client, (reader.rest(), True))
 
     def _answer(
         self, call: Call, reader: MessageReader, message: bytes | bytearray
     ) -> Generator[Piece, None, None]:
+        """Yield one message of an answer with its values inflated, or the trailers of a failure."""
         begun = time.perf_counter()
         try:
             for piece in unframed(message, ANSWERS[call.path], self._relay.values.stored):
@@ -235,12 +249,13 @@ class _Member(_Side):
             call.held = None
 
     def _repeat(self, call: Call) -> None:
-        """Send the request as it was: etcd has another policy, and has done nothing."""
+        """Send the client's original request, because the policy has changed and etcd has done nothing."""
         self._relay.values.outdated(call.revision)
         self.reset(call.member, ErrorCode.CANCEL)
         if call.answers is not None:
             call.answers.close()
-        call.held, call.revision = None, 0
+        call.held = None
+        call.revision = 0
         if self._leaving:
             # The member takes no new call. The client sends it to another member.
             self._relay.client.reset(call.client, ErrorCode.REFUSED_STREAM)
@@ -249,7 +264,7 @@ class _Member(_Side):
         self.send(call.member, (call.original, call.client.peer_ended))
 
     def give_up(self, call: Call, failure: CallFailed) -> Headers:
-        """End a call here; the trailers that tell the client why."""
+        """Cancel a call at the member, and return the trailers that give the client the reason."""
         self.reset(call.member, ErrorCode.CANCEL)
         self._relay.metrics.answered(call.method, failure.status.name)
         text = quote(str(failure), safe=" !\"#$&'()*+,/:;<=>?@[\\]^`{|}").encode()
@@ -287,7 +302,8 @@ class Relay:
         self.metrics = metrics
         self.client = _Client(self)
         self.member = _Member(self, scheme)
-        self.client.partner, self.member.partner = self.member, self.client
+        self.client.partner = self.member
+        self.member.partner = self.client
         self.draining = False
         self.closed = asyncio.Event()
         self.why = ""
@@ -295,7 +311,7 @@ class Relay:
         """The name in the client's certificate, if it may not use the gateway's rights."""
 
     async def run(self) -> None:
-        """Begin to take calls, and watch over the member's connection until one of the two ends."""
+        """Accept calls until one of the two connections ends. Ping the member, to notice a dead one."""
         self.client.send_settings(self.member.max_concurrent_streams)
         while not self.closed.is_set():
             try:
@@ -320,7 +336,7 @@ class Relay:
 
     @property
     def busy(self) -> bool:
-        """Whether a call waits for its answer; those whose client may still ask more are none."""
+        """Whether a call waits for its answer. An open stream, such as a watch, does not count."""
         return any(
             stream.peer_ended or stream.call.requests for stream in self.client.streams.values()
         )
@@ -332,7 +348,7 @@ class Relay:
             self.client.go_away(self.client.last_stream_id)
 
     async def leave(self) -> None:
-        """Have the client go elsewhere, and return when it has every answer.
+        """Ask the client to go elsewhere, and return when it has every answer.
 
         Until it knows, it begins more calls. They are carried out: many clients do not repeat a write. And all
         that it sends is read: otherwise the kernel resets the connection, and the last answers are lost.
@@ -360,9 +376,9 @@ class Relay:
             loop.call_soon(self.member.detach)
 
 
-def _passed(
+def _send_then(
     data: bytes | bytearray, end: bool, taken: Callable[[], None]
 ) -> Generator[Piece, None, None]:
-    """Data, and after it has left the call of `taken`."""
+    """Yield the data as one piece, and call `taken` once it has been sent."""
     yield data, end
     taken()

@@ -1,7 +1,7 @@
-"""`etcdmaint gateway run`: listens for each etcd member, and ends without cutting off a call.
+"""Runs `etcdmaint gateway run`: listens for each etcd member, and ends without cutting off a call.
 
-Each incoming connection gets one of its own to the member. Certificates are read again when their files
-change, so that renewed ones count without a restart.
+Each incoming connection gets a `Relay`, with a connection of its own to the member. Certificates are read again
+when their files change, so that renewed ones count without a restart.
 """
 
 from __future__ import annotations
@@ -39,7 +39,7 @@ log = logging.getLogger(__name__)
 CONNECT_TIMEOUT: Final = 5.0
 DRAIN_TIMEOUT: Final = 5.0
 HANDSHAKES: Final = 16
-"""With a member at a time: API servers make hundreds of connections at once, and all would time out."""
+"""The most at a time with one member. API servers open hundreds of connections, and all would time out."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -84,7 +84,8 @@ class Gateway:
 
     async def run(self) -> None:
         """Serve until SIGTERM or SIGINT. Raises InvalidInput for an option that cannot be used."""
-        options, loop = self._options, asyncio.get_running_loop()
+        options = self._options
+        loop = asyncio.get_running_loop()
         configure(LogFormat(options.log_format))
         raise_file_limit()
         for number in (signal.SIGTERM, signal.SIGINT):
@@ -122,7 +123,8 @@ class Gateway:
         self, group: asyncio.TaskGroup, listener: Listener, sock: socket.socket
     ) -> None:
         """Take connections until this is cancelled: from then on clients are refused at once."""
-        loop, handshakes = asyncio.get_running_loop(), asyncio.Semaphore(HANDSHAKES)
+        loop = asyncio.get_running_loop()
+        handshakes = asyncio.Semaphore(HANDSHAKES)
         with sock:
             while True:
                 try:
@@ -137,21 +139,21 @@ class Gateway:
     async def _connection(
         self, listener: Listener, sock: socket.socket, handshakes: asyncio.Semaphore
     ) -> None:
-        """One client, from its handshake to its end."""
+        """Serve one client, from its handshake to the end of its connection."""
         relay = Relay(self._values, self._metrics, b"https" if listener.member.secure else b"http")
-        about = {"for": str(listener.member)}
+        log_fields = {"for": str(listener.member)}
         try:
             async with asyncio.timeout(CONNECT_TIMEOUT):
-                await self._let_in(relay, listener, sock)
-            # Only who has a certificate takes a place.
+                await self._attach_client(relay, listener, sock)
+            # Only a client that has passed its own handshake takes a slot.
             async with handshakes, asyncio.timeout(CONNECT_TIMEOUT):
-                await self._reach(relay, listener)
+                await self._connect_member(relay, listener)
         except (OSError, TimeoutError, EtcdmaintError) as error:
             why = str(error) or f"no connection within {CONNECT_TIMEOUT:g} s"
-            log.warning("a connection has failed", extra={**about, "why": why})
+            log.warning("a connection has failed", extra={**log_fields, "why": why})
             relay.close(why)
         except Exception:  # the outermost shell of one connection: the others go on
-            log.exception("a fault while connecting", extra=about)
+            log.exception("a fault while connecting", extra=log_fields)
             relay.close("a fault of this program")
         if self._stop.is_set():
             relay.close("the gateway ends")
@@ -164,28 +166,33 @@ class Gateway:
             self._relays.discard(relay)
             log.debug("a connection has ended", extra={"why": relay.why})
 
-    async def _let_in(self, relay: Relay, listener: Listener, sock: socket.socket) -> None:
-        """Take the client's connection over."""
-        options, address = self._options, listener.address
+    async def _attach_client(self, relay: Relay, listener: Listener, sock: socket.socket) -> None:
+        """Give the client's socket to the relay, after the TLS handshake if the listener has TLS.
+
+        Mark a client whose name is neither the gateway's own nor allowed, so that it gets none of its rights.
+        """
+        options = self._options
+        address = listener.address
         if not (options.server_tls and isinstance(address, Endpoint) and address.secure):
             await asyncio.get_running_loop().connect_accepted_socket(lambda: relay.client, sock)
             return
         with sock:
             tls = options.access().tls
-            own = certificate_name(tls.certificate) if tls and tls.certificate else ""
+            gateway_name = certificate_name(tls.certificate) if tls and tls.certificate else ""
             secured = await handshake(sock, options.server_tls())
         name = peer_name(secured)
-        if name not in (own, *options.allowed_client_names):
+        if name not in (gateway_name, *options.allowed_client_names):
             relay.unlisted_name = name
         TlsTransport(secured, relay.client)
 
-    async def _reach(self, relay: Relay, listener: Listener) -> None:
+    async def _connect_member(self, relay: Relay, listener: Listener) -> None:
         """Connect to the member, unless the client has gone or the gateway ends."""
         if self._stop.is_set():
             return
         if relay.closed.is_set():
             raise ConnectionError(relay.why)
-        access, member = self._options.access(), listener.member
+        access = self._options.access()
+        member = listener.member
         sock = await dial(access.address_map.resolve(member))
         if access.tls is None:
             await asyncio.get_running_loop().create_connection(lambda: relay.member, sock=sock)
@@ -230,14 +237,14 @@ def _client_tls(tls: Tls) -> ssl.SSLContext:
 
 
 def _listening(listener: Listener) -> socket.socket:
-    """A socket that listens; one in the file system is for its owner alone. Raises InvalidInput."""
+    """Return a listening socket. A unix socket is for its owner alone. Raises InvalidInput."""
     address = listener.address
     try:
         if isinstance(address, Endpoint):
             sock = listening_socket(address.host, address.port, backlog=1024)
         else:
-            # What an earlier process has left, and nothing else. None removes its own at the end: by then it
-            # may be that of the next process.
+            # Remove an earlier process's socket, but no other kind of file. No process removes its own at
+            # the end, because by then the path may belong to the next one.
             if address.is_socket():
                 address.unlink()
             sock = socket.socket(socket.AF_UNIX)
@@ -260,9 +267,9 @@ def _listening(listener: Listener) -> socket.socket:
 
 
 def server_tls(certificate: Path, key: Path, client_ca: Path) -> ssl.SSLContext:
-    """TLS 1.2 or newer for clients with a certificate of this CA, which is etcd's own for its clients.
+    """Return a context for TLS 1.2 or newer, which requires a client certificate of `client_ca`.
 
-    The files are read again when they have changed.
+    That is the CA that etcd itself trusts for its clients. The files are read again when they have changed.
     """
     files = (certificate, key, client_ca)
     return _server_tls(*files, file_versions(*files))
@@ -279,7 +286,7 @@ def file_versions(*files: Path) -> object:
 def _server_tls(certificate: Path, key: Path, client_ca: Path, _: object) -> ssl.SSLContext:
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
     context.verify_mode = ssl.CERT_REQUIRED
-    # etcd's client resumes no session, and a ticket costs a copy of its certificate.
+    # etcd's client resumes no session, and a session ticket costs a copy of its certificate.
     context.num_tickets = 0
     context.set_alpn_protocols(["h2"])
     option = "--trusted-ca-file"

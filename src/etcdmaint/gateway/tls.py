@@ -50,7 +50,8 @@ async def handshake(
 
 
 async def _wait_for(descriptor: int, *, writing: bool) -> None:
-    loop, ready = asyncio.get_running_loop(), asyncio.Event()
+    loop = asyncio.get_running_loop()
+    ready = asyncio.Event()
     (loop.add_writer if writing else loop.add_reader)(descriptor, ready.set)
     try:
         await ready.wait()
@@ -64,7 +65,8 @@ class TlsTransport(asyncio.Transport):
     def __init__(self, sock: ssl.SSLSocket, protocol: asyncio.Protocol) -> None:
         super().__init__({"socket": sock})
         self._loop = asyncio.get_running_loop()
-        self._sock, self._descriptor = sock, sock.fileno()
+        self._sock = sock
+        self._descriptor = sock.fileno()
         self._protocol = protocol
         self._unsent: deque[memoryview] = deque()
         self._undelivered = b""
@@ -112,9 +114,12 @@ class TlsTransport(asyncio.Transport):
         self._end(None)
 
     def _read(self) -> None:
+        """Read up to 16 records, and deliver them to the protocol unless reading is paused."""
         if self._closed:
             return
-        records, ended, fault = [], False, None
+        records = []
+        ended = False
+        fault = None
         try:
             for _ in range(_RECORDS_AT_ONCE):
                 records.append(record := self._sock.read(_RECORD))
@@ -127,7 +132,8 @@ class TlsTransport(asyncio.Transport):
             ended = True
             # The traceback refers to this frame, which would be a cycle that holds the records.
             fault = error.with_traceback(None)
-        data, self._undelivered = self._undelivered + b"".join(records), b""
+        data = self._undelivered + b"".join(records)
+        self._undelivered = b""
         if self._paused:
             self._undelivered = data
             if len(data) >= _RECORD:
@@ -143,7 +149,7 @@ class TlsTransport(asyncio.Transport):
             self._end(fault)
 
     def _send(self) -> bool:
-        """Send what the kernel takes; whether that was all."""
+        """Send as much as the kernel accepts, and return whether that was all."""
         unsent = self._unsent
         try:
             while unsent:
