@@ -91,7 +91,7 @@ class RaftLogGuard:
         return Condition(False, NotProtected.HOLDS if overload is ANY_OVERLOAD else reason, why)
 
     def watched(self, target: Target) -> list[int]:
-        """Return the members whose log is limited: it is kept in memory, or on a disk of known size."""
+        """Return the members whose log can cause a hold: it is kept in memory, or on a disk of known size."""
         return [
             member_id
             for member_id in self._sampler.sizes
@@ -146,8 +146,8 @@ class RaftLogGuard:
         then lasts until a person ends it.
 
         `live` are functions that return the size of the live data, each more exact than the one before. The
-        next is called only to confirm a hold. `is_repeated_outage`: this outage follows closely on another. `takes_over`:
-        the time of a ticket that is held has run out.
+        next is called only to confirm a hold. `is_repeated_outage`: this outage follows closely on another.
+        `takes_over`: the time of a ticket that is held has run out.
         """
         tickets = Tickets()
         with suppress(PermissionDenied):

@@ -22,7 +22,7 @@ async def latest_changes(
 ) -> AsyncGenerator[list[KeyValue]]:
     """Yield the changes of the last revisions up to `head`, again and again from further back.
 
-    Each list includes the one before, and the last has at most `revisions` revisions. etcd loads at once all
+    Each list replaces the one before, and goes back at most `revisions` revisions. etcd loads at once all
     that a watch begins with, so the watches grow step by step. A deletion has version 0. Raises EtcdError.
 
     A step takes etcd 0.1 s. Protection cannot wait, and takes five steps, of which the last can make etcd load

@@ -1,7 +1,8 @@
-"""Tests a brake on a user, because stored objects do not name their user. Pure.
+"""Tests whether a guessed user is the one whose new objects flood etcd. Pure.
 
-The first brake is short, and ends by itself. A flood can also stop by chance, so the user counts as its writer
-only if it stops under that brake and comes back after it.
+Stored objects do not name their user. So the first brake on a guessed one, the *test brake*, is short and ends
+by itself. A flood can also stop by chance, so the user counts as its writer only if the flood stops under that
+brake and comes back after it. The operator updates a `BrakeTest`, and `decision` acts on its result.
 """
 
 from __future__ import annotations
@@ -38,19 +39,19 @@ def _window(flood: Flood) -> float:
 
 
 def can_test(flood: Flood) -> bool:
-    """Whether a wrong guess would show within a trial."""
+    """Whether a wrong guess would show within the first half of a test brake."""
     return _window(flood) <= _WINDOW
 
 
 @dataclass(slots=True)
 class BrakeTest:
-    """Follows the bytes that a scope has gained. They were `gained` at the monotonic time `at`."""
+    """Follows the growth of a braked scope, which had `gained` so many bytes at the monotonic time `at`."""
 
     flood: Flood
     at: float
     gained: float
     is_first: bool = False
-    """Whether nothing has spoken for this user yet."""
+    """Whether there is no evidence yet that this user is the writer."""
     result: BrakeTestResult = BrakeTestResult.RUNNING
     _braked: bool = True
     _enforced: bool = False
@@ -79,4 +80,7 @@ class BrakeTest:
             self.result = BrakeTestResult.STOPPED
         else:
             return
-        self.at, self.gained, self._enforced = now, gained, enforced
+        # Begin the next window.
+        self.at = now
+        self.gained = gained
+        self._enforced = enforced

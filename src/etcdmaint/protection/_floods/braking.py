@@ -1,4 +1,8 @@
-"""Names automatic brakes, and keeps their records. Pure. `decision` decides."""
+"""Names automatic brakes, and reconciles them with their records. Pure. `decision` says when to set one.
+
+A *brake* makes the API server deny new objects of one scope. Its *record* is an entry in the status that the
+operator keeps, so that it notices when a person *lifts* the brake by deleting it.
+"""
 
 from __future__ import annotations
 
@@ -74,10 +78,13 @@ def review(
     needed: bool,
     calm: Collection[str] = (),
 ) -> Review:
-    """Compare the records with the automatic brakes that exist.
+    """Compare the records with the automatic brakes that exist, and return what to store, renew and delete.
 
     The operator removes a record before its brake, so a recorded brake that is gone was lifted by a person.
-    That is remembered until the incident ends: no brake is `needed` any more, or the resource is `calm`.
+    That is remembered until the flood episode ends: no brake is `needed` any more, or the resource is `calm`.
+
+    A brake lasts `seconds`. It is renewed in their second half, if it is `needed` and its resource is `listed`
+    as one that may be braked.
     """
     newest = {brake.scope: brake for brake in sorted(brakes, key=lambda brake: brake.until)}
     states = {record.scope: record.state for record in records}

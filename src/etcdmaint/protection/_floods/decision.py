@@ -1,7 +1,11 @@
-"""The one decision about an automatic brake: from an observation to an action, with its reason. Pure.
+"""Decides whether to set, test, renew or withdraw an automatic brake, and gives the reason. Pure.
 
-The leading operator asks it for each resource that floods or is braked, and a rescue asks it under NOSPACE.
-A brake refuses writes, so a wrong one is an outage. Whatever is in doubt is left to a person.
+A *flood* is a resource whose new objects fill etcd. A *brake* makes the API server deny new objects of one
+*scope*: a resource, narrowed to a namespace, a field manager or a user. Stored objects do not name their user,
+so a guessed one first gets a short *test brake*.
+
+The leading operator calls `decide` for each resource that floods or is braked, and a rescue calls it under
+NOSPACE. A brake refuses writes, so a wrong one is an outage. Whatever is uncertain is left to a person.
 """
 
 from __future__ import annotations
@@ -25,21 +29,27 @@ from etcdmaint.protection._floods.braking import without_common_manager
 from etcdmaint.protection._floods.flood import PROOF, Flood
 from etcdmaint.storage.footprint import ByteRange
 
-# A brake does not hold for so many seconds after an API server's restart.
+# A brake is not enforced for so many seconds after an API server's restart.
 _LAPSE_SECONDS: Final = 30
-# Shares of the quota: the usual line, the earliest one, and from where on a person's lift is remembered.
-_USUAL, _EARLIEST, FLOOD_EPISODE_SHARE = 0.85, 0.75, 0.70
+# Shares of the quota: the usual threshold, the lowest one, and from where on a person's lift is remembered.
+_USUAL = 0.85
+_EARLIEST = 0.75
+FLOOD_EPISODE_SHARE = 0.70
 
 
 def line(pace: float, takeover: float = math.inf, copied: float = 0.0) -> float:
-    """Return the share of the quota from which a flood is braked. It adds the share `pace` each second.
+    """Return the share of the quota from which a flood is braked, between 75 and 88 %.
 
-    The file keeps its reserve for the other clients while no brake holds, and a rescue still works. The
-    seconds of a new leader's `takeover` count only from the usual line on, so that a writer which stops by
-    itself can finish. There is also room for the share that is `copied` by the next compaction.
+    `pace` is the share that the flood adds each second. It may go on unbraked for 30 seconds after an API
+    server's restart, and must still leave the reserve of 5 % to the other clients: at 0.5 % a second, that
+    gives 100 - 5 - 15 = 80 %. Above 88 %, a rescue might no longer work.
+
+    The seconds of a new leader's `takeover` lower the result too, but not below 85 %, so that a writer which
+    stops by itself can finish. There is also room for the share that is `copied` by the next compaction.
     """
     lapsed = 1 - RESERVE - pace * _LAPSE_SECONDS
-    leaderless, compacted = lapsed - pace * takeover, 1 - PROOF - copied
+    leaderless = lapsed - pace * takeover
+    compacted = 1 - PROOF - copied
     return min(
         HEADROOM_LIMIT - PROOF, max(_USUAL, leaderless), max(_EARLIEST, min(lapsed, compacted))
     )
@@ -47,19 +57,22 @@ def line(pace: float, takeover: float = math.inf, copied: float = 0.0) -> float:
 
 @dataclass(frozen=True, slots=True)
 class BrakeInputs:
-    """One resource, at the fullest member. Under NOSPACE, `rate` is infinite and `added` is what is stored."""
+    """What the decision knows of one resource, at the fullest member.
+
+    Under NOSPACE, the flood's `rate` is infinite, and its `added` is all that is stored.
+    """
 
     quota: int
     live: ByteRange
     fragmented: int = 0
-    """The free pages beside which the file grows."""
+    """The free bytes that the writes cannot use, so that the file grows in spite of them."""
     flood: Flood | None = None
     is_growing: bool = False
     is_full: bool = False
     obstacle: str = ""
     """Why the installation, or a person's lift, allows no brake on the flood."""
     brakes: Collection[Brake] = ()
-    """Those in force, also of people."""
+    """The brakes in force, including those that people have set."""
     ending: Mapping[BrakeScope, int] = field(default_factory=dict)
     """The automatic brakes in the second half of their time, with the bytes that their scope holds."""
     test_results: Mapping[BrakeScope, BrakeTestResult] = field(default_factory=dict)
@@ -70,12 +83,12 @@ class BrakeInputs:
 
     @property
     def taken(self) -> float:
-        """The most of the quota that no compaction gives back."""
+        """The upper estimate of the share of the quota that no compaction gives back."""
         return (self.live.most + self.fragmented) / self.quota
 
 
 class BrakeAction(Enum):
-    """What is done to a scope."""
+    """What is done to a scope. FIND_USER looks for who creates its objects, and TRY sets a test brake."""
 
     WAIT = auto()
     FIND_USER = auto()
@@ -95,12 +108,13 @@ class BrakeDecision:
 
 
 _ROOM_LEFT: Final = "The operator sets a brake itself when the other clients need the room."
-_ON_TRIAL: Final = "The operator tries a brake on one user."
+_TESTING: Final = "The operator tries a brake on one user."
 _NO_BRAKE: Final = "The operator sets no brake, because "
 
 
 def decide(seen: BrakeInputs) -> BrakeDecision:
     """Return the next action for one resource."""
+    # A brake on a user that has not stopped the flood was a wrong guess.
     for scope in (each.scope for each in seen.brakes if each.automatic and each.scope.user):
         if seen.is_full or seen.test_results.get(scope) is BrakeTestResult.WENT_ON:
             why = "etcd has filled up under it." if seen.is_full else "The flood goes on."
@@ -114,71 +128,83 @@ def decide(seen: BrakeInputs) -> BrakeDecision:
     return (
         BrakeDecision(BrakeAction.WAIT, seen.obstacle)
         if seen.obstacle
-        else _for_flood(seen, seen.flood)
+        else _decide_for_flood(seen, seen.flood)
     )
 
 
-def _for_flood(seen: BrakeInputs, flood: Flood) -> BrakeDecision:
+def _decide_for_flood(inputs: BrakeInputs, flood: Flood) -> BrakeDecision:
+    """Return the action for a flood that may be braked: wait, look for its user, or brake."""
     added = max(flood.added, flood.added_anywhere)
-    brake_from = line(flood.rate / seen.quota, seen.takeover, min(added, flood.copied) / seen.quota)
+    brake_from = line(
+        flood.rate / inputs.quota, inputs.takeover, min(added, flood.copied) / inputs.quota
+    )
     # The high end of the estimate can be history. So a writer is the cause only if, by the likely value, no
     # rescue would work after it had added as much again.
-    is_cause = seen.live.likely + seen.fragmented + added >= HEADROOM_LIMIT * seen.quota
-    due = seen.is_growing and is_cause and seen.taken >= brake_from
-    if seen.is_full and not (due and added >= RESERVE * seen.quota):
+    is_cause = inputs.live.likely + inputs.fragmented + added >= HEADROOM_LIMIT * inputs.quota
+    due = inputs.is_growing and is_cause and inputs.taken >= brake_from
+    if inputs.is_full and not (due and added >= RESERVE * inputs.quota):
         return BrakeDecision(BrakeAction.WAIT, "History or other objects have filled etcd.")
     if (
-        any(map(is_test_brake, seen.brakes))
-        or BrakeTestResult.RUNNING in seen.test_results.values()
+        any(map(is_test_brake, inputs.brakes))
+        or BrakeTestResult.RUNNING in inputs.test_results.values()
     ):
-        return BrakeDecision(BrakeAction.WAIT, _ON_TRIAL)
+        return BrakeDecision(BrakeAction.WAIT, _TESTING)
     narrow = without_common_manager(flood.source.scope)
     if narrow.lacks_user and not can_test(flood):
         return BrakeDecision(
             BrakeAction.WAIT, f"{_NO_BRAKE}a wrong guess of the user would show too late."
         )
-    needs_user = narrow.lacks_user or (_has_moved(narrow, seen) and _anywhere(narrow).lacks_user)
-    is_near = seen.is_growing and seen.taken + 2 * RESERVE >= brake_from
-    if needs_user and is_near and seen.users is None and can_test(flood):
+    needs_user = narrow.lacks_user or (_has_moved(narrow, inputs) and _anywhere(narrow).lacks_user)
+    # Look for the user ahead of time, 10 % of the quota before the brake is due.
+    is_near = inputs.is_growing and inputs.taken + 2 * RESERVE >= brake_from
+    if needs_user and is_near and inputs.users is None and can_test(flood):
         return BrakeDecision(BrakeAction.FIND_USER, _ROOM_LEFT, narrow)
-    return _narrowest(seen, flood, narrow) if due else BrakeDecision(BrakeAction.WAIT, _ROOM_LEFT)
+    return (
+        _brake_narrowest_scope(inputs, flood, narrow)
+        if due
+        else BrakeDecision(BrakeAction.WAIT, _ROOM_LEFT)
+    )
 
 
-def _narrowest(seen: BrakeInputs, flood: Flood, narrow: BrakeScope) -> BrakeDecision:
-    may_come_back = seen.taken + flood.rate * TEST_BRAKE_SECONDS / seen.quota < 1
+def _brake_narrowest_scope(inputs: BrakeInputs, flood: Flood, narrow: BrakeScope) -> BrakeDecision:
+    """Return a brake or a test brake on the first candidate scope that has none yet, or wait."""
+    # A test lets the flood come back, so etcd must have room for another 20 seconds of it.
+    has_room_to_test = inputs.taken + flood.rate * TEST_BRAKE_SECONDS / inputs.quota < 1
     why = f"{_NO_BRAKE}it cannot tell which user creates them."
-    for scope in _scopes(seen, narrow):
-        covering = {scope, _anywhere(scope)} & {each.scope for each in seen.brakes}
-        result = seen.test_results.get(scope)
-        if covering and not seen.is_full:
+    for scope in _scopes(inputs, narrow):
+        covering = {scope, _anywhere(scope)} & {each.scope for each in inputs.brakes}
+        result = inputs.test_results.get(scope)
+        if covering and not inputs.is_full:
             why = f"The brake on {covering.pop()} does not stop them."
         elif result is BrakeTestResult.STOPPED:
-            return BrakeDecision(BrakeAction.WAIT, _ON_TRIAL)
-        elif scope.user and result is None and may_come_back:
-            return BrakeDecision(BrakeAction.TRY, _ON_TRIAL, scope)
+            return BrakeDecision(BrakeAction.WAIT, _TESTING)
+        elif scope.user and result is None and has_room_to_test:
+            return BrakeDecision(BrakeAction.TRY, _TESTING, scope)
         else:
             return BrakeDecision(BrakeAction.SET, _ROOM_LEFT, scope)
     return BrakeDecision(BrakeAction.WAIT, why)
 
 
-def _scopes(seen: BrakeInputs, narrow: BrakeScope) -> Iterator[BrakeScope]:
+def _scopes(inputs: BrakeInputs, narrow: BrakeScope) -> Iterator[BrakeScope]:
     """Yield what could be braked. All namespaces come first only for a writer that was braked in another."""
 
     def with_users(scope: BrakeScope) -> list[BrakeScope]:
-        guesses = [replace(scope, user=user) for user in seen.users or ()]
+        guesses = [replace(scope, user=user) for user in inputs.users or ()]
         return guesses if scope.lacks_user else [scope]
 
     for scope in with_users(narrow):
-        if _has_moved(scope, seen):
+        if _has_moved(scope, inputs):
             yield from with_users(_anywhere(scope))
         yield scope
 
 
 def _anywhere(scope: BrakeScope) -> BrakeScope:
+    """Return the scope widened to all namespaces."""
     return without_common_manager(replace(scope, namespace=""))
 
 
-def _has_moved(scope: BrakeScope, seen: BrakeInputs) -> bool:
-    earlier = *(each.scope for each in seen.brakes if each.automatic), *seen.test_results
+def _has_moved(scope: BrakeScope, inputs: BrakeInputs) -> bool:
+    """Whether the same scope was braked or tested in another namespace."""
+    earlier = *(each.scope for each in inputs.brakes if each.automatic), *inputs.test_results
     elsewhere = (each for each in earlier if each.namespace != scope.namespace)
     return any(replace(each, namespace=scope.namespace) == scope for each in elsewhere)

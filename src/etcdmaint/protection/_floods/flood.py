@@ -1,7 +1,9 @@
-"""Decides from new objects and their counts whether one resource floods a store, and describes it. Pure.
+"""Decides from new objects and their counts whether one resource floods etcd, and describes it. Pure.
 
-The latest revisions show who creates objects, but they are a sample, and can miss deletions. So they only tell
-when to count. A flood is growth between exact counts, which neither history nor churn can imitate.
+A *flood* is a resource whose new objects fill the quota, which no compaction can undo. `FloodWatch` keeps one
+`Inflow` for each resource. The latest revisions show who creates objects, but they are a sample, and can miss
+deletions. So they only show when to count. A flood is proven by growth between exact counts, which neither
+history nor churn can imitate.
 """
 
 from __future__ import annotations
@@ -19,27 +21,31 @@ from etcdmaint.quantities import format_size, rough_duration
 
 # Shares of the quota.
 STEP: Final = 0.01
-"""The least growth that is worth a look."""
+"""The least growth after which the latest revisions are read, or the objects counted."""
 PROOF: Final = 0.02
-"""The growth that proves a flood. No brake can be placed more exactly, so its lines keep this margin."""
+"""The growth that proves a flood. No brake can be placed more exactly, so its thresholds keep this margin."""
 _RECOUNT: Final = 0.05
+"""The growth after which a proven flood is counted again."""
 _RECENT: Final = 0.03
+"""The growth whose changes are kept, to name the source."""
 
 # Growth that takes longer to fill the whole quota is left to the forecast.
 _SLOWEST_SECONDS: Final = 4 * 24 * 3600.0
 _SHORTEST_SILENCE_SECONDS: Final = 60.0
-_FEWEST_CHANGES, _MOST_CHANGES = 20, 1000
-_MOST_WRITERS: Final = 500
-_MOST_COUNTS: Final = 20
+_MIN_CHANGES = 20
+_MAX_CHANGES = 1000
+_MAX_WRITERS: Final = 500
+_MAX_COUNTS: Final = 20
 # A compaction's batch of 1,000 revisions was measured to grow the file by about so many of a flood's objects.
 # In a quota of 2 GiB, that matters from this size on.
-_COPIED_OBJECTS, _LARGE_OBJECT = 360, 500_000
+_COPIED_OBJECTS = 360
+_LARGE_OBJECT = 500_000
 # A compaction copies only the objects between its history: three of kube-apiserver's intervals at most.
 _HISTORY_SECONDS: Final = 900
 
 
 class Change(NamedTuple):
-    """A new object, and the bytes that it takes in the file. `writer` is "" where it does not tell.
+    """A new object, and the bytes that it takes in the file. `writer` is "" if the object names none.
 
     A deleted object has no size and no writer, until `with_deleted_sizes` has guessed them. `key` is a hash.
     """
@@ -52,7 +58,7 @@ class Change(NamedTuple):
 
 @dataclass(frozen=True, slots=True)
 class Source:
-    """Who creates most bytes of a resource, and where; "" where no one does.
+    """Who creates most bytes of a resource, and in which namespace. Each is "" if none stands out.
 
     `is_object`: whether these are Kubernetes objects. `even`: whether their sizes are so alike that whoever
     creates four fifths of them has written most of the bytes.
@@ -89,8 +95,9 @@ class Flood:
     added: float = 0.0
     added_anywhere: float = 0.0
     largest: int = 0
-    """Of the resource's latest objects. `mean` is the size of the source's own."""
+    """The size of the largest among the resource's latest objects."""
     mean: float = 0.0
+    """The mean size of the source's own latest objects."""
 
     @property
     def seconds_left(self) -> float:
@@ -118,9 +125,10 @@ class Flood:
 
 
 def with_deleted_sizes(changes: Sequence[Change], earlier: Iterable[Change] = ()) -> list[Change]:
-    """Give each deletion a writer and a negative size, which etcd does not tell.
+    """Return the changes with a writer and a negative size for each deletion, which etcd does not report.
 
-    They are those of its creation if that was seen, or else of the last one in its namespace, or of any.
+    They are those of its creation if that was seen, or else of the last creation in its namespace. Without
+    either, it gets the mean size and no writer.
     """
     created = [each for each in (*earlier, *changes) if each.size > 0]
     by_key = {each.key: each for each in created}
@@ -137,19 +145,22 @@ def with_deleted_sizes(changes: Sequence[Change], earlier: Iterable[Change] = ()
 def source_of(resource: str, changes: Sequence[Change], *, is_object: bool = True) -> Source:
     """Name the writer that has gained most bytes by these changes, and the namespace that has most of those.
 
-    A third is enough where that spares the guess of a user, so that two floods are told apart.
+    A writer needs over a third of the bytes, and a namespace two thirds. A third is enough for the namespace
+    where that saves guessing a user, so that two floods can be distinguished.
     """
-    writer = _largest(((each.writer, each.size) for each in changes), 1 / 3)
-    own = [each for each in changes if writer in ("", each.writer)]
+    writer = _dominant_name(((each.writer, each.size) for each in changes), 1 / 3)
+    writer_changes = [each for each in changes if writer in ("", each.writer)]
     share = 2 / 3 if writer or resource in WRITTEN_BY_EVERYONE else 1 / 3
-    namespace = _largest(((each.namespace, each.size) for each in own), share)
-    inside = [each for each in own if namespace in ("", each.namespace)]
-    sizes = sorted((each.size for each in inside if each.size > 0), reverse=True)
+    namespace = _dominant_name(((each.namespace, each.size) for each in writer_changes), share)
+    source_changes = [each for each in writer_changes if namespace in ("", each.namespace)]
+    sizes = sorted((each.size for each in source_changes if each.size > 0), reverse=True)
+    # The largest fifth of the objects has less than half of the bytes.
     even = 2 * sum(sizes[: math.ceil(len(sizes) / 5)]) < sum(sizes)
     return Source(resource, namespace, writer, is_object, even)
 
 
-def _largest(sizes: Iterable[tuple[str, int]], share: float) -> str:
+def _dominant_name(sizes: Iterable[tuple[str, int]], share: float) -> str:
+    """Return the name with the most bytes if it has more than `share` of all gains, else ""."""
     sums = Counter[str]()
     for name, size in sizes:
         sums[name] += size
@@ -158,23 +169,27 @@ def _largest(sizes: Iterable[tuple[str, int]], share: float) -> str:
 
 
 class Inflow:
-    """The growth of one resource in a store with this `quota`. Times are monotonic seconds."""
+    """Tracks the growth of one resource in an etcd with this `quota`. Times are monotonic seconds.
+
+    `add` estimates the growth from sampled changes, and `count` corrects it. `rate` is not 0 once two counts
+    prove a flood. A *step* is a growth by 1 % of the quota.
+    """
 
     def __init__(self, resource: str, prefix: bytes, quota: int, *, is_object: bool = True) -> None:
         self.resource = resource
         self.prefix = prefix
         self.grown = 0.0
-        """Bytes since the first look: counted, and estimated since the last count."""
+        """The bytes gained since tracking began: counted, and estimated since the last count."""
         self._quota = quota
         self._is_object = is_object
-        self._recent = deque[Change](maxlen=_MOST_CHANGES)
+        self._recent = deque[Change](maxlen=_MAX_CHANGES)
         self._gains = Counter[tuple[str, str]]()
-        """The bytes that each namespace and writer seems to have gained since the first look."""
-        self._counts = deque[tuple[float, float]](maxlen=_MOST_COUNTS)
+        """The bytes that each namespace and writer seems to have gained since tracking began."""
+        self._counts = deque[tuple[float, float]](maxlen=_MAX_COUNTS)
         """The counts that may prove growth: when each was made, and `grown` as it showed it."""
         self._objects: int | None = None
-        # `grown` at the last count, at the lowest count, when the proof last began or went on, and at the
-        # last step.
+        # Values of `grown`: `_counted` at the last count, `_lowest` at the lowest count, `_floor` at the last
+        # count or `forget`, and `_stepped` at the last step.
         self._counted = self._lowest = self._floor = self._stepped = 0.0
         self._stepped_at = -math.inf
         self._created_bytes = self._created = self._mean_size = 0.0
@@ -186,14 +201,14 @@ class Inflow:
 
     @property
     def packed(self) -> float:
-        """What all its objects take if they are packed like the latest. It must have a rate."""
+        """The bytes that all its objects take if they are packed like the latest. Needs a `rate`."""
         sizes = [each.size for each in self._recent if each.size > 0]
         return (self._objects or 0) * fmean(sizes) + self.uncounted if sizes else math.inf
 
     def flood(self, at: float, live: int) -> Flood:
-        """Describe it as a flood. It must have a rate."""
+        """Describe the growth as a flood, given etcd's `live` bytes. Needs a `rate`."""
         source = source_of(self.resource, self._recent, is_object=self._is_object)
-        # The changes that were seen tell whose the growth is, and the counts how large.
+        # The sampled changes show whose the growth is, and the counts how large.
         scale = (self.grown - self._lowest) / max((+self._gains).total(), 1)
         gains = {
             where: size for (where, writer), size in self._gains.items() if writer == source.writer
@@ -201,29 +216,32 @@ class Inflow:
         anywhere = sum(gains.values()) if source.writer else self.gained(source.namespace)
         added = gains.get(source.namespace, 0) if source.writer and source.namespace else anywhere
         largest = max(each.size for each in self._recent)
-        own = (each for each in self._recent if source.writer in ("", each.writer))
-        inside = (each for each in own if source.namespace in ("", each.namespace))
-        mean = fmean([each.size for each in inside if each.size > 0] or [0])
+        writer_changes = (each for each in self._recent if source.writer in ("", each.writer))
+        source_changes = (
+            each for each in writer_changes if source.namespace in ("", each.namespace)
+        )
+        mean = fmean([each.size for each in source_changes if each.size > 0] or [0])
         return Flood(
             source, self.rate(at), live, self._quota, scale * added, scale * anywhere, largest, mean
         )
 
     def gained(self, namespace: str) -> int:
-        """Return the bytes that a namespace, or all for "", seems to have gained since the first look."""
+        """Return the bytes that a namespace, or all for "", seems to have gained so far."""
         gains = self._gains.items()
         return sum(size for (where, _), size in gains if not namespace or where in ("", namespace))
 
     def add(self, at: float, changes: Sequence[Change], scale: float) -> None:
-        """Take in changes, each of which stands for `scale` of them."""
+        """Add sampled changes, each of which represents `scale` real ones."""
         changes = with_deleted_sizes(changes, self._recent)
         self._recent += changes
         excess = sum(each.size for each in self._recent) - _RECENT * self._quota
-        while len(self._recent) > _FEWEST_CHANGES and excess > 0:
+        while len(self._recent) > _MIN_CHANGES and excess > 0:
             excess -= self._recent.popleft().size
         for each in changes:
             whose = each.namespace, each.writer
-            if whose not in self._gains and len(self._gains) >= _MOST_WRITERS:
-                whose = "", each.writer if len(self._gains) < 2 * _MOST_WRITERS else ""
+            # Bound the memory: beyond the limit, drop the namespace, and later the writer too.
+            if whose not in self._gains and len(self._gains) >= _MAX_WRITERS:
+                whose = "", each.writer if len(self._gains) < 2 * _MAX_WRITERS else ""
             self._gains[whose] += round(scale * each.size)
         if created := [each.size for each in changes if each.size > 0]:
             self._created_bytes += scale * sum(created)
@@ -231,12 +249,13 @@ class Inflow:
             self._mean_size = self._created_bytes / self._created
         self.grown += scale * sum(each.size for each in changes)
         if self.grown - self._stepped >= STEP * self._quota:
-            self._stepped, self._stepped_at = self.grown, at
+            self._stepped = self.grown
+            self._stepped_at = at
         elif self.uncounted <= -STEP * self._quota:
             self.forget()
 
     def forget(self, at: float | None = None) -> None:
-        """Begin anew to prove that it grows: from the next count, or from what is known `at` this time."""
+        """Drop the proof of growth. A new one begins with the next count, or at the time `at`."""
         self._counts.clear()
         self._counts += [] if at is None else [(at, self.grown)]
         self._recent.clear()
@@ -253,8 +272,11 @@ class Inflow:
             if self.grown - self._counted < STEP * self._quota / 4:
                 self._counts.clear()  # the new objects have only replaced others
         self._counts.append((at, self.grown))
-        self._objects, self._counted, self._floor = objects, self.grown, self.grown
-        self._lowest, self._stepped = min(self._lowest, self.grown), min(self._stepped, self.grown)
+        self._objects = objects
+        self._counted = self.grown
+        self._floor = self.grown
+        self._lowest = min(self._lowest, self.grown)
+        self._stepped = min(self._stepped, self.grown)
         self._created_bytes = self._created = 0.0
 
     def rate(self, at: float) -> float:
@@ -267,6 +289,7 @@ class Inflow:
         rate = (self._stepped - grown) / max(self._stepped_at - began, 0.001)
         if rate * _SLOWEST_SECONDS < self._quota:
             return 0.0
+        # It has stopped if no step came within the time of three, and at least a minute.
         silence = max(_SHORTEST_SILENCE_SECONDS, 3 * STEP * self._quota / rate)
         return rate if at - self._stepped_at <= silence else 0.0
 

@@ -1,7 +1,8 @@
-"""Watches one store for a flood of live objects, at little cost to etcd.
+"""Watches one etcd for a *flood*, a resource whose new objects fill the quota, at little cost to etcd.
 
-It reads the latest revisions whenever the bytes in use have grown by a hundredth of the quota. It counts a
-resource only when those show that it grows, and it samples all live data only once that is proven.
+The operator and `etcdmaint protect` call `FloodWatch.step` repeatedly. From 40 % of the quota on, it reads the
+latest revisions whenever the bytes in use have grown by another 1 %. It counts a resource only when those show
+that it grows, and it samples all live data only once that is proven.
 """
 
 from __future__ import annotations
@@ -37,14 +38,16 @@ from etcdmaint.storage.value_sizes import ValueSizeSampler
 FLOODED: Final = NotProtected.LIVE_DATA_GROWS
 """The reason of the condition Protected, and of the Event."""
 
-# Shares of the quota: from which bytes in use on it watches, and from which live data on it tells.
-_WATCH_FROM, _TELL_FROM = 0.4, 0.5
-_QUIET_READ_SECONDS, _FLOOD_READ_SECONDS = 300.0, 15.0
+# Shares of the quota: from which bytes in use on it watches, and from which live data on it reports.
+_WATCH_FROM = 0.4
+_REPORT_FROM = 0.5
+_QUIET_READ_SECONDS = 300.0
+_FLOOD_READ_SECONDS = 15.0
 _STEP_TIMEOUT_SECONDS: Final = 60.0
 _FRESH_SECONDS: Final = 3.0
 # etcd applies no write while it counts, so a count is followed by a rest of this many times its duration.
 _REST: Final = 10
-_MOST_RESOURCES: Final = 500
+_MAX_RESOURCES: Final = 500
 
 
 @dataclass(slots=True)
@@ -70,7 +73,8 @@ def changes_by_prefix(
                 named(*resource) if resource else shown(prefix), bool(resource)
             )
         group = grouper.group(entry)
-        # An owner is Kind/name, and External Secrets puts the name of a Secret behind its own.
+        # A name with a slash is no shared writer: an owner is Kind/name, and External Secrets appends the
+        # Secret's name to its own.
         writer = "" if "/" in group.by or not entry.version else group.by[:128]
         size = len(entry.key) + len(entry.value) if entry.version else 0
         changes[prefix].changes.append(Change(group.namespace, writer, size, hash(entry.key)))
@@ -87,19 +91,18 @@ def new_share(entries: Sequence[KeyValue], keyspace: Keyspace) -> float:
 
 
 def _as_packed(changes: list[Change]) -> list[Change]:
-    """Given the bytes that were stored, return what each takes in the file in this order."""
-    repeated, pages = (
-        list(islice(cycle(c.size for c in changes if c.size), MOST_REVISIONS)),
-        Packer(),
-    )
+    """Return the changes with the sizes that they take in the file, when packed in this order."""
+    repeated = list(islice(cycle(c.size for c in changes if c.size), MOST_REVISIONS))
+    pages = Packer()
     pages.add_all(repeated)
     scale = pages.bytes / max(sum(map(file_bytes, repeated)), 1)
     return [c._replace(size=round(scale * file_bytes(c.size))) if c.size else c for c in changes]
 
 
 async def read_changes(member: MemberClient, after: int = 0) -> tuple[list[KeyValue], int]:
-    """Return the latest changes behind a revision, as many as are cheap to read, and the newest revision."""
-    history, entries = await read_history(member), list[KeyValue]()
+    """Return the latest changes after a revision, as many as are cheap to read, and the newest revision."""
+    history = await read_history(member)
+    entries = list[KeyValue]()
     revisions = min(history.kept - 1, history.revision - after)
     async with aclosing(latest_changes(member, history.revision, revisions)) as windows:
         async for window in windows:
@@ -114,12 +117,15 @@ def fullest(sizes: Mapping[int, MemberSizes]) -> tuple[int, int, int]:
 
 
 class FloodWatch:
-    """Keeps the `floods` of one store by resource, the fastest first. It raises EtcdError and TimeoutError."""
+    """Keeps the `floods` of one etcd by resource. Its methods raise EtcdError and TimeoutError.
+
+    Those that are growing right now come first, and among them the fastest. `flood` is the first, or None.
+    """
 
     def __init__(self, clock: Clock) -> None:
         self.flood: Flood | None = None
         self.is_close = False
-        """Set by a caller who steps more often than the sizes are sampled."""
+        """Whether `step` reads the sizes itself. For a caller that steps more often than it samples."""
         self.file_grew_at = -math.inf
         self._file = math.inf
         self._clock = clock
@@ -133,7 +139,8 @@ class FloodWatch:
         self._grown_at_sample: dict[str, float] = {}
         self._revision = self._lowest = self._in_use = 0
         self._read_at = self._rest_until = -math.inf
-        self._beside_floods, self._sampled = math.inf, ByteRange(0, 0, 0)
+        self._in_use_without_growth = math.inf
+        self._sampled = ByteRange(0, 0, 0)
         self._find_floods()
 
     @property
@@ -143,12 +150,13 @@ class FloodWatch:
 
     @property
     def live(self) -> ByteRange:
-        """The last sample, and the growth since. Without a sample, all that is in use."""
-        sampled, before = self._sampled, self._grown_at_sample
+        """The estimated live data: the last sample, plus the growth since. Without one, all that is in use."""
+        sampled = self._sampled
+        before = self._grown_at_sample
         grown = sum(each.grown - before.get(name, 0) for name, each in self._inflows.items())
         least, likely, most = (round(n + grown) if sampled.most else self._in_use for n in sampled)
         # What else has come into use during a flood is history.
-        most = max(likely, round(min(most, self._beside_floods + self._grown)))
+        most = max(likely, round(min(most, self._in_use_without_growth + self._grown)))
         return ByteRange(least, likely, most).within(self._in_use)
 
     @property
@@ -157,7 +165,7 @@ class FloodWatch:
 
     @property
     def is_growing(self) -> bool:
-        """Whether the flood has grown just now. It is told for a while after it has paused."""
+        """Whether `flood` has grown just now. It is still reported for a while after it has paused."""
         return self.flood is not None and self.grows(self.flood.source.resource)
 
     def grows(self, resource: str) -> bool:
@@ -172,7 +180,7 @@ class FloodWatch:
 
     @property
     def pause(self) -> float:
-        """The most seconds until the next step."""
+        """The most seconds until the next `step`: the time in which the flood takes 1 % of the quota."""
         if self.flood is None:
             return math.inf
         return min(_FLOOD_READ_SECONDS, max(0.5, STEP * self.flood.quota / self.flood.rate))
@@ -191,7 +199,10 @@ class FloodWatch:
         *,
         at_once: bool = False,
     ) -> None:
-        """Look at what was written: `at_once`, or if that is due by these latest sizes of the members."""
+        """Read the latest writes, count the resources that grow, and update `floods`.
+
+        It reads only if that is due by the members' latest `sizes`, or `at_once`.
+        """
         member_id, _, quota = fullest(sizes)
         if not quota:
             return self.forget()
@@ -201,26 +212,29 @@ class FloodWatch:
             size = await member.status(timeout=_FRESH_SECONDS) if self.is_close else size
         if size.db_size > self._file:
             self.file_grew_at = self._clock.monotonic()
-        self._file, in_use = size.db_size, size.db_size_in_use
-        store = cluster.cluster_id, keyspace.root, quota
-        if store != self._store or (in_use < _WATCH_FROM * quota and self._in_use):
-            self._store = store
+        self._file = size.db_size
+        in_use = size.db_size_in_use
+        identity = cluster.cluster_id, keyspace.root, quota
+        if identity != self._store or (in_use < _WATCH_FROM * quota and self._in_use):
+            self._store = identity
             self._reset()
         if in_use < _WATCH_FROM * quota:
             return None
-        self._in_use, self._lowest = in_use, min(self._lowest, in_use)
+        self._in_use = in_use
+        self._lowest = min(self._lowest, in_use)
         is_old = self._clock.monotonic() - self._read_at >= min(_QUIET_READ_SECONDS, self.pause)
         if at_once or is_old or in_use - self._lowest >= STEP * quota:
-            self._lowest, self._read_at = in_use, self._clock.monotonic()
+            self._lowest = in_use
+            self._read_at = self._clock.monotonic()
             async with asyncio.timeout(_STEP_TIMEOUT_SECONDS):
                 await self._read(member, keyspace, quota)
                 for inflow in self._inflows.values():
                     now = self._clock.monotonic()
                     if now >= self._rest_until and inflow.needs_count(now):
                         await self._count(member, inflow)
-            earlier = self._beside_floods if self._growing() else math.inf
-            self._beside_floods = min(earlier, in_use - self._grown)
-            if in_use >= _TELL_FROM * quota and self._growing():
+            earlier = self._in_use_without_growth if self._growing() else math.inf
+            self._in_use_without_growth = min(earlier, in_use - self._grown)
+            if in_use >= _REPORT_FROM * quota and self._growing():
                 await self.measure(cluster, keyspace, within=math.inf)
         return self._find_floods()
 
@@ -233,7 +247,7 @@ class FloodWatch:
         await self.measure(cluster, keyspace, within=_FRESH_SECONDS)
 
     async def measure(self, cluster: ClusterClient, keyspace: Keyspace, *, within: float) -> int:
-        """Return the most live bytes, by a sample that is at most so many seconds old and the growth since."""
+        """Return the upper estimate of live data, from a sample that is at most `within` seconds old."""
         before = self._sampler.taken_at
         async with asyncio.timeout(_STEP_TIMEOUT_SECONDS):
             await self._sampler.read(cluster, keyspace, since=self._clock.monotonic() - within)
@@ -244,12 +258,16 @@ class FloodWatch:
         return self.live.most
 
     def _narrowed_sample(self) -> ByteRange:
-        """A sample cannot know the order of the writes, which decides how they are packed. This watch does."""
+        """Return the sample's range of live data, narrowed for the resources that flood.
+
+        A sample cannot know the order of the writes, which decides how they are packed. This watch has seen it.
+        """
         least, likely, most = self._sampler.live.size
         for inflow in self._growing():
             part = self._sampler.live.below(inflow.prefix)
             size = round(max(part.likely, min(inflow.packed, part.most)))
-            likely, most = likely + size - part.likely, most + size - part.most
+            likely = likely + size - part.likely
+            most = most + size - part.most
         return ByteRange(least, likely, most)
 
     def _growing(self) -> list[Inflow]:
@@ -258,31 +276,38 @@ class FloodWatch:
         return sorted(growing, key=lambda each: (not each.is_growing(now), -each.rate(now)))
 
     def _find_floods(self) -> None:
-        now, live = self._clock.monotonic(), self.live.most
-        growing = self._growing() if live >= _TELL_FROM * self._store[2] else []
+        now = self._clock.monotonic()
+        live = self.live.most
+        growing = self._growing() if live >= _REPORT_FROM * self._store[2] else []
         self.floods = {each.resource: each.flood(now, live) for each in growing}
         self.flood = next(iter(self.floods.values()), None)
 
     async def _read(self, member: MemberClient, keyspace: Keyspace, quota: int) -> None:
+        """Add the changes since the last reading to the inflows. Start anew if etcd was restored."""
         entries, head = await read_changes(member, self._revision)
         # Asked afterwards, so that no restore can lie between this answer and the changes.
         status = await member.status(timeout=_STEP_TIMEOUT_SECONDS)
         if self._detector.is_restored([status]) or head < self._revision:
             self._reset()
             return
-        seen = len({entry.mod_revision for entry in entries})
-        scale = (head - self._revision) / seen if self._revision and seen else 1.0
-        self._revision, now = head, self._clock.monotonic()
+        revisions_read = len({entry.mod_revision for entry in entries})
+        # If 200 of 1,000 new revisions were read, each change counts five times.
+        scale = (
+            (head - self._revision) / revisions_read if self._revision and revisions_read else 1.0
+        )
+        self._revision = head
+        now = self._clock.monotonic()
         for prefix, changes in changes_by_prefix(entries, keyspace).items():
             name = changes.resource
             if name not in self._inflows:
-                if len(self._inflows) >= _MOST_RESOURCES:
+                if len(self._inflows) >= _MAX_RESOURCES:
                     del self._inflows[min(self._inflows.values(), key=lambda i: i.grown).resource]
                 self._inflows[name] = Inflow(name, prefix, quota, is_object=changes.is_object)
             self._inflows[name].add(now, changes.changes, scale)
 
     async def _count(self, member: MemberClient, inflow: Inflow) -> None:
-        began, prefix = self._clock.monotonic(), inflow.prefix
+        began = self._clock.monotonic()
+        prefix = inflow.prefix
         answer = await member.range(
             prefix, prefix_end(prefix), revision=self._revision, count_only=True
         )

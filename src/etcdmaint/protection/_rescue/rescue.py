@@ -369,7 +369,7 @@ class Rescue:
                 return self._ended(Ending.FAILED, last.reason, last.message)
             notes = self._runs[-1].state.alarm_notes if self._runs else ""
             message = notes or f"NOSPACE is still armed for {', '.join(still_full)}"
-            # etcd has filled again, which another attempt would not change. An error could be retried.
+            # etcd accepted writes and has filled again. Return, because a RunOver could be retried.
             if _allowed_writes(self._runs):
                 return self._ended(Ending.ALARM_LEFT, "AlarmArmed", message)
             raise RunOver(Ending.ALARM_LEFT, "AlarmArmed", message)
