@@ -1,8 +1,11 @@
-"""KEP-6264, storage object compression: what a value in etcd looks like, and when it is a frame.
+"""The codec of KEP-6264, storage object compression: it compresses and decompresses stored values.
 
-`frame` is the byte format, `policy` the configuration, `transformer` joins the two in front of a
-delegate, `resources` and `stored_value` read what lies in etcd. Importing any of these loads neither
-grpc nor kopf nor pydantic.
+A *frame* is the KEP's stored form of a value: a header, then the compressed or verbatim *plaintext*, which is
+the serialized object. A value without a frame is *bare*.
+
+Begin with `frame`, the byte format. `policy` loads the configuration that says which values become frames.
+`transformer` applies a policy to each write and read, in front of encryption. `resources` parses etcd keys, and
+`stored_value` classifies etcd values. Importing any of these loads neither grpc nor kopf nor pydantic.
 
 The names of docs/reference/compression-api.md can be imported from here. A module loads at its first use.
 """
@@ -116,7 +119,7 @@ if TYPE_CHECKING:
         UnsupportedAlgorithm,
     )
 else:
-    # A type checker would take any mistyped name for one of these.
+    # Hidden from type checkers, which would accept any mistyped name if they saw a `__getattr__`.
     def __getattr__(name: str) -> object:
         for module, names in _MODULES.items():
             if name in names:

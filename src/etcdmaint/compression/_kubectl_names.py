@@ -1,6 +1,7 @@
-"""The names that kubectl accepts for built-in resources.
+"""Resolves kubectl's names for built-in resources, such as `deploy` or `pod`, to group and plural.
 
-Commands accept them too. A compression policy does not: an API server loads it, and selects nothing.
+Commands accept these names. A compression policy does not: an API server loads such a policy, but the name
+selects nothing. `why_unmatched` writes the warning for that case.
 """
 
 from __future__ import annotations
@@ -53,25 +54,27 @@ def built_in_named(name: str, group: str) -> Selector | None:
     """Return the built-in resource with this plural, singular or short name. The group "" is any."""
     name = SHORT_NAMES.get(name, name)
     for plural in (name, f"{name}s", f"{name}es", f"{name[:-1]}ies"):
-        found = BUILT_IN.get(plural) or EXTENSIONS.get(plural)
-        if found is not None and group in ("", found[0]):
-            return found
+        built_in = BUILT_IN.get(plural) or EXTENSIONS.get(plural)
+        if built_in is not None and group in ("", built_in[0]):
+            return built_in
     return None
 
 
 def why_unmatched(selector: Selector) -> str:
-    """Say that a selector of a policy matches nothing, and what to write. Returns "" if it may match."""
+    """Return a warning if a policy's selector matches no resource, or "" if it may match one."""
     group, resource = selector
     name = ascii(written(selector))
     if not well_formed(selector):
         return f"{name} matches no resource"
     if group == "*" or stored_as(group, resource):
         return ""
+    # The group of a custom resource always contains a dot.
     may_be_custom = "." in group
     if resource == "*":
         if may_be_custom or group in GROUPS:
             return ""
         return f"{name} matches no known resource: write the group's full name, or '*.' for the core group"
+    # kubectl also accepts a version before the group, as in `deployments.v1.apps`.
     meant = built_in_named(resource, VERSION.sub("", group) if may_be_custom else "")
     if meant and meant != selector:
         return f"{name} matches no resource: write {written(meant)!a}"

@@ -1,4 +1,4 @@
-"""Says which key a stored value needs, without loading a cipher."""
+"""Builds the error that says which encryption key a stored value needs, without loading a cipher."""
 
 from __future__ import annotations
 
@@ -9,12 +9,16 @@ _MAX_SHOWN = 64
 
 
 def missing_key(stored: bytes, *, identity_only: bool) -> EncryptionKeyMissing:
-    """The error for a value that no provider reads. `identity_only`: identity is the only provider."""
+    """Return the error for a value that no provider of its resource can read.
+
+    The message names the value's provider and key. It also says if the resource has only the identity provider,
+    which means that it is not configured for encryption.
+    """
     if not stored.startswith(ENCRYPTED_MAGIC):
         return EncryptionKeyMissing(
             "the value is not encrypted, and its resource has no identity provider to read it with"
         )
-    # Hostile bytes may stand here: only as much as a prefix needs is looked at, and it is quoted.
+    # The value is untrusted, so read only the length of a prefix, and escape it for the message.
     parts = stored[len(ENCRYPTED_MAGIC) : len(ENCRYPTED_MAGIC) + 4 * _MAX_SHOWN].split(b":", 3)
     provider, version, name = (part.decode(errors="replace") for part in (*parts, b"", b"")[:3])
     name = encryption_prefix(stored)[2] or name

@@ -1,4 +1,8 @@
-"""Keeps Kubernetes' rule for frames away from other applications, which may store any bytes."""
+"""Recognizes other applications' values that could be mistaken for compression frames.
+
+Kubernetes treats every value that begins with a zero byte as a frame. Other applications in the same etcd may
+store any bytes.
+"""
 
 from __future__ import annotations
 

@@ -1,8 +1,8 @@
-"""CBOR as Kubernetes stores custom resources in it (gate CBORServingAndStorage): a small reader.
+"""Decodes the CBOR in which Kubernetes stores custom resources (feature gate CBORServingAndStorage).
 
-Kubernetes writes field names and strings as byte strings, and real byte strings in tag 22. Depth and
-the number of items are bounded, lengths are checked before anything is allocated. Raises ValueError
-for bytes that are not this, and for nothing else.
+Kubernetes writes field names and strings as byte strings, and real byte strings in tag 22. The input is
+untrusted: depth and the number of items are limited, and lengths are checked before anything is allocated.
+Invalid input raises ValueError, and nothing else does.
 """
 
 from __future__ import annotations
@@ -17,11 +17,11 @@ _MAX_DEPTH = 128
 _MAX_ITEMS = 1 << 20
 _SIMPLE = {20: False, 21: True, 22: None, 23: None}
 _FLOATS = {25: ">e", 26: ">f", 27: ">d"}
-_ENCODED = 22
+_BASE64_TAG = 22
 
 
 def loads(data: bytes) -> Any:
-    """The one item of `data`, with or without the tag that says it is CBOR."""
+    """Decode the one item in `data`, which may begin with the self-described CBOR tag."""
     reader = _CborReader(data, len(SELF_DESCRIBED) if data.startswith(SELF_DESCRIBED) else 0)
     item = reader.item(0)
     if reader.position != len(data):
@@ -30,6 +30,8 @@ def loads(data: bytes) -> Any:
 
 
 class _CborReader:
+    """Reads CBOR items from a buffer. `position` is the offset of the next unread byte."""
+
     __slots__ = ("_data", "_items", "position")
 
     def __init__(self, data: bytes, position: int) -> None:
@@ -38,14 +40,18 @@ class _CborReader:
         self.position = position
 
     def item(self, depth: int) -> Any:
+        """Decode the next item, with all that is nested in it."""
         self._items += 1
         if depth > _MAX_DEPTH or self._items > _MAX_ITEMS:
             raise ValueError("nested too deeply, or too many items")
         initial = self._take(1)[0]
-        major, info = initial >> 5, initial & 31
+        # The major types of RFC 8949: 0 and 1 integers, 2 and 3 strings, 4 array, 5 map, 6 tag, 7 floats,
+        # booleans and null.
+        major = initial >> 5
+        info = initial & 31
         if major == 7:
             return self._simple(info)
-        number = self._number(info)
+        number = self._argument(info)
         if major == 0:
             return number
         if major == 1:
@@ -53,14 +59,18 @@ class _CborReader:
         if major in (2, 3):
             return self._take(number).decode("utf-8", "replace")
         if major == 4:
-            return [self.item(depth + 1) for _ in range(self._count(number))]
+            return [self.item(depth + 1) for _ in range(self._checked_count(number))]
         if major == 5:
-            return {self._name(depth): self.item(depth + 1) for _ in range(self._count(number))}
-        if number == _ENCODED and self._data[self.position : self.position + 1] >= b"\x40":
+            return {
+                self._field_name(depth): self.item(depth + 1)
+                for _ in range(self._checked_count(number))
+            }
+        # Only tags remain. Tag 22 marks binary data, which JSON shows as base64. Other tags are skipped.
+        if number == _BASE64_TAG and self._data[self.position : self.position + 1] >= b"\x40":
             return self._base64()
         return self.item(depth + 1)
 
-    def _name(self, depth: int) -> str:
+    def _field_name(self, depth: int) -> str:
         name = self.item(depth + 1)
         if not isinstance(name, str):
             raise ValueError("a field's name is no text")
@@ -70,7 +80,7 @@ class _CborReader:
         initial = self._take(1)[0]
         if initial >> 5 != 2:
             raise ValueError("tag 22 is for bytes")
-        return base64.b64encode(self._take(self._number(initial & 31))).decode()
+        return base64.b64encode(self._take(self._argument(initial & 31))).decode()
 
     def _simple(self, info: int) -> bool | float | None:
         if info in _FLOATS:
@@ -81,15 +91,16 @@ class _CborReader:
             raise ValueError("unknown simple value")
         return _SIMPLE[info]
 
-    def _number(self, info: int) -> int:
+    def _argument(self, info: int) -> int:
+        """Read the number that belongs to an item's first byte: `info` itself, or the next 1 to 8 bytes."""
         if info < 24:
             return info
         if info > 27:
             raise ValueError("indefinite lengths are not used")
         return int.from_bytes(self._take(1 << (info - 24)), "big")
 
-    def _count(self, number: int) -> int:
-        # An item takes a byte at least: more than are left is a lie.
+    def _checked_count(self, number: int) -> int:
+        # Each item takes at least one byte, so the count cannot exceed the remaining bytes.
         if number > len(self._data) - self.position:
             raise ValueError("more items than bytes")
         return number

@@ -1,10 +1,11 @@
-"""A YAML file as a tree that knows its lines: read strictly, never quoted.
+"""Reads a YAML configuration strictly, as a tree of `Field`s that know their path and line.
 
-An encryption configuration holds keys, so nothing of what it says may come back in a message: not a
-value, not the name of an unknown field (a key may have landed there). A fault is told
-by its path, its line and what would have been right. Scalars become what Kubernetes makes of them
-(YAML 1.1 as Go's decoder reads it, then JSON): a bare `2026-01-31` is text, a bare `yes` is not.
-This module must not know what the fields mean.
+The readers of the compression policy and of the encryption configuration use it. An encryption configuration
+contains keys, so no message may quote it: neither a value, nor the name of an unknown field, which may be a
+misplaced key. A `Problem` gives only the path, the line and what was expected.
+
+Scalars get the type that Kubernetes gives them (YAML 1.1 as Go's decoder reads it, then JSON): an unquoted
+`2026-01-31` is a string, an unquoted `yes` is not. This module must not know what the fields mean.
 """
 
 from __future__ import annotations
@@ -21,9 +22,9 @@ from etcdmaint.yaml_reader import YamlLimitExceeded, compose_all
 MAX_BYTES = MOST_OF_A_FILE
 
 _TAG = "tag:yaml.org,2002:"
-# PyYAML sees numbers to the base of sixty here; Go's decoder sees text.
+# PyYAML reads `1:30` as a number in base 60. Go's decoder reads it as a string.
 _SEXAGESIMAL = re.compile(r"[-+]?[0-9][0-9_]*(?::[0-5]?[0-9])+(?:\.[0-9_]*)?")
-# And the other way round: numbers without a dot, and truth in one letter.
+# PyYAML reads `y`, `n` and numbers such as `1e3` as strings. Go's decoder does not.
 _GO_BOOLEANS = frozenset("yYnN")
 _SURROGATE = re.compile("[\ud800-\udfff]")
 _GO_NUMBER = re.compile(r"[-+]?(?:0o[0-7]+|(?:\.[0-9]+|[0-9]+(?:\.[0-9]*)?)(?:[eE][-+]?[0-9]+)?)")
@@ -48,27 +49,31 @@ class Problem:
 class Problems:
     """Collects faults, so that the author of a file learns all of them at once."""
 
-    __slots__ = ("_found",)
+    __slots__ = ("_problems",)
 
     def __init__(self) -> None:
-        self._found: list[Problem] = []
+        self._problems: list[Problem] = []
 
     def add(self, at: Field, fault: str) -> None:
-        """Note what is wrong at this place."""
-        self._found.append(Problem(at.line, at.path, fault))
+        """Record a fault at the path and line of the field `at`."""
+        self._problems.append(Problem(at.line, at.path, fault))
 
     def note(self, problem: Problem) -> None:
-        """Take over one that is there already."""
-        self._found.append(problem)
+        """Record an existing `Problem`."""
+        self._problems.append(problem)
 
     def all(self) -> tuple[Problem, ...]:
-        """What was found, in the order of the file."""
-        return tuple(sorted(set(self._found)))
+        """Return the problems without duplicates, ordered by line."""
+        return tuple(sorted(set(self._problems)))
 
 
 @dataclass(frozen=True, slots=True, repr=False)
 class Field:
-    """A place in the file: its path, its line, and the node there (None: it is absent)."""
+    """One position in the file: its path, its line and its YAML node, which is None if it is absent.
+
+    The methods that read a field do not raise for a wrong type. They add a fault to `problems`, and return an
+    empty value.
+    """
 
     path: str
     line: int
@@ -76,42 +81,42 @@ class Field:
 
     @property
     def absent(self) -> bool:
-        """Not there, or null, which is the same to Kubernetes."""
+        """Whether the field is missing or null. Kubernetes treats both the same."""
         return self.node is None or self.node.tag == f"{_TAG}null"
 
     def mapping(
         self, known: Iterable[str], problems: Problems, *, public: bool = False
     ) -> dict[str, Field]:
-        """The known fields of a mapping; faults for unknown ones and for those given twice.
+        """Return a `Field` for each name in `known`. Record a fault for each unknown or repeated field.
 
-        The name of an unknown field is told only where the file is `public`.
+        A fault names an unknown field only if the file is `public`, which means that it contains no secrets.
         """
         names = tuple(known)
-        fields = {name: Field(self._below(name), self.line, None) for name in names}
+        fields = {name: Field(self._child_path(name), self.line, None) for name in names}
         if self.absent:
             return fields
         if not isinstance(self.node, yaml.MappingNode):
             problems.add(self, "must be a mapping")
             return fields
-        for key, value in _merged(self.node):
+        for key, value in _merged_entries(self.node):
             line = key.start_mark.line + 1
-            text = isinstance(key, yaml.ScalarNode) and key.tag == f"{_TAG}str"
-            name = key.value if text else ""
-            told = name if name in fields else _shown(key) if public else ""
-            at = Field(self._below(told) if told else self.path, line, value)
+            key_is_text = isinstance(key, yaml.ScalarNode) and key.tag == f"{_TAG}str"
+            name = key.value if key_is_text else ""
+            shown_name = name if name in fields else _printable_name(key) if public else ""
+            child = Field(self._child_path(shown_name) if shown_name else self.path, line, value)
             if key.tag == f"{_TAG}merge":
-                problems.add(at, "a merge key (<<) takes a mapping, or a list of mappings")
+                problems.add(child, "a merge key (<<) takes a mapping, or a list of mappings")
             elif name not in fields:
-                known_here = f"there are {', '.join(names)}" if names else "there are none here"
-                problems.add(at, f"unknown field; {known_here}")
+                expected = f"there are {', '.join(names)}" if names else "there are none here"
+                problems.add(child, f"unknown field; {expected}")
             elif fields[name].node is not None:
-                problems.add(at, "given twice")
+                problems.add(child, "given twice")
             else:
-                fields[name] = at
+                fields[name] = child
         return fields
 
     def items(self, problems: Problems) -> tuple[Field, ...]:
-        """The items of a list."""
+        """Return the items of a list, or none if the field is absent or not a list."""
         if self.absent:
             return ()
         if not isinstance(self.node, yaml.SequenceNode):
@@ -123,7 +128,10 @@ class Field:
         )
 
     def text(self, problems: Problems, *, missing: str = "") -> str:
-        """A string; "" where it is absent or something else. `missing` is the fault of none."""
+        """Return the string, or "" if the field is absent or has another type.
+
+        If `missing` is given, it is recorded as the fault of an absent or empty string.
+        """
         value = ""
         if isinstance(self.node, yaml.ScalarNode) and _is_text(self.node):
             value = str(self.node.value)
@@ -135,7 +143,7 @@ class Field:
         return value
 
     def integer(self, problems: Problems) -> int | None:
-        """A whole number of 32 bits; None where it is absent or something else."""
+        """Return the 32-bit integer, or None if the field is absent or is no such integer."""
         if self.absent:
             return None
         if (value := self.bare_integer) is not None and -(2**31) <= value < 2**31:
@@ -149,57 +157,58 @@ class Field:
         node = self.node
         if not isinstance(node, yaml.ScalarNode) or _is_text(node):
             return None
-        found = _GO_INTEGER.fullmatch(node.value.replace("_", ""))
-        if found is None or len(found[0]) > 64:
+        match = _GO_INTEGER.fullmatch(node.value.replace("_", ""))
+        if match is None or len(match[0]) > 64:
             return None
-        return int(found[0], 8 if found["octal"] else 0 if found["prefixed"] else 10)
+        return int(match[0], 8 if match["octal"] else 0 if match["prefixed"] else 10)
 
-    def _below(self, name: str) -> str:
+    def _child_path(self, name: str) -> str:
         return f"{self.path}.{name}" if self.path else name
 
 
 def parse(data: bytes) -> Field | Problem:
-    """The root of the first document, which is all that an API server reads, or why it cannot be read."""
+    """Return the root of the first document, or the syntax problem. API servers read only the first."""
     roots = parse_all(data)
     return roots if isinstance(roots, Problem) else roots[0]
 
 
 def parse_all(data: bytes) -> tuple[Field, ...] | Problem:
-    """The root of each document of the file, or why it cannot be read at all."""
+    """Return the root of each document in the file, or the problem that makes the file unreadable."""
     try:
         roots = compose_all(data)
     except YamlLimitExceeded as error:
         return Problem(error.line, "", error.fault)
     except yaml.MarkedYAMLError as error:
-        return _unreadable(error.problem_mark, error.problem)
+        return _syntax_problem(error.problem_mark, error.problem)
     except (yaml.YAMLError, ValueError):
         # Not UTF-8, a control character, or a scalar that no loader takes.
-        return _unreadable(None, None)
+        return _syntax_problem(None, None)
     if all(root.tag == f"{_TAG}null" for root in roots):
         return Problem(0, "", "is empty")
     return tuple(Field("", root.start_mark.line + 1, root) for root in roots)
 
 
-def _merged(mapping: yaml.MappingNode) -> Iterator[tuple[yaml.Node, yaml.Node]]:
+def _merged_entries(mapping: yaml.MappingNode) -> Iterator[tuple[yaml.Node, yaml.Node]]:
     """Yield the entries of a mapping, with those that its merge keys (<<) bring in."""
-    waiting = mapping.value[::-1]
-    while waiting:
-        key, value = waiting.pop()
+    stack = mapping.value[::-1]
+    while stack:
+        key, value = stack.pop()
         sources = value.value if isinstance(value, yaml.SequenceNode) else [value]
         if key.tag == f"{_TAG}merge" and all(
-            isinstance(each, yaml.MappingNode) for each in sources
+            isinstance(source, yaml.MappingNode) for source in sources
         ):
-            waiting += reversed([entry for each in sources for entry in each.value])
+            stack += reversed([entry for source in sources for entry in source.value])
         else:
             yield key, value
 
 
-def _shown(key: yaml.Node) -> str:
+def _printable_name(key: yaml.Node) -> str:
     name = key.value if isinstance(key, yaml.ScalarNode) else "?"
     return name if name.isprintable() and len(name) <= 64 else ascii(name[:64])
 
 
 def _is_text(node: yaml.ScalarNode) -> bool:
+    """Whether Go's decoder reads the scalar as a string. `node.style` is set unless the scalar is plain."""
     if _SURROGATE.search(node.value):
         return False
     if node.tag == f"{_TAG}str":
@@ -213,7 +222,7 @@ def _is_text(node: yaml.ScalarNode) -> bool:
     return node.tag in (f"{_TAG}int", f"{_TAG}float") and bool(_SEXAGESIMAL.fullmatch(node.value))
 
 
-def _unreadable(mark: yaml.Mark | None, problem: str | None) -> Problem:
-    # What stands in quotes is taken from the file.
+def _syntax_problem(mark: yaml.Mark | None, problem: str | None) -> Problem:
+    # The parser puts text from the file in quotes. Drop such a message, because it may contain a key.
     detail = f": {problem}" if problem and not re.search("['\"`]", problem) else ""
     return Problem(mark.line + 1 if mark else 0, "", f"is not readable as YAML{detail}")

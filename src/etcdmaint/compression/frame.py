@@ -1,4 +1,6 @@
-"""The frame of Kubernetes 1.38 (KEP-6264): one value, framed and unframed.
+"""Encodes and decodes a *frame*, the form in which Kubernetes 1.38 stores a compressed value (KEP-6264).
+
+The *plaintext* is the value before framing. A frame's layout, by offset and length in bytes:
 
 ::
 
@@ -9,9 +11,9 @@
     9     stored:  the plaintext
           deflate: its length (LEB128), then a raw DEFLATE stream
 
-The first nine bytes are fixed for ever; what follows belongs to the algorithm. The order of the
-checks is the format's safety: damage is told before anything is interpreted, a newer algorithm
-before anything behind the header is read, a length before a byte is inflated.
+The layout of the first nine bytes never changes. The rest depends on the algorithm. Safety depends on
+the order of the checks: first the checksum, before anything is interpreted; then the algorithm, before
+the body is parsed; then the declared length, before anything is inflated.
 
 ISA-L writes, since it is the fastest. It must not read: it accepts incomplete Huffman codes that
 Go's compress/flate refuses. zlib and zlib-ng accept exactly what Go does, so zlib-ng reads.
@@ -56,7 +58,7 @@ __all__ = [
     "varint",
 ]
 
-# etcd's default request limit less 64 KiB: what was framed can always be rewritten bare.
+# etcd's default request limit less 64 KiB, so that a framed value can always be rewritten without a frame.
 MAX_PLAINTEXT_BYTES: Final = 1536 * 1024 - 64 * 1024
 HEADER_BYTES: Final = 9
 
@@ -65,7 +67,7 @@ _MAX_LENGTH_BYTES: Final = 10
 
 
 class Algorithm(IntEnum):
-    """The algorithm byte. The set may grow; a number, once given, is never given again."""
+    """The values of the algorithm byte. New ones may be added, but a number is never reused."""
 
     STORED = 0
     DEFLATE = 1
@@ -73,7 +75,7 @@ class Algorithm(IntEnum):
 
 @dataclass(frozen=True, slots=True)
 class Description:
-    """A frame's header taken apart, for tools. What the value is too short to hold is None."""
+    """The fields of a frame's header, for tools. A field is None if the value is too short to contain it."""
 
     framed: bool
     algorithm: int | None = None
@@ -85,12 +87,12 @@ class Description:
 
     @property
     def intact(self) -> bool:
-        """Whether the checksum is there and right."""
+        """Whether the frame has a checksum, and the checksum matches its bytes."""
         return self.stored_checksum is not None and self.stored_checksum == self.computed_checksum
 
 
 if google_crc32c.implementation != "c":
-    # The fallback in Python is a thousand times slower: an outage in front of every read.
+    # The fallback in Python is a thousand times slower. Every read needs a checksum, so that is an outage.
     raise ImportError("etcdmaint needs the C implementation of google-crc32c")
 
 _crc: Final[Callable[[bytes], int]] = google_crc32c.value
@@ -103,18 +105,20 @@ _STORED_CRC: Final[int] = _crc(_STORED_HEAD)
 _DEFLATE_CRC: Final[int] = _crc(_DEFLATE_HEAD)
 
 
-def _writer() -> Callable[[bytes], bytes]:
+def _load_compressor() -> Callable[[bytes], bytes]:
+    """Return a function that writes raw DEFLATE at level 1: ISA-L's if it is installed, else zlib's."""
     try:
         from isal import igzip_lib
     except ImportError:
         import zlib
 
         return lambda plaintext: zlib.compress(plaintext, 1, wbits=-15)
-    compress, raw = igzip_lib.compress, igzip_lib.COMP_DEFLATE
+    compress = igzip_lib.compress
+    raw = igzip_lib.COMP_DEFLATE
     return lambda plaintext: compress(plaintext, 1, raw)
 
 
-def _reader() -> Any:
+def _load_inflate_library() -> Any:
     try:
         from zlib_ng import zlib_ng
     except ImportError:
@@ -124,19 +128,19 @@ def _reader() -> Any:
     return zlib_ng
 
 
-_deflate: Final = _writer()
-_zlib: Final = _reader()
+_deflate: Final = _load_compressor()
+_zlib: Final = _load_inflate_library()
 _new_inflater: Final[Callable[[int], Any]] = _zlib.decompressobj
 _InflateError: Final[type[Exception]] = _zlib.error
 
 
 def is_framed(value: bytes) -> bool:
-    """Whether `value` is a frame: its first byte is zero, and nothing else is asked.
+    """Whether `value` is a frame. Only the first byte decides: a frame begins with zero.
 
     Raises TypeError for a `str`, which could hide a frame.
     """
     try:
-        # Unlike `== 0`, this comparison refuses a character, so bytes pay for no check of their type.
+        # Unlike `== 0`, `< 1` raises TypeError for a character. That saves a separate type check.
         return value[0] < 1
     except IndexError:
         return False
@@ -170,18 +174,19 @@ def encode(plaintext: bytes) -> bytes:
 
 
 def decode(value: bytes, slot: AbstractContextManager[object] | None = None) -> bytes:
-    """The plaintext of a frame; a value that is no frame comes back untouched.
+    """Return the plaintext of a frame. A value that is not a frame is returned unchanged.
 
-    `slot` is entered around the inflation alone, so that a caller can bound how many run at once.
-    Raises ChecksumMismatch, UnsupportedAlgorithm or MalformedFrame, as kube-apiserver classifies
-    the value, and whatever entering `slot` raises. Raises TypeError for a `str`.
+    `slot` is entered only around the inflation, so that a caller can limit how many run at once. Raises
+    ChecksumMismatch, UnsupportedAlgorithm or MalformedFrame, as kube-apiserver classifies the value, and
+    whatever entering `slot` raises. Raises TypeError for a `str`.
     """
     try:
         if not value or value[0] > 0:
             return value
     except TypeError:
         raise _not_bytes(value) from None
-    declared, start = _check(value)
+    declared, start = _validate_header(value)
+    # Only a stored frame has no length after the header. Its plaintext needs no inflation.
     if start == HEADER_BYTES:
         return value[start:]
     if slot is None:
@@ -191,15 +196,15 @@ def decode(value: bytes, slot: AbstractContextManager[object] | None = None) -> 
 
 
 def plaintext_length(value: bytes) -> int:
-    """How many bytes `decode` gives, without inflating any.
+    """Return the length of what `decode` would return, without inflating anything.
 
-    Raises as `decode` does, but for a DEFLATE stream that does not hold what it declares.
+    Raises the errors of `decode`, except those that only the DEFLATE stream itself would reveal.
     """
-    return _check(value)[0] if value[:1] == b"\x00" else len(value)
+    return _validate_header(value)[0] if value[:1] == b"\x00" else len(value)
 
 
-def _check(value: bytes) -> tuple[int, int]:
-    """The length of a frame's plaintext, and where the verbatim bytes or the stream begin."""
+def _validate_header(value: bytes) -> tuple[int, int]:
+    """Verify a frame's checksum and header. Return the plaintext's length, and the data's offset."""
     if len(value) < HEADER_BYTES:
         raise ChecksumMismatch(f"{len(value)} bytes, too short for the header of a frame")
     body = value[HEADER_BYTES:]
@@ -208,7 +213,8 @@ def _check(value: bytes) -> tuple[int, int]:
     if _extend_crc(_DEFLATE_CRC if deflated else _crc(head), body) != checksum:
         raise ChecksumMismatch("the checksum is not that of the bytes")
     if deflated:
-        # Two bytes hold 128 to 16,383. At those sizes the general case is a large share of the time.
+        # A fast path for two-byte lengths, 128 to 16,383. At those sizes the general parser would take a
+        # large part of the time.
         if len(body) > 1 and body[0] > 127 and 0 < body[1] < 128:
             return body[0] - 128 + 128 * body[1], HEADER_BYTES + 2
         declared, start = _declared_length(body)
@@ -221,7 +227,7 @@ def _check(value: bytes) -> tuple[int, int]:
 
 
 def describe(value: bytes) -> Description:
-    """Take the header apart without inflating anything. Never raises, whatever the bytes."""
+    """Return the fields of the header, without inflating anything. No bytes make it raise."""
     if not is_framed(value):
         return Description(framed=False)
     magic = value[1:4] if len(value) >= 4 else None
@@ -248,7 +254,7 @@ def describe(value: bytes) -> Description:
 
 
 def varint(number: int) -> bytes:
-    """A number in LEB128, as protobuf has it too."""
+    """Encode a number in LEB128, the varint of protobuf: seven bits a byte, the lowest first."""
     if 127 < number < 16384:
         return bytes((number & 127 | 128, number >> 7))
     octets = bytearray()
@@ -260,7 +266,7 @@ def varint(number: int) -> bytes:
 
 
 def _read_varint(body: bytes) -> tuple[int, int]:
-    """The number and how many bytes it took; (0, 0) where it does not end in time."""
+    """Return the leading varint and its length in bytes, or (0, 0) if it does not end within ten bytes."""
     number = shift = 0
     for position, byte in enumerate(body[:_MAX_LENGTH_BYTES], 1):
         number |= (byte & 127) << shift
@@ -271,11 +277,12 @@ def _read_varint(body: bytes) -> tuple[int, int]:
 
 
 def _declared_length(body: bytes) -> tuple[int, int]:
+    """Return a deflate frame's declared length and the size of that varint. Raises MalformedFrame."""
     declared, start = _read_varint(body)
     if not start:
         raise MalformedFrame("the declared length does not end")
     if not declared:
-        # Also what the libraries take for "without a limit".
+        # Inflate libraries also take a length of zero to mean "no limit".
         raise MalformedFrame("the declared length is zero")
     if declared > MAX_PLAINTEXT_BYTES:
         raise MalformedFrame(f"declares {declared} bytes, above the ceiling")
@@ -285,12 +292,13 @@ def _declared_length(body: bytes) -> tuple[int, int]:
 
 
 def _inflate(stream: memoryview, declared: int) -> bytes:
+    """Inflate a raw DEFLATE stream. Raises MalformedFrame unless it gives exactly `declared` bytes."""
     inflater = _new_inflater(-15)
     try:
-        # One byte more than declared: a longer stream shows, and is not followed any further.
+        # Ask for one byte more than declared, to detect a longer stream without inflating all of it.
         plaintext: bytes = inflater.decompress(stream, declared + 1)
     except _InflateError:
-        # The library's text may quote the stream; the class says what a caller may know.
+        # Drop the library's message, because it may quote the stream.
         raise MalformedFrame("the DEFLATE stream is invalid") from None
     if len(plaintext) != declared:
         longer = len(plaintext) > declared

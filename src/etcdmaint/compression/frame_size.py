@@ -16,39 +16,44 @@ from etcdmaint.compression.frame import encode
 _BLOCK: Final = 65535
 _WINDOW: Final = 32768
 _MATCH: Final = 5
-# Probing is slow, and a smaller object that shrinks by a third nearly always gives Go a match.
-_PROBED_FROM: Final = 4096
+# The search for a match is slow, and a smaller object that shrinks by a third nearly always gives Go a match.
+_ALWAYS_SEARCH_FROM: Final = 4096
 # Fitted to objects of 0.4 to 6 KB: Go loses a sixth of our saving, up to about 40 bytes.
-_LOST_PART: Final = 6
-_MOST_LOST: Final = 40
+_LOSS_DIVISOR: Final = 6
+_MAX_LOST_BYTES: Final = 40
 
 
 def gateway_frame_size(plaintext: bytes) -> int:
-    """The size of the frame that a gateway writes."""
+    """Return the exact size of the frame that etcdmaint's gateway writes for this plaintext."""
     return len(encode(plaintext))
 
 
 def api_server_frame_size(plaintext: bytes) -> int:
-    """The approximate size of the frame that an API server writes."""
+    """Estimate the size of the frame that an API server writes for this plaintext."""
     size = len(plaintext)
     saved = size - len(encode(plaintext))
-    if size >= _PROBED_FROM or saved < size // 3:
+    if size >= _ALWAYS_SEARCH_FROM or saved < size // 3:
+        # Count only the saving in those blocks that Go would compress.
         blocks = (plaintext[at : at + _BLOCK] for at in range(0, size, _BLOCK))
         compressible = b"".join(block for block in blocks if _has_match(block))
         if len(compressible) < size:
             saved = len(compressible) - len(encode(compressible))
-    return size - saved + min(max(saved, 0) // _LOST_PART, _MOST_LOST)
+    # For example, if we save 120 of 1000 bytes, Go saves 20 fewer, and writes 900.
+    return size - saved + min(max(saved, 0) // _LOSS_DIVISOR, _MAX_LOST_BYTES)
 
 
 def _has_match(block: bytes) -> bool:
-    """Whether Go finds a repetition. It looks at pairs of positions, in steps that grow until it finds one."""
-    seen: dict[bytes, int] = {}
+    """Whether Go's encoder would find five repeated bytes in the block.
+
+    Like Go, this tests only pairs of positions, and takes longer steps the longer it finds nothing.
+    """
+    last_position_of: dict[bytes, int] = {}
     first = 0
     while (second := first + 2 + first // 32) <= len(block) - _MATCH:
-        for at in (first, second):
-            word = block[at : at + _MATCH]
-            if at - seen.get(word, -_WINDOW) < _WINDOW:
+        for position in (first, second):
+            word = block[position : position + _MATCH]
+            if position - last_position_of.get(word, -_WINDOW) < _WINDOW:
                 return True
-            seen[word] = at
+            last_position_of[word] = position
         first = second + 1
     return False

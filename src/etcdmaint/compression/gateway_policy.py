@@ -1,7 +1,9 @@
-"""The policy of the gateways, which etcd stores at `/etcdmaint.io/gateway<storage prefix>/policy`.
+"""Defines what the operator and the gateways exchange through etcd: the policy and the gateways' records.
 
-The operator writes it, and every gateway in front of that etcd applies it. With each compressed write, etcd
-checks that the policy has not changed. Each gateway writes a record of itself below the same prefix.
+A *gateway* is etcdmaint's proxy between an API server and etcd, which compresses values on their way. The
+operator writes the policy to `/etcdmaint.io/gateway<storage prefix>/policy`, and every gateway in front of that
+etcd applies it. With each compressed write, etcd checks that the policy has not changed. Each gateway writes a
+*record*, its own status, below the same prefix.
 """
 
 from __future__ import annotations
@@ -23,9 +25,10 @@ from etcdmaint.errors import InvalidInput, MalformedFrame
 FRAME_FORMAT: Final = 1
 """The frame of Kubernetes 1.38. A gateway that does not know the format of a policy compresses nothing."""
 PROBE: Final = "etcdmaint-probe"
-"""The name of an object that does not exist. The operator asks API servers for it, and gateways count that."""
+"""The name of an object that does not exist. The operator asks each API server for it, and gateways count
+those reads. That shows whether the API server reaches etcd through a gateway."""
 
-# JSON may be nested too deeply, and has infinite numbers.
+# What malformed JSON can raise, including nesting that is too deep and infinite numbers.
 _UNREADABLE: Final = (
     ValueError,
     TypeError,
@@ -37,17 +40,20 @@ _UNREADABLE: Final = (
 
 
 def policy_key(prefix: str) -> bytes:
-    """The key of the policy for the API servers that store below `prefix`."""
+    """Return the etcd key of the policy for the API servers that store below `prefix`."""
     return f"{_root(prefix)}policy".encode()
 
 
 def records_prefix(prefix: str) -> bytes:
-    """The prefix of the records that their gateways keep as long as they run."""
+    """Return the key prefix of the gateways' records. A record exists while its gateway runs."""
     return f"{_root(prefix)}gateways/".encode()
 
 
 def markers_prefix(prefix: str) -> bytes:
-    """The prefix of one key for each resource that may hold compressed values. They outlast the policy."""
+    """Return the key prefix of the markers, one for each resource that may have compressed values.
+
+    The markers remain after the policy is deleted.
+    """
     return f"{_root(prefix)}compressed/".encode()
 
 
@@ -57,10 +63,10 @@ def _root(prefix: str) -> str:
 
 @dataclass(frozen=True, slots=True)
 class GatewayRecord:
-    """What a gateway reports. The operator shows it, and no safety depends on it.
+    """The status that a gateway writes to etcd. The operator shows it, and no safety depends on it.
 
-    `probes` counts how often API servers have asked this gateway for PROBE, by key. `damaged_at` has, by
-    resource, the Unix time at which a value last did not survive compression.
+    `probes` counts, by key, how often API servers have asked this gateway for PROBE. `damaged_at` gives, by
+    resource, the last Unix time at which a new frame did not decode to the original value.
     """
 
     name: str
@@ -71,37 +77,43 @@ class GatewayRecord:
 
     @classmethod
     def parse(cls, data: bytes) -> Self | None:
-        """Read a record; None where this release cannot."""
+        """Parse a record, or return None if this release cannot read it."""
         try:
-            found = json.loads(data)
-            probes = {str(key): int(number) for key, number in found["probes"].items()}
-            name, version = str(found["name"]), str(found["version"])
-            damaged = {str(key): int(at) for key, at in found.get("damagedAt", {}).items()}
+            document = json.loads(data)
+            probes = {str(key): int(number) for key, number in document["probes"].items()}
+            name = str(document["name"])
+            version = str(document["version"])
+            damaged = {str(key): int(at) for key, at in document.get("damagedAt", {}).items()}
             return (
-                cls(name, version, int(found["policyRevision"]), probes, damaged) if name else None
+                cls(name, version, int(document["policyRevision"]), probes, damaged)
+                if name
+                else None
             )
         except _UNREADABLE:
             return None
 
     def render(self) -> bytes:
-        """What `parse` reads."""
-        found = {
+        """Return the record as the JSON that is stored in etcd."""
+        document = {
             "name": self.name,
             "version": self.version,
             "policyRevision": self.policy_revision,
             "probes": self.probes,
             **({"damagedAt": self.damaged_at} if self.damaged_at else {}),
         }
-        return json.dumps(found).encode()
+        return json.dumps(document).encode()
 
 
 @dataclass(frozen=True, slots=True)
 class GatewayPolicy:
-    """Which values gateways verify, by a policy file, and of which resources they store them compressed.
+    """Says which values the gateways compress.
 
-    `owner` is the UID of Namespace kube-system of the cluster that writes it. `largest_value` is the longest
-    value, in bytes, that etcd still takes when it is written back as it was. `paused` is for the operator:
-    the resources that were compressed until an API server read past the gateways.
+    `file` is a policy file, and `policy` its parsed form. Gateways compress and verify each value that it
+    selects, but store the frame only for the resources in `compress`.
+
+    `owner` is the UID of Namespace kube-system in the cluster that writes the policy. `largest_value` is the
+    size in bytes up to which etcd accepts a value that is written back uncompressed. The operator keeps in
+    `paused` the resources that were compressed until an API server bypassed the gateways.
     """
 
     file: bytes = field(repr=False)
@@ -115,19 +127,22 @@ class GatewayPolicy:
     def parse(cls, data: bytes) -> Self:
         """Read the policy. Raises InvalidInput where this release cannot apply it."""
         try:
-            found = json.loads(data)
-            known, compress = found["frameFormat"], tuple(map(str, found["compress"]))
-            owner, largest = str(found["owner"]), int(found["largestValue"])
-            file = found["file"].encode()
-            paused = tuple(map(str, found.get("paused", ())))
+            document = json.loads(data)
+            frame_format = document["frameFormat"]
+            compress = tuple(map(str, document["compress"]))
+            owner = str(document["owner"])
+            largest = int(document["largestValue"])
+            file = document["file"].encode()
+            paused = tuple(map(str, document.get("paused", ())))
         except _UNREADABLE:
             raise InvalidInput("policy", "this release cannot read the policy in etcd") from None
-        if known != FRAME_FORMAT:
-            fault = f"is {known!r}, and this release knows {FRAME_FORMAT} alone"
+        if frame_format != FRAME_FORMAT:
+            fault = f"is {frame_format!r}, and this release knows {FRAME_FORMAT} alone"
             raise InvalidInput("policy: frameFormat", fault)
         policy = Policy.load(
             file, stage=CompressionStage.ALPHA, min_compatibility_version=ANY_RELEASE
         )
+        # Never compress a value that etcd would refuse when it is written back uncompressed.
         selected = {
             selector: replace(rule, ceiling=min(rule.ceiling, largest))
             for selector, rule in policy.selected.items()
@@ -135,8 +150,8 @@ class GatewayPolicy:
         return cls(file, compress, owner, largest, replace(policy, selected=selected), paused)
 
     def render(self) -> bytes:
-        """What `parse` reads."""
-        found = {
+        """Return the policy as the JSON that is stored in etcd."""
+        document = {
             "frameFormat": FRAME_FORMAT,
             "compress": self.compress,
             **({"paused": self.paused} if self.paused else {}),
@@ -145,11 +160,11 @@ class GatewayPolicy:
             # Gateways of earlier releases know only the draft's name for the list of entries.
             "file": self.file.decode().replace(f"\n{RELEASED_FIELD}:", f"\n{DRAFT_FIELD}:"),
         }
-        return json.dumps(found, indent=1).encode()
+        return json.dumps(document, indent=1).encode()
 
 
 def owner_of(data: bytes) -> str | None:
-    """The owner of a policy, also of one that this release cannot apply; None where it has none."""
+    """Return the owner of a stored policy, even one that this release cannot apply, or None."""
     try:
         return str(json.loads(data)["owner"])
     except _UNREADABLE:
@@ -157,15 +172,15 @@ def owner_of(data: bytes) -> str | None:
 
 
 def transformers(policy: Policy, prefix: bytes, metrics: Metrics | None = None) -> Transformers:
-    """The transformers of a gateway: it compresses, and does not encrypt."""
+    """Return the transformers for a gateway, which compress but do not encrypt."""
     return Transformers(policy, lambda *_: Identity(), metrics=metrics, prefix=prefix)
 
 
 def framed(transformer: Transformer, value: bytes, key: bytes) -> bytes | None:
-    """The frame to store in place of a value that an API server wrote; None where it stays as it is.
+    """Return the frame to store in place of an API server's value, or None to store the value unchanged.
 
-    A frame is not framed again, and what is encrypted does not compress. Raises FrameError for a frame that
-    does not give the value back.
+    A frame is not framed again, and an encrypted value would not compress. Raises FrameError if the new frame
+    does not decode to the value.
     """
     if value[:1] == b"\0" or value.startswith(ENCRYPTED_MAGIC):
         return None

@@ -1,8 +1,8 @@
-"""How many inflations may run at once in a process (KEP-6264, Bounding decompression).
+"""Limits how many decompressions run at once in a process (KEP-6264, Bounding decompression).
 
-A count, since what it protects is memory: each one costs at most twice the ceiling and 128 KiB here.
-It is derived from the CPUs and not to be configured. Threads and event loops share it; a caller says
-how long it is prepared to wait. Knows nothing of frames.
+The limit protects memory: each inflation takes at most twice the largest plaintext, plus 128 KiB. It is derived
+from the number of CPUs, and cannot be configured. All threads and event loops share its *slots*, and a caller
+can limit its wait for one. This module knows nothing of frames.
 """
 
 from __future__ import annotations
@@ -25,22 +25,22 @@ _CGROUP: Final = Path("/sys/fs/cgroup")
 
 
 def inflation_cap(cpus: int) -> int:
-    """Twice the CPUs, within 4 and 384."""
+    """Return the number of slots: twice the CPUs, but at least 4 and at most 384."""
     return min(max(2 * cpus, SMALLEST_CAP), LARGEST_CAP)
 
 
 def available_cpus(cgroup: Path = _CGROUP) -> int:
-    """The CPUs that this process may run on, or its cgroup's quota where that is smaller."""
+    """Return how many CPUs this process may run on, or its cgroup's quota if that is smaller."""
     try:
         cpus = len(os.sched_getaffinity(0))
     except AttributeError:
         # Not Linux.
         cpus = os.cpu_count() or 1
-    return min(cpus, _quota(cgroup) or cpus)
+    return min(cpus, _cpu_quota(cgroup) or cpus)
 
 
-def _quota(cgroup: Path) -> int:
-    """The quota of cgroup v2 or v1 in whole CPUs, rounded up; 0 without one."""
+def _cpu_quota(cgroup: Path) -> int:
+    """Return the CPU quota of cgroup v2 or v1, rounded up to whole CPUs, or 0 if there is none."""
     try:
         quota, period = (cgroup / "cpu.max").read_text().split()
     except (OSError, ValueError):
@@ -58,58 +58,58 @@ def _quota(cgroup: Path) -> int:
 
 
 class InflationLimiter:
-    """Lets so many inflate at once: a context manager, taken by each for as long as it lasts."""
+    """A context manager that admits `cap` callers at once, and blocks the others until a slot is free."""
 
-    __slots__ = ("__weakref__", "_turns", "cap")
+    __slots__ = ("__weakref__", "_slots", "cap")
 
     def __init__(self, cap: int) -> None:
         if cap < 1:
             raise InvalidInput("cap", "must be at least 1, or every reader would wait for ever")
         self.cap = cap
-        self._free_all_turns()
+        self._free_all_slots()
         _LIMITERS.add(self)
 
-    def _free_all_turns(self) -> None:
+    def _free_all_slots(self) -> None:
         # A queue of tokens: its get and put are single steps in C, a Semaphore's are not.
-        self._turns: queue.SimpleQueue[None] = queue.SimpleQueue()
+        self._slots: queue.SimpleQueue[None] = queue.SimpleQueue()
         for _ in range(self.cap):
-            self._turns.put(None)
+            self._slots.put(None)
 
     def __reduce__(self) -> str | tuple[object, ...]:
         """A transformer that is sent to another process uses that process's `LIMITER`."""
         return "LIMITER" if self is LIMITER else (type(self), (self.cap,))
 
     def __enter__(self) -> None:
-        self._turns.get()
+        self._slots.get()
 
     def __exit__(self, *_: object) -> None:
-        self._turns.put(None)
+        self._slots.put(None)
 
     @contextmanager
     def within(self, timeout: float) -> Iterator[None]:
-        """The same for a caller who waits no longer than `timeout` seconds, and then gets TimeoutError."""
+        """Take a slot like `with limiter`, but raise TimeoutError after waiting `timeout` seconds."""
         try:
-            # What is left of a caller's time may be less than nothing.
-            self._turns.get(timeout=max(timeout, 0))
+            # The timeout is negative if the caller's deadline has already passed.
+            self._slots.get(timeout=max(timeout, 0))
         except queue.Empty:
             raise TimeoutError(f"no decompression slot was free within {timeout} s") from None
         try:
             yield
         finally:
-            self._turns.put(None)
+            self._slots.put(None)
 
 
 _LIMITERS: Final[WeakSet[InflationLimiter]] = WeakSet()
 
 
 def _after_fork() -> None:
-    """Free the turns of the parent's threads, which do not exist in the child."""
+    """Free the slots of the parent's threads, which do not exist in the child."""
     for limiter in _LIMITERS:
-        limiter._free_all_turns()  # noqa: SLF001  # of this module
+        limiter._free_all_slots()  # noqa: SLF001  # of this module
 
 
 if hasattr(os, "register_at_fork"):
     os.register_at_fork(after_in_child=_after_fork)
 
 LIMITER: Final = InflationLimiter(inflation_cap(available_cpus()))
-"""The one of this process."""
+"""The limiter that all readers in this process share."""

@@ -1,11 +1,10 @@
-"""What compression counts (KEP-6264, Observability): seven families and no more.
+"""Declares the seven metric families of storage compression (KEP-6264, Observability).
 
-There is no ratio and no number of bytes, on purpose: either would tell what a stored object contains
-to whoever can read metrics. For the same reason a format error does not say which check failed. The
-library calls a `Metrics`; its caller serves what is declared here.
+A `Transformer` reports to a `Metrics` object, which the program that serves the metrics implements.
 
-The counters follow from what is read and written: one that stays quiet does not prove that no frame
-is left in etcd.
+There is deliberately no compression ratio and no byte count: either would reveal something of an object's
+content to anyone who can read metrics. For the same reason a format error does not say which check failed. The
+counters see only reads and writes, so a quiet counter does not prove that no frame is left in etcd.
 """
 
 from __future__ import annotations
@@ -15,7 +14,7 @@ from typing import Final, Protocol
 
 
 class Family(StrEnum):
-    """The names. `last_config_info` is always 1, and set by whoever serves the others."""
+    """The metrics' names. LAST_CONFIG is always 1, and the program that serves the metrics sets it."""
 
     OPERATIONS = "apiserver_storage_compression_operations_total"
     DURATION = "apiserver_storage_compression_duration_seconds"
@@ -30,7 +29,7 @@ LABELS: Final = {
     # compress or decompress; what became of the value is a `ValueOutcome`.
     Family.OPERATIONS: ("resource", "operation", "outcome"),
     Family.DURATION: ("operation",),
-    # Values that the policy would have stored otherwise: to_framed or to_bare.
+    # Values whose stored form differs from the policy. The direction is to_framed or to_bare.
     Family.REWRITES_NEEDED: ("resource", "direction"),
     Family.INFLATION_WAIT: (),
     # Digests of the process's identity and of its policy file.
@@ -39,11 +38,11 @@ LABELS: Final = {
     Family.FORMAT_ERRORS: ("resource",),
 }
 BUCKETS: Final = tuple(round(1e-5 * 2**step, 6) for step in range(16))
-"""Of both histograms: upper bounds in seconds."""
+"""The buckets of both histograms, as upper bounds in seconds."""
 
 
 class ValueOutcome(StrEnum):
-    """What became of a value on its way in or out."""
+    """The values of the label `outcome`: what a write or a read did with the value."""
 
     COMPRESSED = "compressed"
     STORED = "stored"
@@ -55,13 +54,13 @@ class ValueOutcome(StrEnum):
 
 
 class Metrics(Protocol):
-    """Where the counts go. A series must not exist before the first call that names it."""
+    """Receives counts and durations. A series must not exist before the first call that names it."""
 
     def count(self, family: Family, *labels: str) -> None:
-        """One more; the labels in the order of `LABELS`."""
+        """Increase a counter by one. The label values are in the order of `LABELS`."""
 
     def observe(self, family: Family, seconds: float, *labels: str) -> None:
-        """For a histogram."""
+        """Add a duration to a histogram."""
 
 
 Outcome = ValueOutcome
@@ -91,6 +90,8 @@ def adapted(metrics: Metrics | None, config_hash: str | None = None) -> Metrics 
 
 
 class _MethodPerFamily:
+    """Adapts an object with the first release's interface, one method for each family, to `Metrics`."""
+
     def __init__(self, target: object, config_hash: str | None) -> None:
         self._target = target
         if config_hash:

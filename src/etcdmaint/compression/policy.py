@@ -1,7 +1,7 @@
-"""Which values become frames: a StorageCompressionConfiguration (KEP-6264, Proposal), ready to be asked.
+"""Loads a StorageCompressionConfiguration file as a `Policy`, which says which values are compressed.
 
-A policy never changes once it is loaded: the stored form of an object must not follow from a file's edit.
-What it says of one resource is a `CompressionRule`; how the file is read stands in `policy_file`.
+A policy gives each resource a `CompressionRule`. It never changes once it is loaded, so that editing the file
+cannot change how a running process stores objects. `policy_file` parses the file (KEP-6264, Proposal).
 """
 
 from __future__ import annotations
@@ -39,12 +39,12 @@ _log = logging.getLogger(__name__)
 
 @dataclass(frozen=True, slots=True)
 class Policy:
-    """A whole file. Make one with `load`, `read` or `absent`.
+    """The rules of one policy file. Create it with `load`, `read` or `absent`.
 
-    `hash` is `sha256:` and the digest of the file's bytes, "" without a file: every process in
-    front of one etcd has to have the same. `rules` has one rule for each entry, in their order;
-    `selected` has the one of each selector, of which none lies behind another that covers it.
-    `draft` is true for a file in the format of the KEP's draft, with which no API server starts.
+    `hash` is `sha256:` and the digest of the file's bytes, or "" without a file. Every process in front of one
+    etcd must have the same hash. `rules` has one rule for each entry, in the file's order. `selected` maps each
+    selector to its rule, and no selector in it follows a wider one that covers it. `draft` is true for a file
+    in the format of the KEP's draft, with which no API server starts.
     """
 
     rules: tuple[CompressionRule, ...] = ()
@@ -54,29 +54,28 @@ class Policy:
 
     @classmethod
     def absent(cls) -> Policy:
-        """The policy of a process without a file: frames nothing, reads everything."""
+        """Return the policy of a process without a file, which compresses nothing but reads every frame."""
         return cls()
 
     @classmethod
     def load(
         cls, data: bytes, *, stage: Stage = Stage.ALPHA, min_compatibility_version: str
     ) -> Policy:
-        """Read a file's bytes. Raises InvalidInput that tells every problem of the file.
+        """Parse a file's bytes, and log its `warnings`. Raises InvalidInput, which lists every problem.
 
-        `min_compatibility_version` (`1.38`) is the oldest release that must be able to read what
-        this process writes. What ought to be thought about twice is in `warnings`, and logged here,
-        once.
+        `min_compatibility_version`, such as `1.38`, is the oldest Kubernetes release that must be able to read
+        what this process writes.
         """
         if isinstance(data, str):
             raise TypeError("Policy.load takes bytes, not str. For a path, use Policy.read.")
-        policy, found = judge(
+        policy, faults = judge(
             data, stage=stage, min_compatibility_version=min_compatibility_version
         )
-        if len(found) == 1:
-            raise InvalidInput(found[0].field, found[0].fault)
-        if found:
-            told = "\n".join(f"  {problem}" for problem in found)
-            raise InvalidInput("", f"{len(found)} problems:\n{told}")
+        if len(faults) == 1:
+            raise InvalidInput(faults[0].field, faults[0].fault)
+        if faults:
+            listing = "\n".join(f"  {problem}" for problem in faults)
+            raise InvalidInput("", f"{len(faults)} problems:\n{listing}")
         for warning in policy.warnings:
             _log.warning("%s", warning)
         return policy
@@ -98,15 +97,15 @@ class Policy:
 
     @property
     def warnings(self) -> tuple[str, ...]:
-        """What ought to be thought about twice."""
+        """Warnings about valid settings: compressed Secrets, and selectors that match no resource."""
         secrets = self.selected.get(SECRETS)
-        found = [_SIDE_CHANNEL] if secrets is not None and secrets.compresses else []
-        return (*found, *filter(None, map(why_unmatched, self.selected)))
+        about_secrets = [_SIDE_CHANNEL] if secrets is not None and secrets.compresses else []
+        return (*about_secrets, *filter(None, map(why_unmatched, self.selected)))
 
     def rule_for(self, group: str, resource: str) -> CompressionRule:
-        """The rule of one resource, in constant time. The group of core is "".
+        """Return the rule of one resource, in constant time. The core group is "".
 
-        What the API server stores for itself passes by the policy, whatever the file selects.
+        The API server's internal keys, such as its IP allocations, are never selected.
         """
         if (group, resource) not in INTERNAL:
             for selector in covering((group, resource)):
@@ -118,9 +117,9 @@ class Policy:
 def judge(
     data: bytes, *, stage: Stage, min_compatibility_version: str
 ) -> tuple[Policy, tuple[Problem, ...]]:
-    """Read a file whatever is wrong with it: its policy, of use only where there are no problems, and those.
+    """Parse a file without raising for its content. Return the policy, and the problems by line.
 
-    The problems are in the order of the file's lines.
+    The policy is valid only if there are no problems.
     """
     reader = PolicyReader(stage, min_compatibility_version)
     rules = reader.read(data)
@@ -129,12 +128,12 @@ def judge(
 
 
 def problems(data: bytes, *, stage: Stage, min_compatibility_version: str) -> tuple[Problem, ...]:
-    """Everything that is wrong with a file; empty for a good one."""
+    """Return every problem of a policy file, ordered by line."""
     return judge(data, stage=stage, min_compatibility_version=min_compatibility_version)[1]
 
 
 def convert(data: bytes) -> bytes:
-    """The file of the same meaning that API servers load; `data` itself if they load it already.
+    """Convert a file in the KEP's draft format to the one that API servers load. Return others as is.
 
     Raises InvalidInput for an invalid file, and for one with a setting that Kubernetes does not have.
     """
@@ -142,11 +141,11 @@ def convert(data: bytes) -> bytes:
     reader.read(data)
     for at in reader.unreleased:
         reader.problems.add(at, UNRELEASED)
-    if found := reader.problems.all():
-        raise InvalidInput(found[0].field, found[0].fault)
+    if faults := reader.problems.all():
+        raise InvalidInput(faults[0].field, faults[0].fault)
     return render(reader.written) if reader.draft else data
 
 
 def file_hash(data: bytes) -> str:
-    """The hash that an API server reports after it has loaded this file."""
+    """Return the hash that an API server reports after it has loaded this file."""
     return f"sha256:{hashlib.sha256(data).hexdigest()}"

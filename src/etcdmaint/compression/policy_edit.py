@@ -14,11 +14,11 @@ def without(entries: Iterable[Entry], resource: str) -> list[Entry]:
     spellings = {resource, f"{resource}."}
     if resource == "events":
         spellings.add("events.events.k8s.io")
-    left = (
+    reduced = (
         {**entry, "resources": [name for name in entry["resources"] if name not in spellings]}
         for entry in entries
     )
-    return [entry for entry in left if entry["resources"]]
+    return [entry for entry in reduced if entry["resources"]]
 
 
 def with_entry(

@@ -1,10 +1,12 @@
-"""The StorageCompressionConfiguration file, read strictly (KEP-6264, Proposal), and written.
+"""Parses, validates and renders the StorageCompressionConfiguration file (KEP-6264, Proposal).
 
-The top field decides the rules. `compressionResources` is the file of Kubernetes 1.38. `resources` is the KEP's
-draft, which no API server loads, and which custom resources and gateways use.
+The file lists *entries*. Each has an algorithm and some *selectors*, such as `deployments.apps` or `*.apps`. A
+selector *covers* another if it matches all that the other matches. No selector may follow one that covers it,
+so the first match is always the most specific.
 
-All faults of a file are found at once. No selector may follow one that covers it, so the most specific one is
-always the first. YAML that could be read in two ways (octal numbers) is refused.
+There are two formats, which differ in the top-level field. The *released* one of Kubernetes 1.38 has
+`compressionResources`. The KEP's *draft* has `resources`: no API server loads it, but custom resources and
+gateways use it. One pass finds all faults of a file.
 """
 
 from __future__ import annotations
@@ -68,7 +70,7 @@ DRAFT_FIELD: Final = "resources"
 API_VERSION: Final = "apiserver.config.k8s.io/v1alpha1"
 KIND: Final = "StorageCompressionConfiguration"
 SMALLEST_MIN_SIZE: Final = 64
-# What a request to etcd carries beside the value: key, transaction, the largest envelope.
+# Reserved in each request to etcd for all but the value: the key, the transaction, the largest envelope.
 REQUEST_HEADROOM_BYTES: Final = 64 * 1024
 
 _Choice = TypeVar("_Choice", bound=StrEnum)
@@ -77,11 +79,11 @@ _VERSION = re.compile(r"(0|[1-9][0-9]{0,5})\.(0|[1-9][0-9]{0,5})", re.ASCII)
 
 
 class PolicyReader:
-    """One pass over one file, collecting faults, and the rule of each selector.
+    """Reads one policy file, and collects its faults in `problems` and each selector's rule in `selected`.
 
-    `draft` is a top field that only the draft has. `written` has the entries, to be rendered again, and
-    `unreleased` the settings that no file for an API server can express.
-    Raises InvalidInput for a `min_compatibility_version` that is none.
+    `draft` is set if the file has the draft format, to a top-level field that shows it. `written` has the
+    entries, so that they can be rendered again. `unreleased` has the settings that the released format cannot
+    express. Raises InvalidInput for a malformed `min_compatibility_version`.
     """
 
     def __init__(self, stage: CompressionStage, min_compatibility_version: str) -> None:
@@ -93,23 +95,25 @@ class PolicyReader:
         self.draft: Field | None = None
         self.written: list[PolicyEntry] = []
         self.unreleased: list[Field] = []
-        self._field: str = DRAFT_FIELD
+        self._entries_field: str = DRAFT_FIELD
         self._beta = stage == CompressionStage.BETA
-        self._oldest = int(version[1]), int(version[2])
+        self._oldest_release = int(version[1]), int(version[2])
         self._ceiling = MAX_PLAINTEXT_BYTES
 
     def read(self, data: bytes) -> tuple[CompressionRule, ...]:
-        """The rule of each entry, in their order; of no use where there are `problems`."""
+        """Parse the file, and return the rule of each entry. The rules are valid only without `problems`."""
         root = parse(data)
         if isinstance(root, Problem):
             self.problems.note(root)
             return ()
+        # Detect the format first. The faults of this pass are discarded, and `_mapping` finds the real ones.
         given = root.mapping((RELEASED_FIELD, DRAFT_FIELD, "maxRequestBytes"), Problems())
         if given[RELEASED_FIELD].node is None:
             self.draft = next((at for at in given.values() if at.node is not None), None)
         if self.draft is None:
-            self._field, self._beta = RELEASED_FIELD, False
-        top = self._mapping(root, ("apiVersion", "kind", self._field), "maxRequestBytes")
+            self._entries_field = RELEASED_FIELD
+            self._beta = False
+        top = self._mapping(root, ("apiVersion", "kind", self._entries_field), "maxRequestBytes")
         if not top:
             return ()
         for name, wanted in (("apiVersion", API_VERSION), ("kind", KIND)):
@@ -117,7 +121,7 @@ class PolicyReader:
                 self.problems.add(top[name], f"must be {wanted}")
         limit = self._bytes(top["maxRequestBytes"])
         if limit is not None:
-            # A reader takes no more than the frame's own ceiling, whatever etcd would.
+            # No reader accepts more than MAX_PLAINTEXT_BYTES, even if etcd allows larger requests.
             self._ceiling = min(int(limit) - REQUEST_HEADROOM_BYTES, MAX_PLAINTEXT_BYTES)
             if self._ceiling <= DEFAULT_MIN_SIZE:
                 fault = "leaves no room for a value: 64Ki of a request are set aside"
@@ -125,13 +129,14 @@ class PolicyReader:
                 self._ceiling = MAX_PLAINTEXT_BYTES
             if self._ceiling < MAX_PLAINTEXT_BYTES:
                 self.unreleased.append(top["maxRequestBytes"])
-        return self.entries(top[self._field])
+        return self.entries(top[self._entries_field])
 
     def entries(self, listed: Field) -> tuple[CompressionRule, ...]:
-        """The same for a list of entries alone, wherever it stands."""
+        """Parse a list of entries, which may be part of another document, and return their rules."""
         return tuple(self._entry(*each) for each in enumerate(listed.items(self.problems)))
 
     def _entry(self, index: int, at: Field) -> CompressionRule:
+        """Parse one entry, register its selectors, and return its rule."""
         fields = self._mapping(at, ("resources", "algorithm", "minSize"), "rewrite")
         if not fields:
             return UNSELECTED
@@ -159,39 +164,45 @@ class PolicyReader:
         return rule
 
     def _select(self, names: Iterable[Field], rule: CompressionRule) -> None:
-        """Give each selector of an entry its rule; one that an earlier one covers is a fault."""
-        chosen = [(at, found) for at in names if (found := self._selector(at)) is not None]
-        # The wide ones first, so that one which covers another is found in either order.
-        chosen.sort(key=lambda each: -each[1].count("*"))
-        for at, selector in chosen:
-            cover = self._cover(selector)
+        """Give each selector of an entry its rule. Record a fault for one that is already covered."""
+        selectors = [(at, parsed) for at in names if (parsed := self._selector(at)) is not None]
+        # Take wildcards first, so that a covered selector is found wherever it stands in the entry.
+        selectors.sort(key=lambda each: -each[1].count("*"))
+        for at, selector in selectors:
+            cover = self._covering_selector(selector)
             if cover is None:
                 self.selected[selector] = rule
             elif self.selected[cover] is rule:
                 self.problems.add(at, f"is covered by {written(cover)} of the same entry")
             else:
-                entry = f"{self._field}[{self.selected[cover].entry}]"
+                entry = f"{self._entries_field}[{self.selected[cover].entry}]"
                 self.problems.add(at, f"never takes effect: {entry} has {written(cover)}")
-        for at, selector in chosen:
-            # After the entry's own names: the proposal's sample has `events` beside its alias.
+        for at, selector in selectors:
+            # An alias such as `events.events.k8s.io` also selects the resource that stores it. This is a
+            # second pass, because the KEP's sample lists both `events` and its alias in one entry.
             stored = stored_as(*selector)
-            cover = self._cover(stored) if stored else None
+            cover = self._covering_selector(stored) if stored else None
             if stored and cover is None:
                 self.selected[stored] = rule
             elif stored and cover and self.selected[cover] is not rule:
-                entry = f"{self._field}[{self.selected[cover].entry}]"
+                entry = f"{self._entries_field}[{self.selected[cover].entry}]"
                 fault = f"it is stored as {written(stored)}, and {entry} has {written(cover)}"
                 self.problems.add(at, f"never takes effect: {fault}")
 
-    def _cover(self, selector: Selector) -> Selector | None:
-        """The selector that covers this one already."""
+    def _covering_selector(self, selector: Selector) -> Selector | None:
+        """Return the registered selector that covers this one, or None."""
         return next((each for each in covering(selector) if each in self.selected), None)
 
     def _selector(self, at: Field) -> Selector | None:
-        own = Problems()
-        text = at.text(own)
-        faults = [problem.fault for problem in own.all()]
-        if fault := faults[0] if faults else selector_fault(text, draft=self._field == DRAFT_FIELD):
+        """Parse one resource name. If it is invalid, record its first fault and return None."""
+        type_problems = Problems()
+        text = at.text(type_problems)
+        faults = [problem.fault for problem in type_problems.all()]
+        if (
+            fault := faults[0]
+            if faults
+            else selector_fault(text, draft=self._entries_field == DRAFT_FIELD)
+        ):
             self.problems.add(at, fault)
             return None
         return parse_selector(text)
@@ -201,16 +212,16 @@ class PolicyReader:
             self.problems.add(at, "is required: Deflate or None")
         algorithm = self._choice(at, CompressionAlgorithm) or CompressionAlgorithm.NONE
         needed = FIRST_READER.get(algorithm, (0, 0))
-        if self._oldest < needed:
+        if self._oldest_release < needed:
             self.problems.add(
                 at,
                 f"{algorithm} is read from release {needed[0]}.{needed[1]} on, and the minimum "
-                f"compatibility version is {self._oldest[0]}.{self._oldest[1]}",
+                f"compatibility version is {self._oldest_release[0]}.{self._oldest_release[1]}",
             )
         return algorithm
 
     def _bytes(self, at: Field) -> Decimal | None:
-        """A number of bytes; None where it is absent or no such number."""
+        """Parse a size such as `512` or `1Ki`. Return None if the field is absent or invalid."""
         if at.absent:
             return None
         node = at.node
@@ -226,7 +237,7 @@ class PolicyReader:
             except InvalidInput as error:
                 self.problems.add(at, error.fault)
             else:
-                if size == int(size) or self._field == RELEASED_FIELD:
+                if size == int(size) or self._entries_field == RELEASED_FIELD:
                     return size
                 self.problems.add(at, "must be a whole number of bytes")
         return None
@@ -241,7 +252,10 @@ class PolicyReader:
         return None
 
     def _mapping(self, at: Field, names: tuple[str, ...], beta: str) -> dict[str, Field]:
-        """The fields of a mapping, the one of the beta among them; none of what is no mapping."""
+        """Return the fields of a mapping, or {} for another type.
+
+        The field named `beta` is allowed only at the beta stage. Otherwise it is returned as absent.
+        """
         if not isinstance(at.node, yaml.MappingNode):
             self.problems.add(at, "must be a mapping")
             return {}
@@ -252,7 +266,7 @@ class PolicyReader:
 
 @dataclass(frozen=True, slots=True)
 class PolicyEntry:
-    """One entry as its author wrote it; None for what was left out."""
+    """One entry as its author wrote it. A field that was left out is None."""
 
     resources: tuple[str, ...]
     algorithm: str
@@ -261,7 +275,7 @@ class PolicyEntry:
 
 
 def render(entries: Iterable[PolicyEntry]) -> bytes:
-    """The file for API servers of Kubernetes 1.38 that selects what these valid entries select.
+    """Render valid entries as a file for API servers of Kubernetes 1.38 that selects the same resources.
 
     The same entries always give the same bytes, because API servers are compared by their hash (R127).
     `rewrite` is never written: API servers do not know it, and behave as with `Eager`.
@@ -275,7 +289,7 @@ def render(entries: Iterable[PolicyEntry]) -> bytes:
 
 
 def render_draft(entries: Iterable[PolicyEntry]) -> bytes:
-    """The entries as they are, also invalid ones, for `PolicyReader` to check. No API server loads this."""
+    """Render entries, even invalid ones, in the draft format, so that `PolicyReader` can check them."""
     return _render(DRAFT_FIELD, entries)
 
 
@@ -285,16 +299,17 @@ def _render(top: str, entries: Iterable[PolicyEntry]) -> bytes:
         lines += ["- resources:", *(f"  - {json.dumps(name)}" for name in entry.resources)]
         lines.append(f"  algorithm: {json.dumps(entry.algorithm)}")
         if entry.min_size is not None:
-            lines.append(f"  minSize: {_size(entry.min_size)}")
+            lines.append(f"  minSize: {_render_size(entry.min_size)}")
         if entry.rewrite is not None:
             lines.append(f"  rewrite: {json.dumps(entry.rewrite)}")
+    # Without entries, write an empty list.
     if len(lines) == 3:
         lines[-1] += " []"
     return ("\n".join(lines) + "\n").encode("ascii")
 
 
-def _size(given: int | str) -> str:
-    """A whole number, which every form that the field could take accepts."""
+def _render_size(given: int | str) -> str:
+    """Render a size as a plain integer, which is valid in every format. Quote it if it is not one."""
     try:
         size = parse_quantity(given)
     except InvalidInput:

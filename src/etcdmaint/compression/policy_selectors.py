@@ -1,4 +1,8 @@
-"""The names by which a compression policy selects resources, in the KEP's draft and in Kubernetes 1.38."""
+"""Parses and validates the *selectors* by which a compression policy names resources.
+
+Examples are `pods`, `deployments.apps`, `*.apps`, `*.` (the core group) and `*.*`. The KEP's draft format
+allows some names that Kubernetes 1.38 refuses.
+"""
 
 from __future__ import annotations
 
@@ -33,13 +37,16 @@ def parse_selector(text: str) -> Selector:
 
 
 def written(selector: Selector) -> str:
-    """The selector as a file has it."""
+    """Return the selector as it is written in a file, such as `deployments.apps`."""
     group, resource = selector
     return f"{resource}.{group}" if group or resource == "*" else resource
 
 
 def covering(selector: Selector) -> tuple[Selector, ...]:
-    """The selectors that cover this one, itself first. No wildcard covers core `secrets`."""
+    """Return this selector and the wildcards that cover it, the narrowest first.
+
+    No wildcard covers the core group's `secrets`.
+    """
     return (selector,) if selector == SECRETS else (selector, (selector[0], "*"), EVERYTHING)
 
 
@@ -49,7 +56,7 @@ def well_formed(selector: Selector) -> bool:
 
 
 def selector_fault(text: str, *, draft: bool) -> str:
-    """The first fault of a selector, or "" if it has none."""
+    """Return the first fault of a selector in the draft or the released format, or "" if it has none."""
     group, resource = parse_selector(text)
     if text != text.lower():
         return "must not contain capital letters"
@@ -67,22 +74,23 @@ def selector_fault(text: str, *, draft: bool) -> str:
 
 
 def released_names(names: Sequence[str]) -> tuple[str, ...]:
-    """Names that Kubernetes 1.38 accepts for the stored resources that one entry selects.
+    """Translate the names of one entry to names that Kubernetes 1.38 accepts for the same stored objects.
 
     A name that it refuses is replaced by the resource that stores those objects, or dropped if there is none.
     """
     selected = set(map(parse_selector, names))
-    kept = []
+    accepted = []
     for name in names:
         if not _draft_only(name):
-            kept.append(name)
+            accepted.append(name)
         elif (stored := stored_as(*parse_selector(name))) and selected.isdisjoint(covering(stored)):
             selected.add(stored)
-            kept.append(written(stored))
-    return tuple(kept)
+            accepted.append(written(stored))
+    return tuple(accepted)
 
 
 def _draft_only(text: str) -> str:
+    """Return why Kubernetes 1.38 refuses this name, or "" if it accepts it."""
     if text in _WITHOUT_API:
         return "API servers refuse this resource, because it has no REST API"
     return _REFUSED_GROUPS.get(parse_selector(text)[0], "")

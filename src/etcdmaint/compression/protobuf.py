@@ -1,8 +1,11 @@
 """Reads the protobuf wire format without the protobuf library: envelopes, metadata and fields by number.
 
+An *envelope* is Kubernetes' `runtime.Unknown`: field 1 has the type, and field 2 the object.
 `etcdmaint.objects` decodes whole objects. `read` and `KINDS` remain for programs that use the package without
-its extras. The bytes may be hostile: the number of fields and the depth are bounded. Every function raises
-ValueError for bytes that are no message, and for nothing else. Numbers: generated.proto of k8s.io/api and
+its extras.
+
+The bytes are untrusted, so the number of fields and the depth are limited. Every function raises ValueError for
+bytes that are not a message, and for nothing else. The field numbers are from generated.proto of k8s.io/api and
 k8s.io/apimachinery.
 """
 
@@ -16,12 +19,12 @@ from datetime import UTC, datetime, timedelta
 from functools import cache
 from typing import Any, Final, NamedTuple
 
-# A ConfigMap at the ceiling, of the shortest entries there can be, has fewer.
+# Even a ConfigMap of the largest size with the shortest possible entries has fewer fields.
 _MAX_FIELDS = 1 << 18
 _MAX_DEPTH = 32
 
-# As a .proto has it: number, name and what is written there, `text` where nothing is said. Several in
-# a list have brackets, several by name braces, and a capital is a message.
+# The schemas. Each field is "NUMBER NAME TYPE", and the default type is `text`. `[T]` is a list of T, `{T}`
+# is a map from strings to T, and a type with a capital letter is another message of this table.
 _MESSAGES: Final = {
     "Owner": "5 apiVersion, 1 kind, 3 name, 4 uid, 6 controller bool, 7 blockOwnerDeletion bool",
     "Managed": "1 manager, 2 operation, 3 apiVersion, 4 time time, 6 fieldsType, 7 fieldsV1 raw, "
@@ -50,13 +53,15 @@ KINDS: Final = {
     "12 action, 13 related Reference, 14 reportingComponent, 15 reportingInstance",
     ("coordination.k8s.io/v1", "Lease"): "2 spec LeaseSpec",
 }
+# Optional numbers for which 0 is a real value. Other empty fields are left out, except booleans.
 _ZERO_IS_SET: Final = ("deletionGracePeriodSeconds", "leaseDurationSeconds", "leaseTransitions")
 
 
 class Span(NamedTuple):
-    """Where a field is: its tag begins at `at`, its value at `start`, and both end before `stop`.
+    """The location of one field in a message: its tag begins at `at`, and it ends before `stop`.
 
-    Of a varint and of a fixed width the value is `start` itself.
+    For a length-delimited field (wire type 2), `start` is the offset of the value. For a varint or a
+    fixed-width number, `start` is the value itself.
     """
 
     number: int
@@ -67,14 +72,16 @@ class Span(NamedTuple):
 
 
 def spans(message: bytes | bytearray, position: int = 0, end: int | None = None) -> Iterator[Span]:
-    """Find each field of a message, or of the one that lies there in a larger one, without a copy."""
+    """Yield the location of each field between `position` and `end`, without copying the message."""
     end = len(message) if end is None else end
     while position < end:
         at = position
         tag, position = _varint(message, position)
-        number, wire_type = tag >> 3, tag & 7
+        number = tag >> 3
+        wire_type = tag & 7
         if not 0 < number < 1 << 29:
             raise ValueError("no field has this number")
+        # Wire types: 0 is a varint, 2 is length-delimited, 1 and 5 are numbers of 8 and 4 bytes.
         if wire_type == 0:
             start, position = _varint(message, position)
             yield Span(number, wire_type, at, start, position)
@@ -86,7 +93,8 @@ def spans(message: bytes | bytearray, position: int = 0, end: int | None = None)
         else:
             # Groups: no message of Kubernetes or etcd has any.
             raise ValueError("unknown wire type")
-        start, position = position, position + length
+        start = position
+        position = position + length
         if position > end:
             raise ValueError("a field is longer than its message")
         if wire_type != 2:
@@ -97,7 +105,7 @@ def spans(message: bytes | bytearray, position: int = 0, end: int | None = None)
 
 
 def fields(message: bytes) -> Iterator[tuple[int, int | bytes]]:
-    """Each field's number and its value: a number for varints and fixed widths, else its bytes."""
+    """Yield each field's number and value: an int for varints and fixed widths, and otherwise bytes."""
     for count, (number, wire_type, _, start, stop) in enumerate(spans(message)):
         if count == _MAX_FIELDS:
             raise ValueError("too many fields")
@@ -105,47 +113,51 @@ def fields(message: bytes) -> Iterator[tuple[int, int | bytes]]:
 
 
 def last(message: bytes, *numbers: int) -> tuple[bytes, ...]:
-    """The last occurrence of each of these fields of bytes; b"" for one that is not there."""
-    found = dict.fromkeys(numbers, b"")
+    """Return the last value of each given length-delimited field, or b"" for one that is absent."""
+    values = dict.fromkeys(numbers, b"")
     for number, value in fields(message):
-        if number in found and isinstance(value, bytes):
-            found[number] = value
-    return tuple(found.values())
+        if number in values and isinstance(value, bytes):
+            values[number] = value
+    return tuple(values.values())
 
 
 def read(raw: bytes, api_version: str, kind: str) -> dict[str, Any]:
-    """The object inside an envelope; where its kind is not known here, what `dump` tells in `fields`."""
-    known = KINDS.get((api_version, kind))
-    found = _message(raw, f"1 metadata Meta, {known}") if known else {"fields": dump(raw)}
-    return {"apiVersion": api_version, "kind": kind, **found}
+    """Decode the object from inside an envelope. For a kind not in KINDS, put its `dump` in `fields`."""
+    schema = KINDS.get((api_version, kind))
+    decoded = _message(raw, f"1 metadata Meta, {schema}") if schema else {"fields": dump(raw)}
+    return {"apiVersion": api_version, "kind": kind, **decoded}
 
 
 def metadata(envelope: bytes, wanted: str = _MESSAGES["Meta"]) -> dict[str, Any]:
-    """The metadata of the object inside an envelope, whatever its kind; `wanted`: fields, as in `_MESSAGES`."""
+    """Decode the metadata of the object in an envelope, whatever its kind.
+
+    `wanted` lists the fields to decode, in the notation of `_MESSAGES`.
+    """
     (raw,) = last(envelope, 2)
     (meta,) = last(raw, 1)
     return _message(meta, wanted)
 
 
 def dump(message: bytes, depth: int = 0) -> dict[str, Any]:
-    """Every field by its number, for people: text as text, what reads as a message taken apart.
+    """Decode a message without a schema, for people to read. The keys are the field numbers.
 
-    Without a schema that is a guess: a short text may be shown as a message, or the other way round.
+    The types are guessed: a short text may be shown as a message, or a message as text.
     """
     shown: dict[str, Any] = {}
     for number, value in fields(message):
         name = str(number)
-        told = _told(value, depth) if isinstance(value, bytes) else value
+        guessed = _guess_value(value, depth) if isinstance(value, bytes) else value
         if name not in shown:
-            shown[name] = told
+            shown[name] = guessed
         elif isinstance(shown[name], list):
-            shown[name].append(told)
+            shown[name].append(guessed)
         else:
-            shown[name] = [shown[name], told]
+            shown[name] = [shown[name], guessed]
     return shown
 
 
-def _told(octets: bytes, depth: int) -> Any:
+def _guess_value(octets: bytes, depth: int) -> Any:
+    """Return a field's bytes as printable text, or else as a nested message, other text or hex."""
     try:
         text = octets.decode()
     except UnicodeDecodeError:
@@ -159,6 +171,7 @@ def _told(octets: bytes, depth: int) -> Any:
 
 
 def _varint(message: bytes | bytearray, position: int) -> tuple[int, int]:
+    """Return the varint at `position`, and the position after it."""
     number = shift = 0
     for byte in message[position : position + 10]:
         position += 1
@@ -170,37 +183,40 @@ def _varint(message: bytes | bytearray, position: int) -> tuple[int, int]:
 
 
 @cache
-def _fields(described: str) -> dict[int, tuple[str, str]]:
-    """Of each number the field's name and form."""
-    fields = (f"{each} text".split()[:3] for each in described.split(", "))
+def _parse_schema(schema: str) -> dict[int, tuple[str, str]]:
+    """Parse a schema in the notation of `_MESSAGES`. Return each field's name and type by its number."""
+    fields = (f"{each} text".split()[:3] for each in schema.split(", "))
     return {int(number): (name, form) for number, name, form in fields}
 
 
-def _message(octets: bytes, described: str) -> dict[str, Any]:
-    known = _fields(described)
-    found: dict[str, Any] = {}
+def _message(octets: bytes, schema: str) -> dict[str, Any]:
+    """Decode a message by its schema. The numbers of unknown fields are listed in `fieldsNotKnown`."""
+    declared = _parse_schema(schema)
+    message: dict[str, Any] = {}
     unknown: dict[int, None] = {}
     for number, value in fields(octets):
-        if number not in known:
+        if number not in declared:
             unknown[number] = None
             continue
-        name, form = known[number]
+        name, form = declared[number]
         if form[0] == "[":
-            found.setdefault(name, []).append(_value(value, form[1:-1]))
+            message.setdefault(name, []).append(_value(value, form[1:-1]))
         elif form[0] == "{":
             entry = _message(_octets(value), f"1 key, 2 value {form[1:-1]}")
-            found.setdefault(name, {})[entry.get("key", "")] = entry.get("value", "")
-        elif (told := _value(value, form)) or form == "bool" or name in _ZERO_IS_SET:
-            found[name] = told
+            message.setdefault(name, {})[entry.get("key", "")] = entry.get("value", "")
+        elif (decoded := _value(value, form)) or form == "bool" or name in _ZERO_IS_SET:
+            message[name] = decoded
     if unknown:
-        found["fieldsNotKnown"] = list(unknown)
-    return found
+        message["fieldsNotKnown"] = list(unknown)
+    return message
 
 
 def _value(value: int | bytes, form: str) -> Any:
+    """Convert one field's value of the type `form` to its JSON value."""
     if form in ("number", "bool"):
         if not isinstance(value, int):
             raise ValueError("no number")
+        # A varint with bit 63 set is a negative int64.
         return bool(value) if form == "bool" else value - (1 << 64) * (value >> 63)
     octets = _octets(value)
     if form == "text":
@@ -222,7 +238,7 @@ def _octets(value: int | bytes) -> bytes:
 
 
 def _time(octets: bytes) -> str | None:
-    """Seconds and nanoseconds, as Kubernetes writes a moment; None for the zero of Go's time."""
+    """Convert seconds and nanoseconds to RFC 3339 text. Return None for Go's zero time, the year 1."""
     seconds = nanos = 0
     for number, value in fields(octets):
         if isinstance(value, int):

@@ -1,12 +1,15 @@
-"""Etcd keys of Kubernetes objects, taken apart and put together.
+"""Maps the etcd keys of Kubernetes objects to their resource, namespace and name, and back.
 
-`/registry/` + prefix of the resource + [namespace] + name. The prefix of a built-in resource is its
-plural without the group, that of a custom one is `<group>/<plural>`, and a handful are irregular.
-The group of a built-in is therefore not in the key: it comes from a closed list, and a prefix
-without a dot that is not in it is reported as unknown, never guessed. Nor can a group that ends in
-`.k8s.io` be taken for a built-in: `gateway.networking.k8s.io` is none.
+A key is `/registry/`, the resource's prefix, the namespace if there is one, and the name. A built-in resource's
+prefix is its plural without the group, apart from a few irregular ones. A custom resource's prefix is
+`<group>/<plural>`.
 
-Works on bytes: a name that is no UTF-8 survives the way there and back. Knows nothing of values.
+So a built-in's group is not in the key, and comes from a fixed list. A prefix without a dot that is not listed
+is reported as unknown, never guessed. A group that ends in `.k8s.io` need not be built in:
+`gateway.networking.k8s.io` is not.
+
+A *folder* is a key prefix that ends in a slash. Names that are not UTF-8 survive the round trip. This module
+knows nothing of values.
 """
 
 from __future__ import annotations
@@ -57,7 +60,7 @@ _IRREGULAR: Final = {
     "ranges/secondaryserviceips": ("", "serviceipallocations"),
     "ranges/servicenodeports": ("", "servicenodeportallocations"),
 }
-# What the API server stores for itself, past every policy and every encryption.
+# The API server's internal keys, which it never compresses or encrypts.
 INTERNAL: Final = frozenset(
     ("", resource)
     for resource in (
@@ -67,32 +70,33 @@ INTERNAL: Final = frozenset(
         "servicenodeportallocations",
     )
 )
-# Served under two groups, stored once.
+# Resources that are also served in a second group, with the key prefix that stores them.
 _ALIASES: Final = {
     ("events.k8s.io", "events"): "events",
     ("extensions", "ingresses"): "ingress",
 }
 
-# Rows of a table: more than any cluster has; hostile keys could make up any number.
-_MOST_ROWS: Final = 5_000
+# The limit of a `ResourceTable`. No cluster has so many resources, but crafted keys could invent them.
+_MAX_ROWS: Final = 5_000
 # Beyond so many rows, the keys of other applications are grouped by their top-level folder.
-_MOST_SUBTREES: Final = 500
-# Folders whose resource is remembered.
-_MOST_FOLDERS: Final = 20_000
+_MAX_SUBTREES: Final = 500
+# A `ResourceTable` caches the row of this many folders.
+_MAX_CACHED_FOLDERS: Final = 20_000
 _SUBTREE_DEPTH: Final = 4
 _STEM: Final = re.compile(rb".\D{0,63}", re.DOTALL)
+# Matches a last folder that looks like an ID: `/7/`, `/a1b2/` or `/job-1/`, but not `/v1/`.
 _NUMBERED: Final = re.compile(rb"(/\d[^/]*|\d[^/]*\d[^/]*|[-_]\d)/$")
 OTHERS: Final = "(others)"
-"""The row of what is beyond the bound."""
+"""The name of the row for all further resources once a `ResourceTable` is full."""
 
 R = TypeVar("R")
 
 
 @dataclass(frozen=True, slots=True, order=True)
 class Location:
-    """An object, as its key tells it. Cluster-scoped ones have the namespace "".
+    """The identity of an object, as parsed from its key. A cluster-scoped object has the namespace "".
 
-    Bytes that are no UTF-8 are kept as lone surrogates, so that nothing is lost.
+    Bytes that are not UTF-8 are kept as lone surrogates, so that nothing is lost.
     """
 
     group: str
@@ -115,20 +119,21 @@ _RESOURCES: Final[dict[bytes, tuple[str, str]]] = {
     for plural in plurals.split()
 } | {_octets(prefix): resource for prefix, resource in _IRREGULAR.items()}
 _PREFIXES: Final[dict[tuple[str, str], bytes]] = {
-    # Of two prefixes for one resource the first counts.
+    # Reversed, so that the first prefix wins if a resource has two.
     **{resource: prefix for prefix, resource in reversed(_RESOURCES.items())},
     **{resource: _octets(prefix) for resource, prefix in _ALIASES.items()},
 }
 BUILT_IN: Final = {resource: (group, resource) for group, resource in _RESOURCES.values()}
 """Group and resource of each resource that is known, by its plural alone."""
-# Of a prefix in two parts, the first one.
+# The first part of each two-part prefix, such as `services` of `services/specs`.
 _TWO_PARTS: Final = frozenset(prefix.partition(b"/")[0] for prefix in _RESOURCES if b"/" in prefix)
 
 
 def stored_as(group: str, resource: str) -> tuple[str, str] | None:
-    """The resource whose keys hold this one, or a resource of this group where it is `*`.
+    """Return the resource whose keys store this alias, or None if it is stored under its own name.
 
-    None for what is stored under its own name.
+    For example, `events.events.k8s.io` is stored as the core group's `events`. The resource `*` matches the
+    alias of its group.
     """
     for (alias_group, alias), prefix in _ALIASES.items():
         if group == alias_group and resource in ("*", alias):
@@ -137,46 +142,51 @@ def stored_as(group: str, resource: str) -> tuple[str, str] | None:
 
 
 def shown(octets: bytes) -> str:
-    """Bytes for a line of text: what is not printable is escaped, so a terminal obeys none of it."""
+    """Decode bytes for display. Unprintable characters are escaped, so they cannot control a terminal."""
     text = octets.decode("utf-8", "backslashreplace")
     if text.isprintable():
         return text
     return "".join(
-        each if each.isprintable() else each.encode("unicode_escape").decode() for each in text
+        character if character.isprintable() else character.encode("unicode_escape").decode()
+        for character in text
     )
 
 
 def named(group: str, resource: str) -> str:
-    """What a resource is called, `deployments.apps` or `pods`; escaped as `shown` does."""
+    """Return a resource's display name, such as `deployments.apps` or `pods`, escaped like `shown`."""
     return shown(_octets(f"{resource}.{group}" if group else resource))
 
 
 def folders(key: bytes, most: int) -> list[bytes]:
-    """The outermost folders of a key: `/a/` and `/a/b/` for `/a/b/c`."""
-    found: list[bytes] = []
+    """Return up to `most` folders of a key, the outermost first: `/a/` and `/a/b/` for `/a/b/c`."""
+    prefixes: list[bytes] = []
     end = 1
-    while len(found) < most and (end := key.find(b"/", end) + 1):
-        found.append(key[:end])
-    return found
+    while len(prefixes) < most and (end := key.find(b"/", end) + 1):
+        prefixes.append(key[:end])
+    return prefixes
 
 
 def stem(key: bytes) -> bytes:
-    """The start of a key without folders, up to its first number: `job-` for `job-17`."""
-    return found[0] if (found := _STEM.match(key)) else key
+    """Return the start of a key up to its first digit, to group keys by: `job-` for `job-17`."""
+    return match[0] if (match := _STEM.match(key)) else key
 
 
 def subtree(key: bytes) -> bytes:
-    """The folder by which another application's key is grouped: the last one above a numbered one."""
-    found, *inner = folders(key[:128], _SUBTREE_DEPTH) or [stem(key)]
+    """Return the folder by which another application's key is grouped: `/app/jobs/` for `/app/jobs/17/x`.
+
+    That is the deepest of its first four folders above one that looks like an ID. A key without a folder is
+    grouped by its `stem`.
+    """
+    deepest, *inner = folders(key[:128], _SUBTREE_DEPTH) or [stem(key)]
     for folder in inner:
         if _NUMBERED.search(folder):
             break
-        found = folder
-    return found
+        deepest = folder
+    return deepest
 
 
 class Keyspace:
-    """The keys below one prefix (`--etcd-prefix`; OpenShift has /kubernetes.io).
+    """Parses and builds the keys below one storage prefix (`--etcd-prefix`; OpenShift has /kubernetes.io).
 
     `tenants` are the prefixes of other Kubernetes clusters in the same etcd.
     """
@@ -190,77 +200,78 @@ class Keyspace:
         """What every key begins with, with a slash at both ends."""
 
     def owner(self, key: bytes) -> Keyspace:
-        """The tenant that a key belongs to, or else this keyspace."""
+        """Return the keyspace of the tenant that a key belongs to, or else this keyspace."""
         for tenant in self.tenants:
             if key.startswith(tenant.root) and not key.startswith(self.root):
                 return tenant
         return self
 
     def locate(self, key: bytes) -> Location | None:
-        """The object behind a key; None outside the prefix or where the resource is not known.
+        """Parse an object's key. Return None if it is outside the prefix, malformed or of an unknown resource.
 
         Takes time in proportion to the length of the key alone.
         """
-        found, rest = self._resource(key)
-        if found is None:
+        resource, rest = self._split_resource(key)
+        if resource is None:
             return None
         namespace, slash, name = rest.partition(b"/")
         if not slash:
-            return Location(*found, "", _text(namespace)) if namespace else None
+            return Location(*resource, "", _text(namespace)) if namespace else None
         if not namespace or not name or b"/" in name:
             return None
-        return Location(*found, _text(namespace), _text(name))
+        return Location(*resource, _text(namespace), _text(name))
 
     def resource(self, key: bytes) -> tuple[str, str] | None:
-        """Group and resource of a key, for those who need no more; None as with `locate`."""
-        return self._resource(key)[0]
+        """Return a key's group and resource, or None if it is outside the prefix or they are unknown."""
+        return self._split_resource(key)[0]
 
-    def _resource(self, key: bytes) -> tuple[tuple[str, str] | None, bytes]:
-        """The resource and what follows its prefix."""
+    def _split_resource(self, key: bytes) -> tuple[tuple[str, str] | None, bytes]:
+        """Return a key's group and resource, or None, and the part of the key after their prefix."""
         if not key.startswith(self.root):
             return None, b""
         first, _, rest = key[len(self.root) :].partition(b"/")
-        found = _RESOURCES.get(first)
-        if found is not None:
-            return found, rest
+        resource = _RESOURCES.get(first)
+        if resource is not None:
+            return resource, rest
         second, slash, below = rest.partition(b"/")
         if first in _TWO_PARTS:
-            found = _RESOURCES.get(first + b"/" + second)
+            resource = _RESOURCES.get(first + b"/" + second)
             if first == b"ranges":
-                # One object of the whole cluster: its name is in the prefix.
-                return (None, b"") if slash else (found, second)
-            return found, below
+                # An allocation range is a single key, so the prefix's second part is also its name.
+                return (None, b"") if slash else (resource, second)
+            return resource, below
+        # A custom resource: its group always contains a dot.
         if b"." in first and second:
             return (_text(first), _text(second)), below
         return None, b""
 
     def prefix(self, group: str, resource: str) -> bytes:
-        """What the keys of a resource begin with, with the slash at the end.
+        """Return the prefix of a resource's keys, with its final slash, such as `/registry/pods/`.
 
         Raises InvalidInput for a core resource, or one of a group without a dot, that is not known.
         """
-        known = _PREFIXES.get((group, resource))
-        if known is None:
+        relative_prefix = _PREFIXES.get((group, resource))
+        if relative_prefix is None:
             if "." not in group:
-                told = named(group, resource)
-                raise InvalidInput("resource", f"{told} is no resource of Kubernetes")
-            known = _octets(f"{group}/{resource}")
-        return self.root + known + b"/"
+                name = named(group, resource)
+                raise InvalidInput("resource", f"{name} is no resource of Kubernetes")
+            relative_prefix = _octets(f"{group}/{resource}")
+        return self.root + relative_prefix + b"/"
 
     def built_in_prefixes(self) -> list[bytes]:
-        """What the keys of each built-in resource begin with, in their order."""
+        """Return the key prefixes of all built-in resources, sorted."""
         return sorted({self.root + prefix + b"/" for prefix in _PREFIXES.values()})
 
     def beginning(self, key: bytes) -> bytes:
-        """What a key has in common with the others of its resource, or its first part if that is not known."""
-        if found := self.resource(key):
-            prefix = self.prefix(*found)
+        """Return the prefix of the key's resource, or the key's first folder if the resource is unknown."""
+        if resource := self.resource(key):
+            prefix = self.prefix(*resource)
             return prefix if key.startswith(prefix) else key
         lead = len(self.root) if key.startswith(self.root) else 1
         return key[: key.find(b"/", lead) + 1] or key
 
     def key(self, location: Location) -> bytes:
-        """The key of an object; the reverse of `locate`."""
+        """Return the etcd key of an object. This is the reverse of `locate`."""
         prefix = self.prefix(location.group, location.resource)
         if prefix.startswith(self.root + b"ranges/"):
             return self.root + b"ranges/" + _octets(location.name)
@@ -269,10 +280,10 @@ class Keyspace:
 
 
 class ResourceTable(Generic[R]):
-    """A row for each resource of the keys that it is asked for, by name.
+    """Groups keys by resource, and keeps one row of the caller's type for each in `rows`, by name.
 
-    `make` makes one from its name (`deployments.apps`) and its group and resource. Keys of no known
-    resource have rows by their beginning, and None there.
+    `make` creates a row from its name, such as `deployments.apps`, and its group and resource. Keys of no known
+    resource are grouped by their folder, and `make` gets None as their resource.
     """
 
     def __init__(
@@ -281,36 +292,41 @@ class ResourceTable(Generic[R]):
         self.rows: dict[str, R] = {}
         self._keyspace = keyspace
         self._make = make
-        self._folders: dict[bytes, R] = {}
+        self._row_by_folder: dict[bytes, R] = {}
 
     def row(self, key: bytes) -> R:
-        """The row of a key."""
-        # The folder above the namespace, so that there are few of them however many namespaces there are.
+        """Return the row for a key, and create it if the key is the first of its resource."""
+        # Cache by the folder above the namespace, so that many namespaces share one entry. A cluster-scoped
+        # object has no such folder within its resource, and is cached by its own folder.
         above = key.rsplit(b"/", 2)[0]
-        if (row := self._folders.get(above)) is not None:
+        if (row := self._row_by_folder.get(above)) is not None:
             return row
         folder = key.rpartition(b"/")[0]
-        if (row := self._folders.get(folder)) is not None:
+        if (row := self._row_by_folder.get(folder)) is not None:
             return row
-        found = self._keyspace.resource(key)
-        name = named(*found) if found else self._foreign(key)
-        prefix = self._keyspace.prefix(*found) if found else None
+        resource = self._keyspace.resource(key)
+        name = named(*resource) if resource else self._name_for_unknown_key(key)
+        prefix = self._keyspace.prefix(*resource) if resource else None
         if name not in self.rows:
-            if len(self.rows) >= _MOST_ROWS:
-                name, found = OTHERS, None
-            self.rows.setdefault(name, self._make(name, found))
+            if len(self.rows) >= _MAX_ROWS:
+                name = OTHERS
+                resource = None
+            self.rows.setdefault(name, self._make(name, resource))
         if prefix and key.startswith(prefix):
-            if len(self._folders) >= _MOST_FOLDERS:
-                self._folders.clear()
-            self._folders[above if len(above) + 1 >= len(prefix) else folder] = self.rows[name]
+            if len(self._row_by_folder) >= _MAX_CACHED_FOLDERS:
+                self._row_by_folder.clear()
+            self._row_by_folder[above if len(above) + 1 >= len(prefix) else folder] = self.rows[
+                name
+            ]
         return self.rows[name]
 
-    def _foreign(self, key: bytes) -> str:
+    def _name_for_unknown_key(self, key: bytes) -> str:
+        """Return the row name for a key that is not of a known resource of this keyspace."""
         owner = self._keyspace.owner(key)
-        if found := owner.resource(key):
-            return shown(owner.root) + named(*found)
+        if tenant_resource := owner.resource(key):
+            return shown(owner.root) + named(*tenant_resource)
         if not key.startswith(owner.root):
             name = shown(subtree(key))
-            if name in self.rows or len(self.rows) < _MOST_SUBTREES:
+            if name in self.rows or len(self.rows) < _MAX_SUBTREES:
                 return name
         return shown(owner.beginning(key)[:64])

@@ -1,8 +1,9 @@
-"""Whether a value is stored as a frame: what a policy says of one resource.
+"""Decides whether a value of one resource is stored as a frame, the compressed form of KEP-6264.
 
-A rule governs writing and staleness only; reading never asks it. One predicate answers both, from two
-facts that cost nothing (KEP-6264, The write path, Staleness and migration): that is what makes a migration
-end.
+A `CompressionRule` governs writes, and whether a stored value is *stale*, which means that it should be
+rewritten. Decoding never depends on it. Both answers come from `frames`, which looks only at the plaintext's
+length and first byte. So a rewritten value is never stale, and a migration ends (KEP-6264, The write path,
+Staleness and migration).
 """
 
 from __future__ import annotations
@@ -34,7 +35,7 @@ class Rewrite(StrEnum):
 # The first release that reads what each algorithm writes; every new one needs its line.
 FIRST_READER: Final = {CompressionAlgorithm.DEFLATE: (1, 38)}
 
-# An enum's attribute costs more than the comparison, and these are asked for every value.
+# Looking up an enum member is slower than comparing it, and these are compared for every value.
 _DEFLATE: Final = CompressionAlgorithm.DEFLATE
 _EAGER: Final = Rewrite.EAGER
 
@@ -50,10 +51,11 @@ def _choice(field: str, choices: type[_Choice], given: str) -> _Choice:
 
 @dataclass(frozen=True, slots=True)
 class CompressionRule:
-    """What the policy says of one resource.
+    """The compression settings that a policy gives one resource.
 
-    `entry` is the index in the file (None: no entry matches), sizes are bytes, both inclusive.
-    `inert` marks the rule of a process without a file, which also counts nothing.
+    `entry` is the index of the entry in the file, or None if no entry matches. Plaintexts from `min_size` to
+    `ceiling` bytes, both inclusive, are framed. `inert` marks the rule of a process without a policy file,
+    which counts no metrics for unframed values.
 
     As in a policy file, a rule that compresses has a `min_size` of 1 KiB by default, and `ceiling` is at most
     what a frame holds. `algorithm` and `rewrite` may be text. Raises InvalidInput for an unknown word.
@@ -78,7 +80,7 @@ class CompressionRule:
 
     @property
     def compresses(self) -> bool:
-        """Whether any value of this resource is to be framed for its size."""
+        """Whether the rule compresses those values of its resource that are large enough."""
         return self.algorithm is not CompressionAlgorithm.NONE
 
     def frames(self, plaintext: bytes) -> bool:
@@ -87,13 +89,15 @@ class CompressionRule:
         Its first byte, its length and the policy decide, never how well it compresses: reading has
         to find the same answer without compressing anything.
         """
-        floor, size = self.min_size, len(plaintext)
+        floor = self.min_size
+        size = len(plaintext)
         if self.algorithm is _DEFLATE and floor is not None and floor <= size <= self.ceiling:
             return True
+        # A plaintext that begins with zero is always framed, or a reader would mistake it for a frame.
         return plaintext[:1] == b"\x00"
 
     def stale(self, framed: bool, plaintext: bytes) -> bool:
-        """Whether a value found in this form should be rewritten (Staleness and migration)."""
+        """Whether a value should be rewritten, because its stored form is not the one that the rule wants."""
         return self.rewrite is _EAGER and framed is not self.frames(plaintext)
 
 

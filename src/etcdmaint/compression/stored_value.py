@@ -1,9 +1,11 @@
-"""What lies in a value of etcd: the form it is stored in, the object that it says it is, or the damage.
+"""Classifies a value from etcd: its serialization, compression and encryption, or its kind of damage.
 
-`examine` is asked for every value of a scan, so it is quick: a protobuf value is told by its envelope,
-JSON by its two ends, a frame by being read whole, which is the only way to know that it can be. It opens
-encrypted values where the caller says how. `identify` tells more of one value, inflates and decrypts
-nothing, and is for people, never for deciding how to read. No bytes make either raise.
+Scans call `examine` for every value, so it is fast: it checks only the envelope of protobuf and the two ends of
+JSON. It decodes a compression frame completely, because nothing else proves that the frame is readable. It
+decrypts a value if the caller passes a function for that.
+
+`identify` also finds the kind and name of one value, but neither inflates nor decrypts. It is for display,
+never for deciding how to read a value. No bytes make either function raise.
 """
 
 from __future__ import annotations
@@ -30,7 +32,7 @@ from etcdmaint.errors import DecryptionFailed, EncryptionKeyMissing
 
 
 class Decrypted(NamedTuple):
-    """A plaintext and how it was come by.
+    """A decrypted value: its plaintext, whether it should be rewritten, and the key that decrypted it.
 
     `provider` is `identity`, `aescbc`, `aesgcm`, `secretbox`, `kms:v1` or `kms:v2`; `key_name` the
     key's name, or the provider's for kms; `key_id` the plugin's key, for kms v2 alone.
@@ -43,34 +45,35 @@ class Decrypted(NamedTuple):
     key_id: str
 
     def __repr__(self) -> str:
-        told = f"stale={self.stale}, {self.provider} {self.key_name!r} {self.key_id!r}"
-        return f"Decrypted(<{len(self.plaintext)} bytes>, {told})"
+        details = f"stale={self.stale}, {self.provider} {self.key_name!r} {self.key_id!r}"
+        return f"Decrypted(<{len(self.plaintext)} bytes>, {details})"
 
 
 Decrypt = Callable[[bytes, bytes], Decrypted]
-"""Opens a stored value under its etcd key, raising EncryptionErrors: `ResourceChain.decrypt`."""
+"""Decrypts a stored value, given it and its etcd key, as `ResourceChain.decrypt`. Raises EncryptionError."""
 
 PROTOBUF_MAGIC: Final = b"k8s\x00"
 ENCRYPTED_MAGIC: Final = b"k8s:enc:"
 
-# Provider, version and the name of the key or the plugin: more than this is no prefix.
+# The longest `k8s:enc:PROVIDER:VERSION:NAME:` that is recognized as an encryption prefix.
 _MAX_PREFIX = 256
-# What may follow the first colon in the name of a key, up to the colon that ends the name. Ciphertext
-# follows that one, so only a long last word is believed, or the rest of a time as k3s writes it.
+# Matches the rest of a key name that contains colons, up to the colon that ends the prefix. Ciphertext can
+# look like a short word by chance. So this needs a last word of six characters, or the rest of a timestamp
+# as k3s writes it.
 _MORE_OF_NAME = re.compile(
     rb"[\w.+/=@:-]*[\w.+/=@-]{6}:|(?<=T\d\d:)\d\d:\d\d(?:\.\d+)?(?:Z|[+-]\d\d:\d\d):"
 )
 _NAME_LETTERS = re.compile(rb"[\w.+/=@:-]*:")
 _AES_BLOCK = 16
-# Enough for apiVersion, kind and the metadata of anything that is not made to be slow.
+# Matches a YAML field at the top level or one level below: enough for apiVersion, kind and metadata.
 _YAML_LINE = re.compile(rb"(?m)^([A-Za-z]+|  [a-z]+): *(\S.*)?$")
 
 
 class Content(StrEnum):
-    """The forms, and the kinds of damage. FRAME and ENCRYPTED are what was not looked into.
+    """What a value contains, or how it is damaged. FRAME and ENCRYPTED mean that it was not decoded.
 
-    `OPAQUE`: no serializer and no encryption of Kubernetes wrote this, which is damage only under the
-    key of an object.
+    OPAQUE means that no serializer or encryption of Kubernetes wrote it. That is damage only at the key of a
+    Kubernetes object.
     """
 
     PROTOBUF = "protobuf"
@@ -97,34 +100,37 @@ DAMAGED: Final = frozenset(
 
 
 class Form(NamedTuple):
-    """A content, and what it is encrypted with: `aescbc`, `kms:v2`, …, and the name of its key."""
+    """How a value is stored: its content, and its encryption provider (`aescbc`, `kms:v2`, …) and key."""
 
     content: Content
     provider: str = ""
     key_name: str = ""
 
     def __str__(self) -> str:
-        told = " ".join(part for part in (self.provider, self.key_name) if part)
+        encryption = " ".join(part for part in (self.provider, self.key_name) if part)
         if self.content is Content.ENCRYPTED:
-            return f"encrypted by {told or 'something unknown'}"
-        return f"{self.content} in {told}" if told else str(self.content)
+            return f"encrypted by {encryption or 'something unknown'}"
+        return f"{self.content} in {encryption}" if encryption else str(self.content)
 
 
 # Keeps `identify(value).form is Form.FRAME` working: in the first release, Form was the enumeration.
 for _each in Content:
     setattr(Form, _each.name, _each)
 
-_BARE: Final = {content: Form(content) for content in Content}
-_PLAIN_PROTOBUF: Final = _BARE[Content.PROTOBUF]
-_BROKEN_ENVELOPE: Final = (_BARE[Content.ENVELOPE], None, False)
-_FRAME: Final = {Algorithm.STORED: Content.STORED, Algorithm.DEFLATE: Content.DEFLATE}
-# What a real writer leaves at the end of an envelope: no encoding, no type of content.
+_UNENCRYPTED_FORMS: Final = {content: Form(content) for content in Content}
+_PLAIN_PROTOBUF: Final = _UNENCRYPTED_FORMS[Content.PROTOBUF]
+_BROKEN_ENVELOPE: Final = (_UNENCRYPTED_FORMS[Content.ENVELOPE], None, False)
+_CONTENT_BY_ALGORITHM: Final = {
+    Algorithm.STORED: Content.STORED,
+    Algorithm.DEFLATE: Content.DEFLATE,
+}
+# kube-apiserver ends an envelope with two empty fields: contentEncoding and contentType.
 _USUAL_END: Final = b"\x1a\x00\x22\x00"
 
 
 @dataclass(frozen=True, slots=True)
 class StoredValue:
-    """What a value is. Text that the value does not tell is "".
+    """The result of `identify`. A text field that the value does not reveal is "".
 
     For an encrypted one, `provider`, `version` and `key_name` are its prefix (kms: the plugin's
     name), `key_id` is the key-encryption key that a kms v2 value names.
@@ -149,19 +155,20 @@ class StoredValue:
 
     @property
     def is_secret(self) -> bool:
-        """Whether this says of itself that it is a Secret of the core group."""
+        """Whether the value's own apiVersion and kind say that it is a Secret of the core group."""
         return self.kind == "Secret" and "/" not in self.api_version
 
 
 def examine(
     value: bytes, key: bytes, decrypt: Decrypt | None = None
 ) -> tuple[Form, bytes | None, bool]:
-    """The form, the plaintext as far as it can be had, and whether its encryption is outdated.
+    """Return a value's form, its plaintext, and whether its encryption is outdated.
 
-    Raises KmsUnavailable where a plugin is needed and does not answer, nothing else.
+    The plaintext is None if the value is damaged or stays encrypted. Raises KmsUnavailable if a plugin is
+    needed and does not answer, and nothing else.
     """
     if decrypt is None and value[:4] == PROTOBUF_MAGIC:
-        return (_PLAIN_PROTOBUF, value, False) if _intact(value) else _BROKEN_ENVELOPE
+        return (_PLAIN_PROTOBUF, value, False) if _is_envelope_intact(value) else _BROKEN_ENVELOPE
     provider = name = ""
     stale = False
     plaintext = value
@@ -169,25 +176,30 @@ def examine(
         try:
             plaintext, stale, provider, name, _ = decrypt(value, key)
         except DecryptionFailed:
-            return _under(value, Content.UNDECRYPTABLE), None, False
+            return _form_from_prefix(value, Content.UNDECRYPTABLE), None, False
         except EncryptionKeyMissing:
             if value.startswith(ENCRYPTED_MAGIC):
-                return _under(value, Content.ENCRYPTED), None, False
-            # Plain where the configuration has no identity: kube-apiserver cannot read it.
+                return _form_from_prefix(value, Content.ENCRYPTED), None, False
+            # The value is unencrypted, but no identity provider is configured: kube-apiserver cannot read it.
             stale = True
         if provider == "identity":
             provider = ""
     elif value.startswith(ENCRYPTED_MAGIC):
-        return _under(value, Content.ENCRYPTED), None, False
+        return _form_from_prefix(value, Content.ENCRYPTED), None, False
     if plaintext[:1] == b"\x00":
-        content, plain = _unframed(plaintext)
+        content, plain = _examine_frame(plaintext)
     else:
-        content = _content(plaintext)
+        content = _classify(plaintext)
         plain = None if content is Content.ENVELOPE else plaintext
-    return (Form(content, provider, name) if provider else _BARE[content]), plain, stale
+    return (
+        (Form(content, provider, name) if provider else _UNENCRYPTED_FORMS[content]),
+        plain,
+        stale,
+    )
 
 
-def _unframed(value: bytes) -> tuple[Content, bytes | None]:
+def _examine_frame(value: bytes) -> tuple[Content, bytes | None]:
+    """Decode a frame. Return its content and plaintext, or the kind of damage and None."""
     try:
         plaintext = decode(value, LIMITER)
     except ChecksumMismatch:
@@ -196,14 +208,15 @@ def _unframed(value: bytes) -> tuple[Content, bytes | None]:
         return Content.NEWER, None
     except MalformedFrame:
         return Content.MALFORMED, None
-    if _content(plaintext) is Content.ENVELOPE:
+    if _classify(plaintext) is Content.ENVELOPE:
         return Content.ENVELOPE, None
-    return _FRAME[Algorithm(value[4])], plaintext
+    return _CONTENT_BY_ALGORITHM[Algorithm(value[4])], plaintext
 
 
-def _content(value: bytes) -> Content:
+def _classify(value: bytes) -> Content:
+    """Return the content of an unframed, decrypted value. Protobuf and JSON take a fast path."""
     if value[:4] == PROTOBUF_MAGIC:
-        return Content.PROTOBUF if _intact(value) else Content.ENVELOPE
+        return Content.PROTOBUF if _is_envelope_intact(value) else Content.ENVELOPE
     if not value:
         return Content.EMPTY
     if value[:2] == b'{"' and value[-8:].rstrip()[-1:] == b"}":
@@ -213,10 +226,11 @@ def _content(value: bytes) -> Content:
     return Content.OPAQUE if content in (Content.ENCRYPTED, Content.FRAME) else content
 
 
-def _intact(value: bytes) -> bool:
-    """Whether the envelope is whole: a type and an object, each as long as it says."""
+def _is_envelope_intact(value: bytes) -> bool:
+    """Whether a protobuf envelope has a type and an object, each as long as it declares."""
     try:
-        # What kube-apiserver writes: a short type, the object, two empty fields.
+        # A fast path for what kube-apiserver writes after the magic: tag 0x0A and a type of 1 to 127 bytes,
+        # tag 0x12 and the object with its length as a varint, then `_USUAL_END`.
         position = 6 + value[5]
         if 6 < position < 134 and value[4] == 0x0A and value[position] == 0x12:
             position += 1
@@ -226,7 +240,7 @@ def _intact(value: bytes) -> bool:
                 position += 1
                 shift += 7
                 byte = value[position]
-                # Less one, for the bit of the byte before that says that more follow.
+                # Subtracting 1 cancels the previous byte's continuation bit, which is still in `length`.
                 length += (byte - 1) << shift
             end = position + length + 1
             if end + 4 == len(value) and value[end:] == _USUAL_END:
@@ -239,14 +253,14 @@ def _intact(value: bytes) -> bool:
     return bool(type_meta and raw)
 
 
-def _under(value: bytes, content: Content) -> Form:
-    """The form of what was not decrypted, by the prefix of the value."""
+def _form_from_prefix(value: bytes, content: Content) -> Form:
+    """Return the form of a value that was not decrypted, with the provider and key from its prefix."""
     provider, version, name, _ = encryption_prefix(value)
     return Form(content, f"{provider}:{version}" if provider == "kms" else provider, name)
 
 
 def identify(value: bytes | bytearray | memoryview) -> StoredValue:
-    """Tell what `value` is. Never raises, whatever the bytes."""
+    """Return a value's format, and its kind and name or its encryption key. No bytes make it raise."""
     if isinstance(value, (bytearray, memoryview)):
         value = bytes(value)
     size = len(value)
@@ -255,10 +269,10 @@ def identify(value: bytes | bytearray | memoryview) -> StoredValue:
     if is_framed(value):
         return StoredValue(Content.FRAME, size)
     if value.startswith(ENCRYPTED_MAGIC):
-        return _encrypted(value)
+        return _identify_encrypted(value)
     try:
         if value.startswith(PROTOBUF_MAGIC):
-            return _protobuf(value)
+            return _identify_protobuf(value)
         if value.startswith(b"{"):
             return _from_object(Content.JSON, size, json.loads(value))
         if value.startswith(cbor.SELF_DESCRIBED):
@@ -270,7 +284,10 @@ def identify(value: bytes | bytearray | memoryview) -> StoredValue:
 
 
 def encryption_prefix(value: bytes) -> tuple[str, str, str, int]:
-    """Provider, version and name of the key or the plugin of an encrypted value, and where they end."""
+    """Parse `k8s:enc:PROVIDER:VERSION:NAME:`. Return those three parts, and the offset of the ciphertext.
+
+    NAME is that of the key or the KMS plugin. Returns empty parts and 0 if the prefix is incomplete.
+    """
     parts = value[len(ENCRYPTED_MAGIC) : _MAX_PREFIX].split(b":", 3)
     if len(parts) < 4:
         return "", "", "", 0
@@ -279,7 +296,7 @@ def encryption_prefix(value: bytes) -> tuple[str, str, str, int]:
     end = start + len(name) + 1
     # The name of a KMS v2 plugin has no colon; all others may.
     if version == b"v1" and (letters := _NAME_LETTERS.match(rest)):
-        # With aescbc, whole blocks follow the name.
+        # aescbc writes whole blocks, so its name must end at a colon (0x3A) that leaves whole blocks.
         ends = range(end + (len(value) - end) % _AES_BLOCK, end + letters.end() + 1, _AES_BLOCK)
         if provider == b"aescbc" and (fitting := [at for at in ends if value[at - 1] == 0x3A]):
             end = fitting[-1]
@@ -293,7 +310,7 @@ def encryption_prefix(value: bytes) -> tuple[str, str, str, int]:
     )
 
 
-def _encrypted(value: bytes) -> StoredValue:
+def _identify_encrypted(value: bytes) -> StoredValue:
     provider, version, name, end = encryption_prefix(value)
     key_id = b""
     if (provider, version) == ("kms", "v2"):
@@ -309,27 +326,30 @@ def _encrypted(value: bytes) -> StoredValue:
     )
 
 
-def _protobuf(value: bytes) -> StoredValue:
+def _identify_protobuf(value: bytes) -> StoredValue:
     type_meta, raw = protobuf.last(value[len(PROTOBUF_MAGIC) :], 1, 2)
     if not type_meta:
         raise ValueError("no type")
     # Every kind that is stored has its ObjectMeta in field 1.
     (meta,) = protobuf.last(raw, 1)
-    found = (*protobuf.last(type_meta, 1, 2), *protobuf.last(meta, 3, 1, 5))
+    raw_texts = (*protobuf.last(type_meta, 1, 2), *protobuf.last(meta, 3, 1, 5))
     api_version, kind, namespace, name, uid = (
-        octets.decode("utf-8", "replace") for octets in found
+        octets.decode("utf-8", "replace") for octets in raw_texts
     )
     return StoredValue(Content.PROTOBUF, len(value), api_version, kind, namespace, name, uid)
 
 
 def _yaml_head(value: bytes) -> dict[str, Any]:
-    """The first fields of YAML as Kubernetes writes it: block style, two spaces; {} for anything else."""
+    """Return the top-level fields and the metadata of YAML as Kubernetes writes it, or else {}.
+
+    Only block style with an indent of two spaces is recognized.
+    """
     top: dict[str, Any] = {}
     meta: dict[str, str] = {}
     section = ""
     for match in _YAML_LINE.finditer(value):
         name = match[1].decode()
-        text = _scalar((match[2] or b"").decode("utf-8", "replace"))
+        text = _unquote_yaml((match[2] or b"").decode("utf-8", "replace"))
         if not name.startswith(" "):
             section = name
             top.setdefault(name, text)
@@ -340,7 +360,7 @@ def _yaml_head(value: bytes) -> dict[str, Any]:
     return top | {"metadata": meta}
 
 
-def _scalar(text: str) -> str:
+def _unquote_yaml(text: str) -> str:
     if text[:1] == '"':
         try:
             return str(json.loads(text))
@@ -349,14 +369,14 @@ def _scalar(text: str) -> str:
     return text[1:-1].replace("''", "'") if text[:1] == "'" else text
 
 
-def _from_object(content: Content, size: int, found: object) -> StoredValue:
-    if not isinstance(found, dict):
+def _from_object(content: Content, size: int, decoded: object) -> StoredValue:
+    if not isinstance(decoded, dict):
         raise ValueError("no object")
-    meta = found.get("metadata")
+    meta = decoded.get("metadata")
     if not isinstance(meta, dict):
         meta = {}
     texts = (
-        *(found.get(name) for name in ("apiVersion", "kind")),
+        *(decoded.get(name) for name in ("apiVersion", "kind")),
         *(meta.get(name) for name in ("namespace", "name", "uid")),
     )
     return StoredValue(content, size, *(text if isinstance(text, str) else "" for text in texts))

@@ -1,9 +1,11 @@
-"""Compression in front of encryption: a decorator over whatever writes and reads the value below.
+"""Applies a compression rule to each write and read of a resource, in front of its encryption.
 
-On the way in the plaintext is framed and then handed down, on the way out the delegate comes first:
-there is no way to build the other order, which would compress ciphertext. Reading goes by the bytes
-and never by the policy; only writing and staleness ask the rule (rule.py). One predicate decides both, so
-a value written under a policy is never stale under it.
+A write frames (compresses) the plaintext, and passes it to the *delegate*, which may encrypt it. A read calls
+the delegate first. The other order cannot be built, because it would compress ciphertext.
+
+Decoding depends only on the stored bytes, never on the policy. The rule (rule.py) decides how a value is
+written, and whether it is *stale* and should be rewritten. One predicate decides both, so a value that was
+written under a policy is never stale under it.
 
 This module must not know what the delegate is, nor talk to etcd.
 """
@@ -34,34 +36,34 @@ from etcdmaint.compression.stored_value import ENCRYPTED_MAGIC
 if TYPE_CHECKING:
     from etcdmaint.compression.policy import Policy
 
-# More kinds of objects than any cluster has; hostile keys could name any number.
-_MOST_TRANSFORMERS: Final = 10_000
+# No cluster has so many resources, but crafted keys could invent any number.
+_MAX_CACHED_TRANSFORMERS: Final = 10_000
 _MAGIC_BYTES: Final = len(ENCRYPTED_MAGIC)
 
 _log = logging.getLogger(__name__)
 
 
 class Delegate(Protocol):
-    """What lies under the compression: the encryption of one resource, or nothing."""
+    """The layer below the compression: the encryption of one resource, or `Identity`."""
 
     def to_storage(self, plaintext: bytes, key: bytes, /) -> bytes:
-        """The value to store; `key` is the etcd key, which encryption authenticates."""
+        """Return the value to store. `key` is the etcd key, which encryption may authenticate."""
 
     def from_storage(self, stored: bytes, key: bytes, /) -> tuple[bytes, bool]:
-        """The plaintext, and whether it should be written again."""
+        """Return the plaintext, and whether the value should be written again."""
 
 
 class Identity:
-    """No encryption: values as they are."""
+    """The delegate of a resource without encryption."""
 
     __slots__ = ()
 
     def to_storage(self, plaintext: bytes, _key: bytes, /) -> bytes:
-        """The same bytes."""
+        """Return the plaintext unchanged."""
         return plaintext
 
     def from_storage(self, stored: bytes, _key: bytes, /) -> tuple[bytes, bool]:
-        """The same bytes, never stale.
+        """Return the stored bytes unchanged, and False: they are never stale.
 
         Raises EncryptionKeyMissing for an encrypted value, which kube-apiserver's identity refuses too. As a
         plaintext it would be stale, and a rewrite would put a frame around the encryption.
@@ -72,13 +74,22 @@ class Identity:
 
 
 class Transformer:
-    """The compression of one resource. Synchronous and safe for threads.
+    """Compresses and decompresses the values of one resource. It is synchronous and thread-safe.
 
-    `resource` is the label of the metrics (`deployments.apps`). Errors and logs tell the etcd key, that of
-    a Secret up to its namespace; `redact` replaces that with its own text for a key.
+    `resource` is the label of the metrics, such as `deployments.apps`. Errors and logs show the etcd key, but
+    that of a Secret only up to its namespace. `redact` replaces that default: it returns the text to show for a
+    key.
     """
 
-    __slots__ = ("_counting", "_delegate", "_limiter", "_metrics", "_redact", "resource", "rule")
+    __slots__ = (
+        "_delegate",
+        "_limiter",
+        "_metrics",
+        "_redact",
+        "_unframed_metrics",
+        "resource",
+        "rule",
+    )
 
     def __init__(
         self,
@@ -94,20 +105,20 @@ class Transformer:
         self.resource = resource
         self._delegate = delegate
         self._metrics = metrics = adapted(metrics)
-        self._redact = redact or _redaction_of(resource)
+        self._redact = redact or _redactor_for(resource)
         self._limiter = limiter
-        # A process without a file counts nothing before it meets a frame (R137).
-        self._counting = None if rule.inert else metrics
+        # A process without a policy file counts only frames, so it has no series before the first (R137).
+        self._unframed_metrics = None if rule.inert else metrics
 
     def to_storage(self, plaintext: bytes, key: bytes) -> bytes:
-        """Frame the plaintext if the rule says so, then hand it down (KEP-6264, The write path).
+        """Frame the plaintext if the rule says so, and pass it to the delegate (KEP-6264, The write path).
 
         Raises PlaintextTooLarge where a plaintext that begins with a zero byte does not fit into a
         frame, and whatever the delegate raises.
         """
         if not self.rule.frames(plaintext):
-            if self._counting is not None:
-                self._count(self._counting, "compress", self._unframed(len(plaintext)))
+            if self._unframed_metrics is not None:
+                self._count(self._unframed_metrics, "compress", self._why_unframed(len(plaintext)))
             return self._delegate.to_storage(plaintext, key)
         start = time.perf_counter()
         framed = encode(plaintext)
@@ -124,11 +135,11 @@ class Transformer:
     def from_storage(
         self, stored: bytes, key: bytes, *, timeout: float | None = None
     ) -> tuple[bytes, bool]:
-        """The plaintext, and whether the value should be written again (The read path).
+        """Return the plaintext, and whether the value should be written again (KEP-6264, The read path).
 
-        Raises ChecksumMismatch, UnsupportedAlgorithm or MalformedFrame, which carry the key; after
-        `timeout` seconds in the queue TimeoutError, which is none of them; and whatever the delegate
-        raises. Raises TypeError if the delegate returns a `str`, as `Identity` does when it is given one.
+        Raises ChecksumMismatch, UnsupportedAlgorithm or MalformedFrame, which name the key, and whatever the
+        delegate raises. Raises TimeoutError after `timeout` seconds of waiting for a decompression slot. Raises
+        TypeError if the delegate returns a `str`, as `Identity` does when it is given one.
         """
         value, stale = self._delegate.from_storage(stored, key)
         try:
@@ -136,7 +147,7 @@ class Transformer:
             framed = len(value) > 0 and value[0] < 1
         except TypeError:
             raise TypeError(f"a stored value must be bytes, not {type(value).__name__}") from None
-        metrics = self._metrics if framed else self._counting
+        metrics = self._metrics if framed else self._unframed_metrics
         if framed:
             value = self._unframe(value, key, timeout)
         elif metrics is not None:
@@ -149,16 +160,18 @@ class Transformer:
         return value, stale
 
     def _unframe(self, value: bytes, key: bytes, timeout: float | None) -> bytes:
-        metrics, start = self._metrics, time.perf_counter()
-        turn = self._limiter if timeout is None else self._limiter.within(timeout)
-        observed = None if metrics is None else _ObservedTurn(turn, metrics)
+        """Decode a frame within the limit on concurrent decompressions, and record its metrics."""
+        metrics = self._metrics
+        start = time.perf_counter()
+        slot = self._limiter if timeout is None else self._limiter.within(timeout)
+        timed_slot = None if metrics is None else _TimedSlot(slot, metrics)
         try:
-            plaintext = decode(value, observed or turn)
+            plaintext = decode(value, timed_slot or slot)
         except FrameError as error:
-            raise self._failure(error, key) from None
-        if metrics is not None and observed is not None:
+            raise self._report_failure(error, key) from None
+        if metrics is not None and timed_slot is not None:
             # The wait has its own histogram, so that a full queue does not look like slow decompression.
-            seconds = time.perf_counter() - start - observed.waited
+            seconds = time.perf_counter() - start - timed_slot.waited
             metrics.observe(Family.DURATION, seconds, "decompress")
             stored = value[4] == Algorithm.STORED
             self._count(
@@ -169,14 +182,15 @@ class Transformer:
     def _count(self, metrics: Metrics, operation: str, outcome: ValueOutcome) -> None:
         metrics.count(Family.OPERATIONS, self.resource, operation, outcome)
 
-    def _failure(self, error: FrameError, key: bytes) -> FrameError:
+    def _report_failure(self, error: FrameError, key: bytes) -> FrameError:
+        """Log and count an unreadable frame. Return an error of the same class that names the key."""
         where = self._redact(key)
         family = Family.FORMAT_ERRORS
         if isinstance(error, UnsupportedAlgorithm):
             family = Family.UNSUPPORTED_ALGORITHM
             _log.error("stored value of a newer release: key=%s %s", where, error)
         elif isinstance(error, MalformedFrame):
-            # Which check failed helps to forge values: it is told at high verbosity only.
+            # Which check failed helps to forge values, so it is logged only at debug level.
             _log.debug("stored value is no good frame: key=%s %s", where, error)
         else:
             _log.error("stored value is damaged: key=%s", where)
@@ -184,7 +198,7 @@ class Transformer:
             self._metrics.count(family, self.resource)
         return type(error)(f"{where}: {error}")
 
-    def _unframed(self, size: int) -> ValueOutcome:
+    def _why_unframed(self, size: int) -> ValueOutcome:
         if not self.rule.compresses:
             return ValueOutcome.UNFRAMED_NOT_SELECTED
         if size > self.rule.ceiling:
@@ -192,31 +206,32 @@ class Transformer:
         return ValueOutcome.UNFRAMED_BELOW_THRESHOLD
 
 
-class _ObservedTurn:
-    """A turn to inflate that reports its wait. `waited` is in seconds, and 0 if it was not needed."""
+class _TimedSlot:
+    """Wraps a decompression slot, and reports the wait for it. `waited` stays 0 if it is not entered."""
 
-    __slots__ = ("_metrics", "_turn", "waited")
+    __slots__ = ("_metrics", "_slot", "waited")
 
-    def __init__(self, turn: AbstractContextManager[None], metrics: Metrics) -> None:
-        self._turn = turn
+    def __init__(self, slot: AbstractContextManager[None], metrics: Metrics) -> None:
+        self._slot = slot
         self._metrics = metrics
         self.waited = 0.0
 
     def __enter__(self) -> None:
         start = time.perf_counter()
         try:
-            self._turn.__enter__()
+            self._slot.__enter__()
         except TimeoutError:
             self._metrics.observe(Family.INFLATION_WAIT, time.perf_counter() - start)
             raise
         self.waited = time.perf_counter() - start
 
     def __exit__(self, *_: object) -> None:
-        self._turn.__exit__(None, None, None)
+        self._slot.__exit__(None, None, None)
         self._metrics.observe(Family.INFLATION_WAIT, self.waited)
 
 
-def _redaction_of(resource: str) -> Callable[[bytes], str]:
+def _redactor_for(resource: str) -> Callable[[bytes], str]:
+    """Return the function that shows this resource's keys in errors, and hides the names of Secrets."""
     if not resource:
         return _redacted_if_secret
     return _redacted if resource == "secrets" else shown
@@ -227,16 +242,19 @@ def _redacted_if_secret(key: bytes) -> str:
 
 
 def _redacted(key: bytes) -> str:
-    """The key of a Secret up to its namespace, whatever prefix it begins with."""
+    """Return a Secret's key only up to its namespace, whatever prefix it begins with."""
     prefix, folder, rest = key.partition(b"/secrets/")
     namespace, slash, _ = rest.partition(b"/")
     return shown(prefix + folder + (namespace + slash if slash else b"") if folder else b"") + "…"
 
 
 class Transformers:
-    """The transformers of a process: one policy, and for each resource its own delegate."""
+    """Creates and caches the `Transformer` of each resource, from one policy.
 
-    __slots__ = ("_delegate_for", "_known", "_limiter", "_metrics", "_policy", "_redact", "keys")
+    `delegate_for` returns the delegate for a group and resource.
+    """
+
+    __slots__ = ("_cache", "_delegate_for", "_limiter", "_metrics", "_policy", "_redact", "keys")
 
     def __init__(
         self,
@@ -254,22 +272,22 @@ class Transformers:
         self._metrics = adapted(metrics, policy.hash)
         self._redact = redact
         self._limiter = limiter
-        self._known: dict[tuple[str, str], Transformer] = {}
+        self._cache: dict[tuple[str, str], Transformer] = {}
 
     def for_key(self, key: bytes) -> Transformer | None:
-        """The transformer of the object behind an etcd key, in constant time.
+        """Return the transformer for an etcd key, in constant time.
 
-        None for a key that is no known resource's: leave such a value as it is.
+        Returns None if the key is not of a known resource. The caller must leave such a value unchanged.
         """
         resource = self.keys.resource(key)
         return self.for_resource(*resource) if resource else None
 
     def for_resource(self, group: str, resource: str) -> Transformer:
-        """The transformer of a resource; that of core has the group ""."""
-        known = self._known.get((group, resource))
-        if known is not None:
-            return known
-        # What the API server keeps for itself passes by the policy and the encryption.
+        """Return the transformer of a resource. The core group is ""."""
+        cached = self._cache.get((group, resource))
+        if cached is not None:
+            return cached
+        # The API server never compresses or encrypts its internal keys.
         internal = (group, resource) in INTERNAL
         transformer = Transformer(
             self._policy.rule_for(group, resource),
@@ -279,6 +297,6 @@ class Transformers:
             limiter=self._limiter,
             redact=self._redact,
         )
-        if len(self._known) < _MOST_TRANSFORMERS:
-            self._known[group, resource] = transformer
+        if len(self._cache) < _MAX_CACHED_TRANSFORMERS:
+            self._cache[group, resource] = transformer
         return transformer

@@ -15,7 +15,7 @@ _SERIALIZATIONS: Final = (Content.PROTOBUF, Content.JSON, Content.CBOR, Content.
 
 
 def unframe(frame: bytes) -> bytes:
-    """The value to store in place of a frame. Raises FrameError."""
+    """Return the plaintext to store in place of a frame. Raises FrameError."""
     plaintext = decode(frame)
     if is_framed(plaintext):
         raise MalformedFrame(
@@ -25,7 +25,7 @@ def unframe(frame: bytes) -> bytes:
 
 
 def unframe_encrypted(value: bytes, key: bytes, chain: ResourceChain) -> bytes | None:
-    """The same for an encrypted value, which keeps its provider and key; None if it holds no frame.
+    """Decrypt a value, remove its frame, and encrypt it with the same key. Return None if it has no frame.
 
     Raises FrameError and EncryptionError. aescbc does not authenticate, and a wrong key passes its padding
     check once in 256 values. So a plaintext counts only if it is an intact frame or a serialized object.

@@ -404,7 +404,7 @@ def test_the_wait_for_a_turn_is_not_part_of_the_duration(timeout, monkeypatch) -
         return slow
 
     limiter = InflationLimiter(1)
-    limiter._turns = SimpleNamespace(get=taking(8, limiter._turns.get), put=limiter._turns.put)
+    limiter._slots = SimpleNamespace(get=taking(8, limiter._slots.get), put=limiter._slots.put)
     monkeypatch.setattr(frame, "_inflate", taking(0.5, inflate))
     clock = SimpleNamespace(perf_counter=lambda: now[0])
     monkeypatch.setattr("etcdmaint.compression.transformer.time", clock)
@@ -529,4 +529,4 @@ def test_hostile_keys_do_not_fill_the_memory() -> None:
     every = Transformers(POLICY, lambda *_: Identity())
     for number in range(12_000):
         assert every.for_key(b"/registry/g.example.com/r%d/a/b" % number)
-    assert len(every._known) == 10_000
+    assert len(every._cache) == 10_000

@@ -101,7 +101,7 @@ def test_what_is_encrypted_under_a_key_of_nobody_is_no_proof() -> None:
 
 
 def test_what_is_beyond_the_bound_of_a_count_is_no_proof(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(module, "_MOST_ROWS", 3)
+    monkeypatch.setattr(module, "_MAX_ROWS", 3)
     found = judge(counted_with(entry(b"/registry/a.b/c/d/e", objects.JSON)), LISTED)
     assert faults(found) == {OTHERS: ("these are of more resources than are told apart",)}
 

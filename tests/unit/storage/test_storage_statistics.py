@@ -139,7 +139,7 @@ def test_the_largest_and_the_most_written_are_kept_and_no_more() -> None:
 
 
 def test_hostile_keys_and_values_do_not_grow_it(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(resources, "_MOST_ROWS", 50)
+    monkeypatch.setattr(resources, "_MAX_ROWS", 50)
     monkeypatch.setattr(module, "_MOST_FORMS", 50)
     entries = [
         entry(b"/registry/a.b/%d/x" % number, b"k8s:enc:aesgcm:v1:%d:x" % number)

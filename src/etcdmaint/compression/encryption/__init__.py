@@ -1,5 +1,6 @@
-"""Encryption at rest, byte for byte as kube-apiserver has it, both ways.
+"""Encrypts and decrypts stored values in the same formats as kube-apiserver's encryption at rest.
 
-`configuration` reads the file, `chain` encrypts and decrypts: docs/concepts/encryption-at-rest.md.
-Importing this package loads neither a cipher nor gRPC.
+Begin with `chain`, which chooses the key for each value. `configuration` reads the EncryptionConfiguration
+file. docs/concepts/encryption-at-rest.md has the background. Importing this package loads neither a cipher nor
+gRPC.
 """

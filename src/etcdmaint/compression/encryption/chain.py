@@ -1,9 +1,11 @@
-"""What encrypts and decrypts the values of each resource, as kube-apiserver would.
+"""Chooses the key that encrypts or decrypts each stored value, as kube-apiserver does.
 
-The first provider's first key writes; whatever matches a value's prefix reads, in the order of the
-file, and what fails is passed over for the next that matches. A value that is read by anything but
-the first is stale. A `ResourceChain` has the two methods of KEP-6264's delegate, synchronous and
-thread-safe. This module must not know what lies in the plaintext.
+A *chain* is the list of a resource's keys, in the order of the EncryptionConfiguration. The first key encrypts.
+To decrypt, each key whose prefix matches the value is tried until one succeeds. A value is *stale*, and should
+be rewritten, if any key but the first has decrypted it.
+
+`EncryptionChain` builds a `ResourceChain` for each resource. That has the two methods of KEP-6264's delegate,
+and is synchronous and thread-safe. This module must not know what the plaintext contains.
 
 Source: apiserver's `storage/value` (PrefixTransformers) and `encryptionconfig`.
 """
@@ -51,9 +53,9 @@ _CIPHERS: dict[Kind, Callable[[EncryptionKey], Cipher]] = {
     Kind.AESGCM: lambda key: Gcm(key.secret, name=key.name),
     Kind.SECRETBOX: lambda key: Box(key.secret),
 }
-# Of several failures the one that says most about the value, or what to do, is raised.
-_WORST = (KmsUnavailable, DecryptionFailed, KmsRefused, EncryptionKeyMissing)
-# Less than the minute after which a reader would ask for the status itself.
+# If several keys fail, the earliest class here is raised: it says most about the value, or what to do.
+_ERRORS_BY_PRIORITY = (KmsUnavailable, DecryptionFailed, KmsRefused, EncryptionKeyMissing)
+# Shorter than `kms_v2.POLL_SECONDS`, after which a read would have to ask the plugin for its status.
 _POLL_SECONDS = 45.0
 
 _log = logging.getLogger(__name__)
@@ -61,9 +63,10 @@ _log = logging.getLogger(__name__)
 
 @dataclass(frozen=True, slots=True)
 class _Link:
-    """One key, with the prefix of what it wrote; without `seal` and `open` it is identity.
+    """One key of a chain. `prefix` begins each value that this key has encrypted.
 
-    `open` also tells whether the value is outdated, and the id of the plugin's key.
+    `seal` encrypts and `open` decrypts. Both take the data and the etcd key, and both are None for the identity
+    provider. `open` returns the plaintext, whether it is stale, and the ID of the KMS plugin's key.
     """
 
     prefix: bytes
@@ -81,7 +84,7 @@ _IDENTITY = _Link(b"", "identity", "")
 
 
 class ResourceChain:
-    """The keys of one resource: the delegate that a `Transformer` stands on."""
+    """Encrypts and decrypts the values of one resource. A `Transformer` uses it as its delegate."""
 
     __slots__ = ("_links",)
 
@@ -95,11 +98,11 @@ class ResourceChain:
 
     @property
     def prefix(self) -> bytes:
-        """What every value that is written begins with; empty for identity."""
+        """The prefix of each newly written value. It is empty for the identity provider."""
         return self._links[0].prefix
 
     def to_storage(self, plaintext: bytes, key: bytes) -> bytes:
-        """The value to store under the etcd key `key`, which is authenticated where the cipher can.
+        """Encrypt with the first key. Ciphers that can do so bind the value to the etcd key `key`.
 
         Raises KmsUnavailable, and EncryptionUnsupported for kms v1.
         """
@@ -107,18 +110,19 @@ class ResourceChain:
         return writer.prefix + writer.seal(plaintext, key) if writer.seal else plaintext
 
     def from_storage(self, stored: bytes, key: bytes) -> tuple[bytes, bool]:
-        """The plaintext of what lies under the etcd key `key`, and whether it is stale.
+        """Decrypt the value of the etcd key `key`. Return the plaintext, and whether the value is stale.
 
         Raises EncryptionKeyMissing, DecryptionFailed, KmsRefused, KmsUnavailable.
         """
         return self.decrypt(stored, key)[:2]
 
     def decrypt(self, stored: bytes, key: bytes) -> Decrypted:
-        """As `from_storage`, and by which key: for tools that report it."""
+        """Decrypt like `from_storage`, and also return which provider and key succeeded."""
         errors = []
         for index, link in enumerate(self._links):
             if not stored.startswith(link.prefix):
                 continue
+            # The identity provider's empty prefix matches every value, but it reads only unencrypted ones.
             if link.open is None:
                 if not stored.startswith(ENCRYPTED_MAGIC):
                     return Decrypted(stored, index > 0, link.provider, "", "")
@@ -135,16 +139,16 @@ class ResourceChain:
         raise self._failure(stored, errors)
 
     def open_for_rewrite(self, stored: bytes, key: bytes) -> tuple[ResourceChain, bytes]:
-        """A chain that writes with the key that opens this value, and the plaintext.
+        """Decrypt a value. Return a chain that encrypts with the same key, and the plaintext.
 
-        Raises as `from_storage`. With KMS v2 it writes with the plugin's current key.
+        Raises the errors of `from_storage`. With KMS v2 the chain encrypts with the plugin's current key.
         """
         errors = []
         for link in self._links:
             if link.open is not None and stored.startswith(link.prefix):
-                alone = ResourceChain((link,))
+                single_key = ResourceChain((link,))
                 try:
-                    return alone, alone.decrypt(stored, key).plaintext
+                    return single_key, single_key.decrypt(stored, key).plaintext
                 except EncryptionError as error:
                     errors.append(error)
         if errors:
@@ -152,9 +156,10 @@ class ResourceChain:
         return _PLAIN, self.decrypt(stored, key).plaintext
 
     def _failure(self, stored: bytes, errors: list[EncryptionError]) -> EncryptionError:
+        """Return one error for a value that no key has decrypted, with the messages of all attempts."""
         if not errors:
             return missing_key(stored, identity_only=self._links == (_IDENTITY,))
-        worst = min(errors, key=lambda error: _WORST.index(type(error)))
+        worst = min(errors, key=lambda error: _ERRORS_BY_PRIORITY.index(type(error)))
         worst.args = ("; ".join(dict.fromkeys(map(str, errors))),)
         return worst
 
@@ -163,10 +168,10 @@ _PLAIN = ResourceChain((_IDENTITY,))
 
 
 class EncryptionChain:
-    """The chains of every resource, and the KMS plugins behind them.
+    """Builds the `ResourceChain` of every resource, and owns the connections to the KMS plugins.
 
-    Without a configuration everything is plain. No plugin is dialled before it is needed. `pace` is
-    called before each Decrypt call to a plugin, and may block to limit their rate.
+    Without a configuration nothing is encrypted. No plugin is dialled before it is needed. `pace` is a rate
+    limiter: it is called before each Decrypt call to a plugin, and may block.
     """
 
     def __init__(
@@ -180,35 +185,40 @@ class EncryptionChain:
         self.reads_kms_v1 = True
         """Set to False to treat KMS v1 keys as missing: each such value takes a call to the plugin."""
         self._calls: Counter[str] = Counter()
-        self._counting = threading.Lock()
+        self._calls_lock = threading.Lock()
         self._plugins: list[Plugin] = []
         self._clock = clock or SystemClock()
         self._kms: list[KmsV2] = []
-        chosen: dict[tuple[str, str], tuple[_Link, ...]] = {}
-        # A key that several entries have is one: its writes are counted together.
+        links_by_selector: dict[tuple[str, str], tuple[_Link, ...]] = {}
+        # Entries with the same key share one cipher, so that the key's writes are counted together.
         ciphers: dict[tuple[Kind, EncryptionKey], Cipher] = {}
         for entry in configuration.entries if configuration else ():
             links = tuple(
                 link for provider in entry.providers for link in self._links(provider, ciphers)
             )
-            for at in entry.selectors:
+            for selector in entry.selectors:
                 # A resource that two entries name is written by the first and read by both.
-                chosen[at] = chosen.get(at, ()) + links
-        self._chains = {at: ResourceChain(links) for at, links in chosen.items()}
+                links_by_selector[selector] = links_by_selector.get(selector, ()) + links
+        self._chains = {
+            selector: ResourceChain(links) for selector, links in links_by_selector.items()
+        }
 
     def for_resource(self, group: str, resource: str) -> ResourceChain:
-        """The chain of a resource, plain where no entry selects it; "" is the core group."""
+        """Return the chain of a resource, or the identity chain if no entry selects it.
+
+        The core group is "".
+        """
         group, resource = stored_as(group, resource) or (group, resource)
         if group or resource.lower() not in NEVER_ENCRYPTED:
-            for at in ((group, resource), (group, "*"), ("*", "*")):
-                if at in self._chains:
-                    return self._chains[at]
+            for selector in ((group, resource), (group, "*"), ("*", "*")):
+                if selector in self._chains:
+                    return self._chains[selector]
         return _PLAIN
 
     @property
     def kms_calls(self) -> Counter[str]:
         """How often each method of the KMS plugins was called, such as `Decrypt`."""
-        with self._counting:
+        with self._calls_lock:
             return self._calls.copy()
 
     async def connect(self) -> None:
@@ -225,7 +235,7 @@ class EncryptionChain:
                     group.create_task(_refresh(kms))
 
     def close(self) -> None:
-        """Hang up on every plugin; nothing may follow."""
+        """Close the connections to all KMS plugins. The chains must not be used afterwards."""
         for plugin in self._plugins:
             plugin.close()
 
@@ -243,12 +253,13 @@ class EncryptionChain:
     def _before_call(self, method: str) -> None:
         if method == "Decrypt" and self.pace is not None:
             self.pace()
-        with self._counting:
+        with self._calls_lock:
             self._calls[method] += 1
 
     def _links(
         self, provider: Provider, ciphers: dict[tuple[Kind, EncryptionKey], Cipher]
     ) -> Iterator[_Link]:
+        """Yield a link for each key of a provider. New ciphers are added to the cache `ciphers`."""
         if isinstance(provider, IdentityProvider):
             yield _IDENTITY
         elif isinstance(provider, Kms):
@@ -259,13 +270,13 @@ class EncryptionChain:
                 if (provider.kind, key) not in ciphers:
                     ciphers[provider.kind, key] = _CIPHERS[provider.kind](key)
                 cipher = ciphers[provider.kind, key]
-                opened = partial(_opened, cipher)
-                yield _Link(prefix, str(provider.kind), key.name, cipher.encrypt, opened)
+                decrypt = partial(_decrypt_with_cipher, cipher)
+                yield _Link(prefix, str(provider.kind), key.name, cipher.encrypt, decrypt)
 
     def _kms_link(self, provider: Kms) -> _Link:
         version = f"kms:v{provider.version}"
         prefix = f"k8s:enc:{version}:{provider.name}:".encode()
-        # gRPC is loaded for those who have a plugin.
+        # Imported here, so that gRPC is loaded only if the configuration has a KMS provider.
         from etcdmaint.compression.encryption.kms import Plugin
         from etcdmaint.compression.encryption.kms_v1 import KmsV1
         from etcdmaint.compression.encryption.kms_v2 import KmsV2
@@ -273,20 +284,20 @@ class EncryptionChain:
         plugin = Plugin(provider, before_call=self._before_call)
         self._plugins.append(plugin)
         if provider.version == 1:
-            old = KmsV1(plugin, provider.cache_size)
+            kms_v1 = KmsV1(plugin, provider.cache_size)
             return _Link(
                 prefix,
                 version,
                 provider.name,
-                old.encrypt,
-                partial(self._open_v1, old, provider.name),
+                kms_v1.encrypt,
+                partial(self._open_v1, kms_v1, provider.name),
             )
         kms = KmsV2(plugin, self._clock)
         self._kms.append(kms)
         return _Link(prefix, version, provider.name, kms.encrypt, kms.decrypt)
 
 
-def _opened(cipher: Cipher, body: bytes, key: bytes) -> tuple[bytes, bool, str]:
+def _decrypt_with_cipher(cipher: Cipher, body: bytes, key: bytes) -> tuple[bytes, bool, str]:
     return cipher.decrypt(body, key), False, ""
 
 

@@ -1,9 +1,10 @@
-"""The ciphers of encryption at rest, byte for byte as kube-apiserver has them.
+"""Implements the ciphers of encryption at rest, in the same formats as kube-apiserver.
 
-A cipher turns a plaintext into the bytes after the prefix of a stored value, and back. The etcd key
-is authenticated data for AES-GCM alone; CBC and secretbox do not know where a value lies, and CBC
-does not notice damage. This module must not know about prefixes, configurations or KMS plugins; a
-failure says why, never with what.
+A cipher turns a plaintext into the *body* of a stored value, the bytes after its `k8s:enc:` prefix, and back.
+The parameter `key` is the etcd key, and `secret` is the encryption key. Only AES-GCM authenticates the etcd
+key, and CBC does not detect damage.
+
+This module must not know about prefixes, configurations or KMS plugins. No error contains a key or a value.
 
 Source: apiserver's `storage/value/encrypt/{aes,secretbox}`.
 """
@@ -42,13 +43,13 @@ _log = logging.getLogger(__name__)
 
 
 class Cipher(Protocol):
-    """One key. Both methods are synchronous and thread-safe."""
+    """Encrypts and decrypts with one key. Both methods are synchronous and thread-safe."""
 
     def encrypt(self, plaintext: bytes, key: bytes) -> bytes:
-        """The body of a stored value; `key` is the etcd key that it will lie under."""
+        """Return the body of the value to store at the etcd key `key`."""
 
     def decrypt(self, body: bytes, key: bytes) -> bytes:
-        """The plaintext. Raises DecryptionFailed."""
+        """Return the plaintext of a body. Raises DecryptionFailed."""
 
 
 class Gcm:
@@ -57,12 +58,12 @@ class Gcm:
     __slots__ = ("_aead", "_name", "_writes")
 
     def __init__(self, secret: bytes, *, name: str = "") -> None:
-        self._aead = AESGCM(_checked(secret))
+        self._aead = AESGCM(_checked_aes_key(secret))
         self._name = name
         self._writes = itertools.count(1)
 
     def encrypt(self, plaintext: bytes, key: bytes) -> bytes:
-        """A fresh random nonce each time; a warning when the key has had its share of them."""
+        """Encrypt with a new random nonce. Log one warning when the key reaches its limit of writes."""
         if next(self._writes) == GCM_WRITES_PER_KEY:
             _log.warning(
                 "aesgcm key has written its share of values, rotate it",
@@ -72,14 +73,14 @@ class Gcm:
         return nonce + self._aead.encrypt(nonce, plaintext, key)
 
     def decrypt(self, body: bytes, key: bytes) -> bytes:
-        """Raises DecryptionFailed: damaged, another key, or moved from another etcd key."""
-        return _open(self._aead, body, 0, key)
+        """Decrypt. Raises DecryptionFailed for damage, a wrong secret or a wrong etcd key."""
+        return _decrypt_gcm(self._aead, body, 0, key)
 
 
 class ExtendedGcm:
-    """kms v2's seed: info(32) ‖ aesgcm under a key derived from the seed and the info.
+    """The cipher of kms v2: info(32) ‖ aesgcm, with a key derived from a seed and the random info.
 
-    Each value has a key of its own, so that the number of writes has no limit that matters.
+    Each value thus has its own key, so the number of writes has no practical limit.
     """
 
     __slots__ = ("_seed",)
@@ -90,15 +91,16 @@ class ExtendedGcm:
         self._seed = seed
 
     def encrypt(self, plaintext: bytes, key: bytes) -> bytes:
-        """Draws the info, then the nonce."""
-        info, nonce = os.urandom(_INFO), os.urandom(_GCM_NONCE)
+        """Encrypt with a new random info and nonce, which are drawn in that order."""
+        info = os.urandom(_INFO)
+        nonce = os.urandom(_GCM_NONCE)
         return b"".join((info, nonce, self._derive(info).encrypt(nonce, plaintext, key)))
 
     def decrypt(self, body: bytes, key: bytes) -> bytes:
-        """Raises DecryptionFailed: damaged, another seed, or moved from another etcd key."""
+        """Decrypt. Raises DecryptionFailed for damage, a wrong seed or a wrong etcd key."""
         if len(body) < _INFO:
             raise DecryptionFailed("the value is too short")
-        return _open(self._derive(body[:_INFO]), body, _INFO, key)
+        return _decrypt_gcm(self._derive(body[:_INFO]), body, _INFO, key)
 
     def _derive(self, info: bytes) -> AESGCM:
         # HKDF-Expand (RFC 5869, 2.3) to 32 bytes is the first block alone.
@@ -111,10 +113,10 @@ class Cbc:
     __slots__ = ("_algorithm",)
 
     def __init__(self, secret: bytes) -> None:
-        self._algorithm = AES(_checked(secret))
+        self._algorithm = AES(_checked_aes_key(secret))
 
     def encrypt(self, plaintext: bytes, _key: bytes) -> bytes:
-        """A fresh random IV each time."""
+        """Pad the plaintext, and encrypt it with a new random IV."""
         iv = os.urandom(_BLOCK)
         padding = _BLOCK - len(plaintext) % _BLOCK
         encryptor = BlockCipher(self._algorithm, CBC(iv)).encryptor()
@@ -122,7 +124,7 @@ class Cbc:
         return b"".join((iv, encryptor.update(padded), encryptor.finalize()))
 
     def decrypt(self, body: bytes, _key: bytes) -> bytes:
-        """Raises DecryptionFailed for a wrong length or padding; other damage passes unnoticed."""
+        """Decrypt. Raises DecryptionFailed for a wrong length or padding. Other damage goes unnoticed."""
         if len(body) < _BLOCK:
             raise DecryptionFailed("the value is too short")
         if len(body) % _BLOCK:
@@ -130,7 +132,7 @@ class Cbc:
         decryptor = BlockCipher(self._algorithm, CBC(body[:_BLOCK])).decryptor()
         padded = decryptor.update(memoryview(body)[_BLOCK:]) + decryptor.finalize()
         padding = padded[-1] if padded else 0
-        # Go takes a padding of up to the whole value where PKCS#7 ends at a block.
+        # PKCS#7 allows one block of padding at most. kube-apiserver accepts up to the whole value.
         if not 0 < padding <= len(padded):
             raise DecryptionFailed("the value is empty or not padded")
         if not padded.endswith(bytes((padding,)) * padding):
@@ -147,11 +149,11 @@ class Box:
         self._box = SecretBox(secret)
 
     def encrypt(self, plaintext: bytes, _key: bytes) -> bytes:
-        """A fresh random nonce each time."""
+        """Encrypt with a new random nonce."""
         return bytes(self._box.encrypt(plaintext, os.urandom(_BOX_NONCE)))
 
     def decrypt(self, body: bytes, _key: bytes) -> bytes:
-        """Raises DecryptionFailed: damaged, or another key."""
+        """Decrypt. Raises DecryptionFailed for damage or a wrong secret."""
         if len(body) < _BOX_OVERHEAD:
             raise DecryptionFailed("the value is too short")
         try:
@@ -160,18 +162,19 @@ class Box:
             raise DecryptionFailed("the value's authentication failed") from None
 
 
-def _checked(secret: bytes) -> bytes:
-    # A data key comes from outside: that it is none is told as whatever else is wrong with a value.
+def _checked_aes_key(secret: bytes) -> bytes:
+    # A KMS plugin may return a data key of any length, so a wrong length is a failure to decrypt.
     if len(secret) not in _AES_KEY_SIZES:
         raise DecryptionFailed(f"AES has no keys of {len(secret)} bytes")
     return secret
 
 
-def _open(aead: AESGCM, body: bytes, start: int, key: bytes) -> bytes:
+def _decrypt_gcm(aead: AESGCM, body: bytes, start: int, key: bytes) -> bytes:
+    """Decrypt the nonce, ciphertext and tag that begin at offset `start` of the body."""
     if len(body) < start + _GCM_NONCE:
         raise DecryptionFailed("the value is too short")
-    sealed = start + _GCM_NONCE
+    ciphertext_start = start + _GCM_NONCE
     try:
-        return aead.decrypt(body[start:sealed], memoryview(body)[sealed:], key)
+        return aead.decrypt(body[start:ciphertext_start], memoryview(body)[ciphertext_start:], key)
     except InvalidTag:
         raise DecryptionFailed("the value's authentication failed") from None

@@ -1,8 +1,8 @@
-"""The file that `kube-apiserver --encryption-provider-config` reads, by the same rules.
+"""Reads and validates the file of `kube-apiserver --encryption-provider-config`, by the same rules.
 
-Either a whole `EncryptionConfiguration` or every fault of the file at once, each with its path and
-line. Key bytes live in `EncryptionKey.secret` and in no message, repr or traceback. No cryptography is
-loaded to validate a file.
+The result is either a whole `EncryptionConfiguration`, or every fault of the file with its path and line. Key
+bytes are only in `EncryptionKey.secret`, never in a message, repr or traceback. Validation loads no
+cryptography library.
 
 Rules: apiserver's `encryptionconfig` and `apis/apiserver/validation`, as of Kubernetes 1.37.
 """
@@ -32,7 +32,7 @@ _KINDS = {
 NEVER_ENCRYPTED = frozenset(resource.lower() for _, resource in INTERNAL)
 _WITHOUT_API = NEVER_ENCRYPTED - {"apiserverpeeripinfo"}
 _CONTROL = re.compile(r"[\x00-\x1f\x7f]")
-_HALF_ESCAPE = re.compile(r"%(?![0-9A-Fa-f]{2})")
+_BAD_PERCENT_ESCAPE = re.compile(r"%(?![0-9A-Fa-f]{2})")
 _DEFAULT_TIMEOUT = 3.0
 _DEFAULT_CACHE_SIZE = 1000
 
@@ -63,14 +63,14 @@ class EncryptionKey:
 
 @dataclass(frozen=True, slots=True)
 class IdentityProvider:
-    """Values as they are."""
+    """The `identity` provider, which stores values unencrypted."""
 
     kind = Kind.IDENTITY
 
 
 @dataclass(frozen=True, slots=True)
 class Keyed:
-    """aesgcm, aescbc or secretbox: the first key writes, all of them read."""
+    """An aesgcm, aescbc or secretbox provider. Its first key encrypts, and each of its keys decrypts."""
 
     kind: Kind
     keys: tuple[EncryptionKey, ...]
@@ -78,9 +78,9 @@ class Keyed:
 
 @dataclass(frozen=True, slots=True)
 class Kms:
-    """A plugin behind a unix socket. `socket` begins with `@` where it is an abstract one.
+    """A `kms` provider: a plugin on a unix socket. An abstract socket's name begins with `@`.
 
-    `timeout` is seconds for one call. Version 1 is only read; `cache_size` counts its data keys.
+    `timeout` is the seconds for one call. Version 1 can only decrypt, and caches `cache_size` data keys.
     """
 
     version: int
@@ -97,7 +97,7 @@ Provider = IdentityProvider | Keyed | Kms
 
 @dataclass(frozen=True, slots=True)
 class EncryptionEntry:
-    """Some resources and their providers: the first one writes, all of them read."""
+    """One item of the file's `resources`. Its first provider encrypts, and each provider decrypts."""
 
     selectors: tuple[Selector, ...]
     providers: tuple[Provider, ...]
@@ -111,10 +111,10 @@ Entry = EncryptionEntry
 
 @dataclass(frozen=True, slots=True)
 class EncryptionConfiguration:
-    """A file without faults.
+    """The content of a valid configuration file.
 
-    `hash` is kube-apiserver's own (`sha256:` and the digest of the file's bytes); `warnings` is
-    what the file may say but should not, for the log and for `storage validate`.
+    `hash` is the same as kube-apiserver's: `sha256:` and the digest of the file's bytes. `warnings` lists
+    settings that are valid but unwise, for the log and for `storage validate`.
     """
 
     entries: tuple[EncryptionEntry, ...]
@@ -123,7 +123,7 @@ class EncryptionConfiguration:
 
     @classmethod
     def load(cls, data: bytes) -> EncryptionConfiguration:
-        """The file's meaning. Raises InvalidInput, which tells every fault with path and line."""
+        """Parse the file's bytes. Raises InvalidInput, which lists every fault with its path and line."""
         if isinstance(data, str):
             raise TypeError(
                 "EncryptionConfiguration.load takes bytes, not str. "
@@ -131,18 +131,18 @@ class EncryptionConfiguration:
             )
         reader = _ConfigurationReader()
         entries = reader.read(data)
-        found = reader.found.all()
-        if not found:
+        faults = reader.faults.all()
+        if not faults:
             digest = f"sha256:{hashlib.sha256(data).hexdigest()}"
             return cls(entries, digest, reader.warnings.all())
-        if len(found) == 1 and found[0].line:
-            raise InvalidInput(found[0].field, f"{found[0].fault} (line {found[0].line})")
-        told = "".join(f"\n  {problem}" for problem in found)
-        raise InvalidInput("", f"the encryption configuration has faults:{told}")
+        if len(faults) == 1 and faults[0].line:
+            raise InvalidInput(faults[0].field, f"{faults[0].fault} (line {faults[0].line})")
+        listing = "".join(f"\n  {problem}" for problem in faults)
+        raise InvalidInput("", f"the encryption configuration has faults:{listing}")
 
     @classmethod
     def read(cls, path: Path | str) -> EncryptionConfiguration:
-        """As `load`. Raises InvalidInput also where the file cannot be read."""
+        """Read and parse the file at `path`. Raises InvalidInput if it is invalid or cannot be read."""
         path = Path(path)
         data = read_whole(path, field=str(path), most=MAX_BYTES)
         with naming(path):
@@ -150,17 +150,21 @@ class EncryptionConfiguration:
 
 
 def problems(data: bytes) -> tuple[Problem, ...]:
-    """Every fault of the file, in its order; nothing for a good one. Never raises."""
+    """Return every fault of the file, ordered by line. Never raises."""
     reader = _ConfigurationReader()
     reader.read(data)
-    return reader.found.all()
+    return reader.faults.all()
 
 
 class _ConfigurationReader:
-    """One pass over one file, collecting faults, and what the entries above have claimed."""
+    """Reads one file, and collects its faults and warnings.
+
+    It remembers the wildcards and the KMS v2 names of earlier entries, because later entries must not conflict
+    with them.
+    """
 
     def __init__(self) -> None:
-        self.found = Problems()
+        self.faults = Problems()
         self.warnings = Problems()
         self._wildcards: dict[Selector, Field] = {}
         self._kms_names: dict[str, Field] = {}
@@ -168,116 +172,118 @@ class _ConfigurationReader:
     def read(self, data: bytes) -> tuple[EncryptionEntry, ...]:
         root = parse(data)
         if isinstance(root, Problem):
-            self.found.note(root)
+            self.faults.note(root)
             return ()
-        fields = root.mapping(("apiVersion", "kind", "resources"), self.found)
-        declared = fields["apiVersion"].text(self.found), fields["kind"].text(self.found)
+        fields = root.mapping(("apiVersion", "kind", "resources"), self.faults)
+        declared = fields["apiVersion"].text(self.faults), fields["kind"].text(self.faults)
         if declared not in _KINDS:
             at = fields["kind" if declared[0] in dict(_KINDS) else "apiVersion"]
-            self.found.add(at, "must be EncryptionConfiguration of apiserver.config.k8s.io/v1")
-        items = fields["resources"].items(self.found)
+            self.faults.add(at, "must be EncryptionConfiguration of apiserver.config.k8s.io/v1")
+        items = fields["resources"].items(self.faults)
         if not items:
-            self.found.add(fields["resources"], "at least one entry is required")
+            self.faults.add(fields["resources"], "at least one entry is required")
         return tuple(map(self._entry, items))
 
     def _entry(self, at: Field) -> EncryptionEntry:
-        fields = at.mapping(("resources", "providers"), self.found)
+        fields = at.mapping(("resources", "providers"), self.faults)
         for given in fields.values():
-            if not given.items(self.found):
-                self.found.add(given, "at least one is required")
-        chosen = self._selectors(fields["resources"])
+            if not given.items(self.faults):
+                self.faults.add(given, "at least one is required")
+        selectors = self._selectors(fields["resources"])
+        # The loop above has already recorded a wrong type, so this call discards its faults.
         items = fields["providers"].items(Problems())
         providers = tuple(map(self._provider, items))
-        if providers and (warning := _warning(providers[0])):
+        if providers and (warning := _writer_warning(providers[0])):
             self.warnings.add(items[0], warning)
-        return EncryptionEntry(chosen, providers)
+        return EncryptionEntry(selectors, providers)
 
     def _selectors(self, listed: Field) -> tuple[Selector, ...]:
-        chosen: list[Selector] = []
+        """Parse an entry's resource names. Record a fault for duplicates, and for those a wildcard masks."""
+        selectors: list[Selector] = []
         wildcards: dict[Selector, Field] = {}
         for at in listed.items(Problems()):
-            text = at.text(self.found)
+            text = at.text(self.faults)
             resource, _, group = text.partition(".")
-            chosen.append((group, resource))
+            selectors.append((group, resource))
             fault = _selector_fault(text)
             for wider in ((group, "*"), ("*", "*")):
                 if not fault and (mask := self._wildcards.get(wider)):
                     fault = f"is masked by {mask.path} (line {mask.line})"
             if fault:
-                self.found.add(at, fault)
+                self.faults.add(at, fault)
             elif resource == "*":
                 wildcards[group, resource] = at
         self._wildcards.update(wildcards)
-        groups = [group for group, _ in chosen]
-        if len(set(chosen)) < len(chosen):
-            self.found.add(listed, "the same resource is given twice")
-        if len(chosen) > 1 and any(
+        groups = [group for group, _ in selectors]
+        if len(set(selectors)) < len(selectors):
+            self.faults.add(listed, "the same resource is given twice")
+        if len(selectors) > 1 and any(
             resource == "*" and (group == "*" or groups.count(group) > 1)
-            for group, resource in set(chosen)
+            for group, resource in set(selectors)
         ):
             fault = "a wildcard covers another resource of the same list, and would mask it"
-            self.found.add(listed, fault)
-        return tuple(chosen)
+            self.faults.add(listed, fault)
+        return tuple(selectors)
 
     def _provider(self, at: Field) -> Provider:
-        # A provider with a fault becomes identity here: the file is refused.
-        fields = at.mapping(tuple(Kind), self.found)
+        # An invalid provider is returned as identity. That is never used, because the file is refused.
+        fields = at.mapping(tuple(Kind), self.faults)
         given = [kind for kind in Kind if not fields[kind].absent]
         if len(given) != 1:
             many = "has more than one provider: one list element each"
-            self.found.add(at, f"{many if given else 'has no provider'} ({', '.join(Kind)})")
+            self.faults.add(at, f"{many if given else 'has no provider'} ({', '.join(Kind)})")
             return IdentityProvider()
         kind = given[0]
         if kind is Kind.KMS:
             return self._kms(fields[kind])
         if kind is Kind.IDENTITY:
-            fields[kind].mapping((), self.found)
+            fields[kind].mapping((), self.faults)
             return IdentityProvider()
-        keys = fields[kind].mapping(("keys",), self.found)["keys"]
-        items = keys.items(self.found)
+        keys = fields[kind].mapping(("keys",), self.faults)["keys"]
+        items = keys.items(self.faults)
         if not items:
-            self.found.add(keys, "at least one key is required")
+            self.faults.add(keys, "at least one key is required")
         return Keyed(kind, tuple(self._key(item, KEY_SIZES[kind]) for item in items))
 
     def _key(self, at: Field, sizes: tuple[int, ...]) -> EncryptionKey:
-        fields = at.mapping(("name", "secret"), self.found)
-        name = fields["name"].text(self.found, missing="a key must have a name")
-        encoded = fields["secret"].text(self.found, missing="a key must have a secret")
+        fields = at.mapping(("name", "secret"), self.faults)
+        name = fields["name"].text(self.faults, missing="a key must have a name")
+        encoded = fields["secret"].text(self.faults, missing="a key must have a secret")
         if not encoded:
             return EncryptionKey(name, b"")
-        secret = _base64(encoded)
+        secret = _decode_base64(encoded)
         if secret is None:
-            self.found.add(fields["secret"], "must be base64, with its padding")
+            self.faults.add(fields["secret"], "must be base64, with its padding")
         elif len(secret) not in sizes:
             fault = f"must be {' or '.join(map(str, sizes))} bytes long, not {len(secret)}"
-            self.found.add(fields["secret"], fault)
+            self.faults.add(fields["secret"], fault)
         return EncryptionKey(name, secret or b"")
 
     def _kms(self, at: Field) -> Kms:
         names = ("apiVersion", "name", "endpoint", "timeout", "cachesize")
-        fields = at.mapping(names, self.found)
-        version = {"": 1, "v1": 1, "v2": 2}.get(fields["apiVersion"].text(self.found), 0)
+        fields = at.mapping(names, self.faults)
+        version = {"": 1, "v1": 1, "v2": 2}.get(fields["apiVersion"].text(self.faults), 0)
         if not version:
-            self.found.add(fields["apiVersion"], "must be v1 or v2")
-        name = fields["name"].text(self.found, missing="a provider must have a name")
+            self.faults.add(fields["apiVersion"], "must be v1 or v2")
+        name = fields["name"].text(self.faults, missing="a provider must have a name")
         if name and version != 1:
             if ":" in name:
-                self.found.add(fields["name"], "must not contain a colon")
+                self.faults.add(fields["name"], "must not contain a colon")
             if name in self._kms_names:
-                self.found.add(fields["name"], f"is also the name of {self._kms_names[name].path}")
+                self.faults.add(fields["name"], f"is also the name of {self._kms_names[name].path}")
             self._kms_names.setdefault(name, at)
-        size = fields["cachesize"].integer(self.found)
+        size = fields["cachesize"].integer(self.faults)
         if size is not None and version == 2:
-            self.found.add(fields["cachesize"], "is not supported in v2")
+            self.faults.add(fields["cachesize"], "is not supported in v2")
         elif size == 0:
-            self.found.add(fields["cachesize"], "must be positive, or negative to keep nothing")
-        socket = _socket(fields["endpoint"], self.found, self.warnings)
-        timeout = _timeout(fields["timeout"], self.found)
+            self.faults.add(fields["cachesize"], "must be positive, or negative to keep nothing")
+        socket = _read_socket(fields["endpoint"], self.faults, self.warnings)
+        timeout = _read_timeout(fields["timeout"], self.faults)
         return Kms(version, name, socket, timeout, size or _DEFAULT_CACHE_SIZE)
 
 
 def _selector_fault(text: str) -> str:
-    """What is wrong with one selector, "" for nothing. The first fault counts, as upstream."""
+    """Return the first fault of a resource name, as kube-apiserver does, or "" if it has none."""
     resource, _, group = text.partition(".")
     if text != text.lower():
         return "must not contain capital letters"
@@ -294,8 +300,9 @@ def _selector_fault(text: str) -> str:
     return ""
 
 
-def _base64(text: str) -> bytes | None:
-    # Go ignores line breaks inside, and takes neither too much padding nor what follows it.
+def _decode_base64(text: str) -> bytes | None:
+    """Decode base64 as strictly as Go does. Return None for invalid text."""
+    # Go ignores line breaks inside, and accepts neither extra padding nor text after the padding.
     text = text.replace("\n", "").replace("\r", "")
     digits = text.rstrip("=")
     if len(text) - len(digits) != -len(digits) % 4:
@@ -306,30 +313,31 @@ def _base64(text: str) -> bytes | None:
         return None
 
 
-def _timeout(at: Field, found: Problems) -> float:
+def _read_timeout(at: Field, faults: Problems) -> float:
     if at.absent:
         return _DEFAULT_TIMEOUT
-    text = at.text(found)
+    text = at.text(faults)
     try:
         seconds = parse_duration(text)
     except InvalidInput:
         seconds = None
     if seconds is None:
-        found.add(at, "must be a duration such as 3s")
+        faults.add(at, "must be a duration such as 3s")
     elif seconds <= 0:
-        found.add(at, "must be positive")
+        faults.add(at, "must be positive")
     return seconds or _DEFAULT_TIMEOUT
 
 
-def _socket(at: Field, found: Problems, warnings: Problems) -> str:
-    text = at.text(found, missing="a provider must have an endpoint")
+def _read_socket(at: Field, faults: Problems, warnings: Problems) -> str:
+    """Return the socket's path from a `unix://` URL, or `@name` for an abstract socket."""
+    text = at.text(faults, missing="a provider must have an endpoint")
     try:
         url = urlsplit(text)
     except ValueError:
         url = urlsplit("")
     path = unquote(url.path)
-    # Go takes nothing of this for a URL, where Python leaves it out or as it is.
-    broken = _CONTROL.search(text) or _HALF_ESCAPE.search(url.path)
+    # Go refuses a URL with these characters. Python's parser drops them or lets them pass.
+    broken = _CONTROL.search(text) or _BAD_PERCENT_ESCAPE.search(url.path)
     if text and (
         url.scheme != "unix"
         or path in ("/", "/@")
@@ -337,13 +345,14 @@ def _socket(at: Field, found: Problems, warnings: Problems) -> str:
         or "\0" in path
         or broken
     ):
-        found.add(at, "must be a unix socket (unix:///…)")
+        faults.add(at, "must be a unix socket (unix:///…)")
     elif url.netloc:
         warnings.add(at, "names a host, which is left out of the path: write unix:/// and the path")
     return path[1:] if path.startswith("/@") else path
 
 
-def _warning(writer: Provider) -> str:
+def _writer_warning(writer: Provider) -> str:
+    """Return a warning about the provider that encrypts new values, or "" if it needs none."""
     if isinstance(writer, Keyed) and writer.kind is Kind.AESGCM:
         return "aesgcm writes: its key must be rotated every 200,000 writes"
     if isinstance(writer, Keyed) and writer.kind is Kind.AESCBC:

@@ -1,8 +1,11 @@
-"""A KMS plugin behind its unix socket: the calls, and the message that is stored.
+"""Calls a KMS plugin over its unix socket, and encodes the protobuf message that KMS v2 stores.
 
-The one module of this package that knows gRPC and protobuf, imported only when a configuration
-names a plugin. It must not know what the bytes are for, and lets none of them into a message: of a
-plugin's own error text only printable characters come through, and none where a plaintext was sent.
+A plugin *wraps* (encrypts) and unwraps the data keys with which values are encrypted. `kms_v1` and `kms_v2` are
+the callers. This is the package's only module that uses gRPC and the protobuf library, and it is imported only
+if a configuration names a plugin.
+
+No key or value gets into an error. Of a plugin's own error text only printable characters are passed on, and
+none if the request contained a plaintext.
 
 Source: k8s.io/kms, KeyManagementService of v2 and v1beta1.
 """
@@ -31,13 +34,13 @@ SOURCE_SEED: int = _pb.HKDF_SHA256_XNONCE_AES_GCM_SEED
 _V1 = "v1beta1"
 _OPTIONS = (
     ("grpc.enable_http_proxy", 0),
-    # A plugin that was restarted is found again at once: within the timeout of a call.
+    # Reconnect to a restarted plugin quickly, within the timeout of one call.
     ("grpc.initial_reconnect_backoff_ms", 100),
     ("grpc.max_reconnect_backoff_ms", 500),
     ("grpc.use_local_subchannel_pool", 1),
 )
-# The call did not reach a decision; any other code is the plugin's own answer.
-_UNDECIDED = frozenset(
+# With these codes the plugin has not decided on the request. Any other code is its refusal.
+_TRANSIENT_CODES = frozenset(
     {
         grpc.StatusCode.ABORTED,
         grpc.StatusCode.CANCELLED,
@@ -47,8 +50,8 @@ _UNDECIDED = frozenset(
         grpc.StatusCode.UNIMPLEMENTED,
     }
 )
-# What may mean that no plugin was there: gRPC itself answers UNKNOWN for a path that no socket can have.
-_NO_ANSWER = frozenset({grpc.StatusCode.DEADLINE_EXCEEDED, grpc.StatusCode.UNKNOWN})
+# These codes may mean that no plugin listens. gRPC itself answers UNKNOWN for an invalid socket path.
+_MAYBE_NO_LISTENER_CODES = frozenset({grpc.StatusCode.DEADLINE_EXCEEDED, grpc.StatusCode.UNKNOWN})
 _MAX_DETAILS = 200
 
 
@@ -63,7 +66,7 @@ class PluginStatus:
 
 @dataclass(frozen=True, slots=True)
 class Wrapped:
-    """A data key or seed as the plugin encrypted it, with what it wants back for decrypting."""
+    """A data key or seed that the plugin has encrypted, with the fields that its Decrypt call needs."""
 
     ciphertext: bytes = field(repr=False)
     key_id: str
@@ -72,7 +75,10 @@ class Wrapped:
 
 @dataclass(frozen=True, slots=True)
 class EncryptedObject:
-    """What follows the prefix of a value that kms v2 wrote."""
+    """The body of a KMS v2 value, after its prefix: the encrypted data and the wrapped key.
+
+    `source_type` says whether a data key (SOURCE_KEY) or a seed for data keys (SOURCE_SEED) is wrapped.
+    """
 
     data: bytes = field(repr=False)
     wrapped: Wrapped
@@ -80,7 +86,7 @@ class EncryptedObject:
 
 
 def parse_object(body: bytes) -> EncryptedObject:
-    """Read as proto3 reads: unknown fields are skipped. Raises DecryptionFailed."""
+    """Parse the body of a KMS v2 value. Unknown fields are skipped. Raises DecryptionFailed."""
     message = _pb.EncryptedObject()
     try:
         message.ParseFromString(body)
@@ -91,7 +97,7 @@ def parse_object(body: bytes) -> EncryptedObject:
 
 
 def dump_object(value: EncryptedObject) -> bytes:
-    """The bytes to store."""
+    """Serialize the body of a KMS v2 value."""
     message = _pb.EncryptedObject(
         encrypted_data=value.data,
         key_id=value.wrapped.key_id,
@@ -103,7 +109,7 @@ def dump_object(value: EncryptedObject) -> bytes:
 
 
 class Plugin:
-    """One socket. Every call may block for the provider's timeout; all are thread-safe.
+    """The gRPC client of one KMS plugin. Each call is thread-safe, and blocks up to the provider's timeout.
 
     Nothing is dialled before the first call. `before_call` gets the name of each method, and may block.
     """
@@ -114,22 +120,23 @@ class Plugin:
         self.name = provider.name
         self._timeout = provider.timeout
         self._socket = provider.socket
-        self._channel = grpc.insecure_channel(_target(provider.socket), options=_OPTIONS)
+        self._channel = grpc.insecure_channel(_grpc_target(provider.socket), options=_OPTIONS)
 
     def close(self) -> None:
-        """Hang up; no call may follow."""
+        """Close the connection. No call may follow."""
         self._channel.close()
 
     def useless(self, error: DecryptionFailed) -> KmsRefused:
-        """What a data key is that no cipher can use: the plugin's doing or the value's, who knows.
+        """Return the error for an unwrapped data key that no cipher accepts.
 
-        So nothing is called damaged: what is damaged may be deleted.
+        Either the plugin or the value may be at fault. So the error is KmsRefused and not DecryptionFailed: a
+        value that is reported as damaged might be deleted.
         """
         text = f"the KMS plugin {self.name!a} opens a data key that is none: {error}"
         return KmsRefused(text, provider="kms", key_name=self.name)
 
     def status(self) -> PluginStatus:
-        """Version, health and the id of the key that Encrypt uses now. Raises KmsUnavailable."""
+        """Return the plugin's version, health and current key ID. Raises KmsUnavailable."""
         answer = self._call("Status", _pb.StatusRequest(), _pb.StatusResponse.FromString)
         return PluginStatus(answer.version, answer.healthz, answer.key_id)
 
@@ -147,7 +154,7 @@ class Plugin:
             key_id=wrapped.key_id,
             annotations=wrapped.annotations,
         )
-        answer = self._call("Decrypt", request, _pb.DecryptResponse.FromString, opens=True)
+        answer = self._call("Decrypt", request, _pb.DecryptResponse.FromString, unwraps=True)
         return bytes(answer.plaintext)
 
     def check_v1(self) -> None:
@@ -159,13 +166,21 @@ class Plugin:
     def decrypt_v1(self, wrapped: bytes) -> bytes:
         """Unwrap a data key of KMS v1. Raises KmsRefused, KmsUnavailable."""
         request = _pb.V1DecryptRequest(version=_V1, cipher=wrapped)
-        answer = self._call("Decrypt", request, _pb.V1DecryptResponse.FromString, opens=True)
+        answer = self._call("Decrypt", request, _pb.V1DecryptResponse.FromString, unwraps=True)
         return bytes(answer.plain)
 
     def _call(
-        self, method: str, request: Message, answer: Callable[[bytes], Any], *, opens: bool = False
+        self,
+        method: str,
+        request: Message,
+        answer: Callable[[bytes], Any],
+        *,
+        unwraps: bool = False,
     ) -> Any:
-        """One RPC. What `opens` a data key may be refused; any other error means unavailable."""
+        """Make one RPC, and parse its response with `answer`.
+
+        Raises KmsRefused only if the call `unwraps` a data key. Any other failure raises KmsUnavailable.
+        """
         if self._before_call is not None:
             self._before_call(method)
         rpc = self._channel.unary_unary(
@@ -175,39 +190,40 @@ class Plugin:
         )
         failure: EncryptionError
         try:
-            # As kube-apiserver does: a plugin that is just being restarted fails no call.
+            # Wait for the connection, as kube-apiserver does, so that a plugin's restart fails no call.
             reply = rpc(request, timeout=self._timeout, wait_for_ready=True)
             if reply is not None:
                 return reply
-            # A good end and no message, which is no answer.
+            # The call ended with status OK, but without a response message.
             failure = KmsUnavailable(f"the KMS plugin {self.name!a} answers {method} with nothing")
         except grpc.RpcError as error:
-            failure = self._failure(error, method, opens=opens)
+            failure = self._failure(error, method, unwraps=unwraps)
         raise failure
 
-    def _failure(self, error: grpc.RpcError, method: str, *, opens: bool) -> EncryptionError:
+    def _failure(self, error: grpc.RpcError, method: str, *, unwraps: bool) -> EncryptionError:
         code = error.code()
         text = f"the KMS plugin {self.name!a} answers {method} with {code.name}"
-        if code in _NO_ANSWER and (why := _unreachable(self._socket)):
+        if code in _MAYBE_NO_LISTENER_CODES and (why := _why_unreachable(self._socket)):
             return KmsUnavailable(f"the KMS plugin {self.name!a} cannot be reached: {why}")
+        # An Encrypt request contains a plaintext seed, which the plugin's error text could repeat.
         if method != "Encrypt":
             details = "".join(c if c.isprintable() else " " for c in error.details() or "")
             text += f": {details[:_MAX_DETAILS]}" if details else ""
-        if opens and code not in _UNDECIDED:
+        if unwraps and code not in _TRANSIENT_CODES:
             return KmsRefused(text, provider="kms", key_name=self.name)
         return KmsUnavailable(text)
 
 
-def _target(path: str) -> str:
+def _grpc_target(path: str) -> str:
     if path.startswith("@"):
         return f"unix-abstract:{quote(path[1:])}"
     return f"unix:{quote(path)}"
 
 
-def _unreachable(path: str) -> str:
-    """Why no plugin can be reached at a socket, "" where one can: gRPC does not say."""
+def _why_unreachable(path: str) -> str:
+    """Connect to the socket, and return why that fails, or "" if it works. gRPC gives no reason."""
     with socket.socket(socket.AF_UNIX) as probe:
-        # A listener that is too busy to accept is one.
+        # Do not wait for a plugin that is too busy to accept: it still counts as reachable.
         probe.setblocking(False)
         try:
             probe.connect(f"\0{path[1:]}" if path.startswith("@") else path)

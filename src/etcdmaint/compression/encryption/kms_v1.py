@@ -20,7 +20,7 @@ class KmsV1:
 
     def __init__(self, plugin: Plugin, cache_size: int) -> None:
         self._plugin = plugin
-        self._data_key = lru_cache(cache_size)(self._open)
+        self._data_key = lru_cache(cache_size)(self._unwrap_data_key)
         self._version_checked = False
 
     def encrypt(self, _plaintext: bytes, _key: bytes) -> bytes:
@@ -36,6 +36,7 @@ class KmsV1:
 
         Raises DecryptionFailed, KmsRefused, KmsUnavailable.
         """
+        # The body is a two-byte length, the wrapped data key of that length, and the encrypted data.
         end = 2 + int.from_bytes(body[:2], "big")
         if len(body) < end:
             raise DecryptionFailed("the value's data key is cut off")
@@ -48,7 +49,7 @@ class KmsV1:
             except DecryptionFailed as second:
                 raise DecryptionFailed(f"as AES-GCM {first}; as CBC {second}") from None
 
-    def _open(self, wrapped: bytes) -> tuple[Gcm, Cbc]:
+    def _unwrap_data_key(self, wrapped: bytes) -> tuple[Gcm, Cbc]:
         if not self._version_checked:
             self._plugin.check_v1()
             self._version_checked = True

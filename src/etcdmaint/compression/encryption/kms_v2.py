@@ -1,13 +1,17 @@
-"""kms v2: values under keys that are derived from a seed, and the seed under a plugin's key.
+"""Encrypts and decrypts the values of a KMS v2 provider, for `chain`.
 
-Reads what kube-apiserver wrote since kms v2 exists, and writes what it has written since 1.29. A
-data key of the older form is only ever read with: its nonces count up within one process, and a
-second writer would repeat them (A23). The plugin's status is asked for every minute, by the caller who
-needs it then; a new key id there makes a new seed, and everything else
-stale. This module must not know what the prefix of a value is.
+A *seed* is a random secret from which each value's data key is derived. The plugin wraps (encrypts) the seed,
+and each value stores that wrapped seed. Unwrapped seeds are cached, so few values need a call to the plugin.
 
-Source: apiserver's `storage/value/encrypt/envelope/kmsv2` and `encryptionconfig`. Unlike there, no
-seed is made before the first write: reading needs no Encrypt.
+This reads all that kube-apiserver has written with KMS v2, and writes the form that it has used since 1.29. The
+older form wraps a data key directly. Such a key is never used to encrypt: its nonces count up within one
+process, so a second writer would repeat them (A23).
+
+Once the plugin's status is a minute old, the next caller asks for it again. A new key ID leads to a new seed,
+and makes values with other key IDs stale. This module must not know the prefix of a value.
+
+Source: apiserver's `storage/value/encrypt/envelope/kmsv2` and `encryptionconfig`. Unlike there, no seed is made
+before the first write, so reading needs no Encrypt call.
 """
 
 from __future__ import annotations
@@ -38,13 +42,13 @@ from etcdmaint.errors import DecryptionFailed, EncryptionError, KmsRefused, KmsU
 
 POLL_SECONDS = 60.0
 RETRY_SECONDS = 10.0
-# A seed may be written with for so long after the status last named its key.
+# A seed may encrypt for this long after the plugin's status last named its key.
 SEED_SECONDS = 180.0
-# As long as kube-apiserver keeps opened data keys, and how many.
+# How long unwrapped keys are cached, and how many. These are kube-apiserver's limits.
 KEPT_SECONDS = 24 * 3600.0
 MOST_KEPT = 1000
-# A refusal is remembered too: a scan that meets ten thousand values of a key that is gone must not ask ten
-# thousand times. But not for long: plugins tell an outage behind them as they tell a key that is gone.
+# A refusal is cached too, so that a scan of 10,000 values with a deleted key does not make 10,000 calls.
+# But only briefly, because plugins report an outage of their backend in the same way as a deleted key.
 REFUSED_SECONDS = 10.0
 
 _MAX_KEY_ID = 1024
@@ -62,110 +66,123 @@ _Answer = TypeVar("_Answer")
 
 @dataclass(frozen=True, slots=True, repr=False)
 class _Seed:
+    """The seed that encrypts new values: its wrapped form, and the cipher that uses it."""
+
     wrapped: Wrapped
     cipher: ExtendedGcm
 
 
 class _SingleFlight:
-    """Lets one thread at a time ask the plugin; those that wait for it share its failure to answer.
+    """Lets one thread at a time call the plugin. If that is unavailable, the waiting threads fail too.
 
-    Otherwise a plugin that hangs would cost each thread the timeouts of all before it.
+    Otherwise, with a plugin that hangs, each thread would wait for the timeouts of all threads before it.
     """
 
     def __init__(self) -> None:
         self.lock = threading.Lock()
-        self._asked = 0
-        self._fault = ""
+        self._finished_calls = 0
+        self._last_failure = ""
 
-    def ask(self, known: Callable[[], _Answer | None], ask: Callable[[], _Answer]) -> _Answer:
-        """What is known, or else what `ask` returns. Raises what it raises."""
-        asked = self._asked
+    def ask(self, cached: Callable[[], _Answer | None], call: Callable[[], _Answer]) -> _Answer:
+        """Take the lock, and return the result of `cached`, or of `call` if that is None.
+
+        Raises the errors of `call`, and KmsUnavailable if another thread's call failed so during the wait.
+        """
+        calls_before_wait = self._finished_calls
         with self.lock:
-            if (found := known()) is not None:
-                return found
-            if self._asked != asked and self._fault:
-                raise KmsUnavailable(self._fault)
-            self._fault = "the KMS plugin was not asked to the end"
+            if (cached_answer := cached()) is not None:
+                return cached_answer
+            if self._finished_calls != calls_before_wait and self._last_failure:
+                raise KmsUnavailable(self._last_failure)
+            # This text remains only if the call ends with an unexpected exception.
+            self._last_failure = "the KMS plugin was not asked to the end"
             try:
-                answer = ask()
+                answer = call()
             except EncryptionError as error:
-                self._fault = str(error) if isinstance(error, KmsUnavailable) else ""
+                self._last_failure = str(error) if isinstance(error, KmsUnavailable) else ""
                 raise
             finally:
-                self._asked += 1
-            self._fault = ""
+                self._finished_calls += 1
+            self._last_failure = ""
             return answer
 
 
 class KmsV2:
-    """One provider of kms v2; thread-safe. Calls may block for as long as its plugin may take."""
+    """One KMS v2 provider. It is thread-safe, and its methods may block on calls to the plugin."""
 
     def __init__(self, plugin: Plugin, clock: Clock) -> None:
         self.plugin = plugin
         self._clock = clock
         self._plugin_calls = _SingleFlight()
-        # Until when, and the bound method alone: what is kept can decrypt and nothing else.
+        # By `_cache_key`: the expiry time, and the refusal or the cipher's `decrypt` method. The cipher
+        # itself is left out, so that a cached key cannot encrypt.
         self._keys: dict[bytes, tuple[float, Decrypt | KmsRefused]] = {}
-        self._due = 0.0
+        self._status_due_at = 0.0
         self._key_id = ""
         self._seed: _Seed | None = None
         self._seed_until = 0.0
         self._unhealthy = ""
 
     def encrypt(self, plaintext: bytes, key: bytes) -> bytes:
-        """The body of a stored value. Raises KmsUnavailable."""
-        seed = self._writer()
+        """Return the body of the value to store at the etcd key `key`. Raises KmsUnavailable."""
+        seed = self._seed_for_writing()
         data = seed.cipher.encrypt(plaintext, key)
         return dump_object(EncryptedObject(data, seed.wrapped, SOURCE_SEED))
 
     def decrypt(self, body: bytes, key: bytes) -> tuple[bytes, bool, str]:
-        """The plaintext, whether it is stale, and the id of the plugin's key that it is under.
+        """Return the plaintext, whether the value is stale, and the ID of the plugin's key that it names.
 
         Raises DecryptionFailed, KmsRefused, KmsUnavailable.
         """
         stored = parse_object(body)
         if not stored.data:
             raise DecryptionFailed("the value holds no data")
-        plaintext = self._data_key(stored)(stored.data, key)
+        plaintext = self._decryptor_for(stored)(stored.data, key)
         key_id = stored.wrapped.key_id
-        return plaintext, key_id != self._current() or stored.source_type != SOURCE_SEED, key_id
+        return (
+            plaintext,
+            key_id != self._current_key_id() or stored.source_type != SOURCE_SEED,
+            key_id,
+        )
 
     def refresh(self) -> None:
-        """Ask for the status now. Raises KmsUnavailable; what was known before stays in use."""
+        """Ask the plugin for its status now. Raises KmsUnavailable, and then keeps the earlier status."""
         with self._plugin_calls.lock:
-            self._learn()
+            self._refresh_status()
 
-    def _data_key(self, stored: EncryptedObject) -> Decrypt:
-        digest = _digest(stored)
+    def _decryptor_for(self, stored: EncryptedObject) -> Decrypt:
+        """Return the function that decrypts this value, from the cache or after a call to the plugin."""
+        digest = _cache_key(stored)
 
-        def known() -> Decrypt | KmsRefused | None:
-            until, found = self._keys.get(digest, (0.0, None))
-            return found if self._clock.monotonic() < until else None
+        def from_cache() -> Decrypt | KmsRefused | None:
+            until, outcome = self._keys.get(digest, (0.0, None))
+            return outcome if self._clock.monotonic() < until else None
 
         def ask() -> Decrypt | KmsRefused:
             try:
-                return self._keep(digest, self._open(stored), KEPT_SECONDS)
+                return self._cache(digest, self._unwrap(stored), KEPT_SECONDS)
             except KmsRefused as error:
                 # Without its traceback, which would keep alive whatever the caller holds.
-                return self._keep(digest, copy.copy(error), REFUSED_SECONDS)
+                return self._cache(digest, copy.copy(error), REFUSED_SECONDS)
 
-        found = known() or self._plugin_calls.ask(known, ask)
-        if isinstance(found, KmsRefused):
-            # A new one each time: its catcher may add to what it says.
-            raise copy.copy(found)
-        return found
+        outcome = from_cache() or self._plugin_calls.ask(from_cache, ask)
+        if isinstance(outcome, KmsRefused):
+            # Raise a copy, because the caller may change the error's message.
+            raise copy.copy(outcome)
+        return outcome
 
-    def _keep(
-        self, digest: bytes, found: Decrypt | KmsRefused, seconds: float
+    def _cache(
+        self, digest: bytes, outcome: Decrypt | KmsRefused, seconds: float
     ) -> Decrypt | KmsRefused:
-        """Only with the lock."""
+        """Cache and return an outcome, and evict the oldest if the cache is full. The lock must be held."""
         self._keys.pop(digest, None)
-        self._keys[digest] = self._clock.monotonic() + seconds, found
+        self._keys[digest] = self._clock.monotonic() + seconds, outcome
         if len(self._keys) > MOST_KEPT:
             del self._keys[next(iter(self._keys))]
-        return found
+        return outcome
 
-    def _open(self, stored: EncryptedObject) -> Decrypt:
+    def _unwrap(self, stored: EncryptedObject) -> Decrypt:
+        """Validate the value's wrapped key, have the plugin unwrap it, and return its `decrypt` function."""
         if fault := _fault_of_wrapped(stored.wrapped):
             raise DecryptionFailed(fault)
         if stored.source_type not in (SOURCE_KEY, SOURCE_SEED):
@@ -177,15 +194,17 @@ class KmsV2:
             raise self.plugin.useless(error) from None
         return cipher.decrypt
 
-    def _current(self) -> str:
-        """The key id that a value must have so as not to be stale."""
+    def _current_key_id(self) -> str:
+        """Return the key ID of values that are not stale. Refresh the plugin's status first if it is due."""
         if not self._key_id:
-            self._plugin_calls.ask(lambda: None if self._is_due() else True, self._learn)
-        # Where an answer is known, one caller asks again and the others go on with that.
-        elif self._is_due() and self._plugin_calls.lock.acquire(blocking=False):
+            self._plugin_calls.ask(
+                lambda: None if self._is_status_due() else True, self._refresh_status
+            )
+        # A key ID is known, so only one thread refreshes it. The others do not wait, and use the old one.
+        elif self._is_status_due() and self._plugin_calls.lock.acquire(blocking=False):
             try:
-                if self._is_due():
-                    self._learn()
+                if self._is_status_due():
+                    self._refresh_status()
             except KmsUnavailable as error:
                 _log.warning("kms status is not known: %s", error)
             finally:
@@ -193,63 +212,71 @@ class KmsV2:
         seed = self._seed
         return seed.wrapped.key_id if seed else self._key_id
 
-    def _is_due(self) -> bool:
-        return not self._key_id or self._clock.monotonic() >= self._due
+    def _is_status_due(self) -> bool:
+        return not self._key_id or self._clock.monotonic() >= self._status_due_at
 
-    def _writer(self) -> _Seed:
-        self._current()
+    def _seed_for_writing(self) -> _Seed:
+        """Return a seed that may encrypt now. Ask the plugin if there is none, or if it has expired."""
+        self._current_key_id()
         return self._usable_seed() or self._plugin_calls.ask(
-            self._usable_seed, self._learn_to_write
+            self._usable_seed, self._refresh_with_seed
         )
 
     def _usable_seed(self) -> _Seed | None:
         return self._seed if self._clock.monotonic() < self._seed_until else None
 
-    def _learn_to_write(self) -> _Seed:
-        self._learn(writing=True)
+    def _refresh_with_seed(self) -> _Seed:
+        self._refresh_status(writing=True)
         assert self._seed is not None
         return self._seed
 
-    def _learn(self, *, writing: bool = False) -> bool:
+    def _refresh_status(self, *, writing: bool = False) -> bool:
+        """Ask the plugin for its key ID, and make a new seed if needed. The lock must be held.
+
+        A seed is made if the key has changed since the last seed, or if there is none and `writing` is set.
+        Always returns True, as the answer for `_SingleFlight.ask`.
+        """
         now = self._clock.monotonic()
-        self._due = now + RETRY_SECONDS
+        # This short interval remains if any step below fails.
+        self._status_due_at = now + RETRY_SECONDS
         status = self.plugin.status()
         if fault := _fault_of_key_id(status.key_id):
-            raise self._wrong(f"has a status in which {fault}")
-        self._note_health(status)
+            raise self._protocol_error(f"has a status in which {fault}")
+        self._record_health(status)
         if self._seed is None:
-            # Enough to read with, whatever becomes of a seed.
-            self._note_key(status.key_id)
-        # The seed first: a key id that the plugin does not encrypt with makes nothing stale.
+            # Reads need only the key ID, so record it even if no seed can be made.
+            self._record_key_id(status.key_id)
+        # Replace the seed before the key ID: a key that cannot wrap a seed must not make values stale.
         if self._seed is None:
             self._seed = self._new_seed(status.key_id) if writing else None
         elif self._seed.wrapped.key_id != status.key_id:
             self._seed = self._new_seed(status.key_id)
         self._seed_until = now + SEED_SECONDS
-        self._note_key(status.key_id)
-        self._due = now + POLL_SECONDS
+        self._record_key_id(status.key_id)
+        self._status_due_at = now + POLL_SECONDS
         return True
 
-    def _note_key(self, key_id: str) -> None:
+    def _record_key_id(self, key_id: str) -> None:
         if self._key_id != key_id:
-            extra = {"provider": self.plugin.name, "key_id": _short(key_id)}
+            extra = {"provider": self.plugin.name, "key_id": _key_id_for_log(key_id)}
             _log.info("kms key", extra=extra)
         self._key_id = key_id
 
     def _new_seed(self, key_id: str) -> _Seed:
+        """Draw a seed, have the plugin wrap it with the key `key_id`, and cache it for reading."""
         secret = os.urandom(SEED_BYTES)
         wrapped = self.plugin.encrypt(secret)
         if wrapped.key_id != key_id:
-            raise self._wrong("encrypts with another key than its status names")
+            raise self._protocol_error("encrypts with another key than its status names")
         if fault := _fault_of_wrapped(wrapped):
-            raise self._wrong(f"gives an encrypted seed of which {fault}")
+            raise self._protocol_error(f"gives an encrypted seed of which {fault}")
         cipher = ExtendedGcm(secret)
-        digest = _digest(EncryptedObject(b"", wrapped, SOURCE_SEED))
-        self._keep(digest, cipher.decrypt, KEPT_SECONDS)
+        digest = _cache_key(EncryptedObject(b"", wrapped, SOURCE_SEED))
+        self._cache(digest, cipher.decrypt, KEPT_SECONDS)
         return _Seed(wrapped, cipher)
 
-    def _note_health(self, status: PluginStatus) -> None:
-        # As upstream: an unhealthy plugin is still used, for it may well answer.
+    def _record_health(self, status: PluginStatus) -> None:
+        # Like kube-apiserver, keep using an unhealthy plugin, because it may still answer.
         unhealthy = "" if status.healthz == "ok" else "is not healthy"
         if status.version not in ("v2", "v2beta1"):
             unhealthy = "does not call its version v2"
@@ -257,11 +284,12 @@ class KmsV2:
             _log.warning("kms plugin %s", unhealthy, extra={"provider": self.plugin.name})
         self._unhealthy = unhealthy
 
-    def _wrong(self, what: str) -> KmsUnavailable:
+    def _protocol_error(self, what: str) -> KmsUnavailable:
         return KmsUnavailable(f"the KMS plugin {self.plugin.name!a} {what}")
 
 
 def _fault_of_wrapped(wrapped: Wrapped) -> str:
+    """Return which limit of KMS v2 a wrapped key breaks, or "" if it is valid."""
     if fault := _fault_of_key_id(wrapped.key_id):
         return fault
     if not 1 <= len(wrapped.ciphertext) <= _MAX_SOURCE:
@@ -282,17 +310,17 @@ def _fault_of_key_id(key_id: str) -> str:
     return ""
 
 
-def _digest(stored: EncryptedObject) -> bytes:
-    """Equal for what the plugin would be asked alike."""
+def _cache_key(stored: EncryptedObject) -> bytes:
+    """Return a digest of the wrapped key and its type. Values with the same digest share one unwrapping."""
     wrapped = stored.wrapped
     parts = [b"%d" % stored.source_type, wrapped.ciphertext, wrapped.key_id.encode()]
     for name in sorted(wrapped.annotations):
         parts += (name.encode(), wrapped.annotations[name])
-    # Lengths first, so that no two lists of parts run together alike.
+    # Include the lengths, so that different lists of parts cannot join to the same bytes.
     lengths = ",".join([str(len(part)) for part in parts]).encode()
     return hashlib.sha256(b":".join((lengths, *parts))).digest()
 
 
-def _short(key_id: str) -> str:
-    # Key ids can be long, and are the plugin's business: enough to tell two apart.
+def _key_id_for_log(key_id: str) -> str:
+    # Key IDs can be long, and are private to the plugin. A short hash is enough to distinguish them.
     return f"sha256:{hashlib.sha256(key_id.encode()).hexdigest()[:12]}"

@@ -8,7 +8,7 @@ from collections.abc import Callable
 
 
 class Pace:
-    """Lets one caller through every `1 / per_second` seconds; thread-safe. Call it before the work."""
+    """A thread-safe rate limiter: calling it lets one caller through every `1 / per_second` seconds."""
 
     def __init__(
         self,
@@ -27,7 +27,7 @@ class Pace:
         """Block until the next call is allowed."""
         with self._lock:
             now = self._monotonic()
-            turn = max(now, self._next)
-            self._next = turn + self._interval
-        if turn > now:
-            self._sleep(turn - now)
+            allowed_at = max(now, self._next)
+            self._next = allowed_at + self._interval
+        if allowed_at > now:
+            self._sleep(allowed_at - now)
