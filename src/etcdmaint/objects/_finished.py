@@ -1,7 +1,8 @@
-"""Tells by an object's status whether it has finished for good. Pure.
+"""Decides from an object's status whether it has finished for good, as a completed Job has.
 
-Succeeded can also mean that something is installed, and works. So a kind that is not listed here must also
-tell when it has ended.
+Each known kind has a *sign*: a function that reads the final state from its status. For other kinds,
+`Succeeded` can also mean that something is installed and working. So they count as finished only if their
+status also has an end time.
 """
 
 from __future__ import annotations
@@ -12,7 +13,7 @@ from typing import Any, Final
 
 Status = Mapping[str, Any]
 Sign = Callable[[Status], str]
-"""Returns the word with which an object has finished, or ""."""
+"""Returns an object's final state, such as Failed, or "" if it has not finished."""
 
 PODS: Final = ("", "pods")
 JOBS: Final = ("batch", "jobs")
@@ -20,6 +21,7 @@ SIGNING_REQUESTS: Final = ("certificates.k8s.io", "certificatesigningrequests")
 
 _ENDED_AT: Final = ("completionTime", "completionTimestamp", "finishedAt")
 _FINAL: Final = ("Succeeded", "Complete", "Completed", "Failed")
+# Matches a state that has ended. The last alternative matches an empty state.
 _OVER: Final = re.compile(
     "succe(ss|ssful|eded)|completed?|finished|done|fail(ed|ure)|error|skipped|cancell?ed|terminated|",
     re.IGNORECASE,
@@ -28,11 +30,13 @@ _UNDER_WAY: Final = re.compile("activ|pending|progress|restart|retr|running|wait
 
 
 def _state(*path: str, final: str) -> Sign:
+    """Return a sign that reads the status field at `path`. `final` lists its final values."""
+
     def sign(status: Status) -> str:
-        found: Any = status
+        value: Any = status
         for name in path:
-            found = found.get(name) or {}
-        return str(found) if found in final.split() else ""
+            value = value.get(name) or {}
+        return str(value) if value in final.split() else ""
 
     return sign
 
@@ -42,6 +46,8 @@ def _conditions(status: Status) -> dict[str, str]:
 
 
 def _condition(*final: str) -> Sign:
+    """Return a sign that gives the first of these condition types whose status is True."""
+
     def sign(status: Status) -> str:
         conditions = _conditions(status)
         return next((each for each in final if conditions.get(each) == "True"), "")
@@ -60,8 +66,8 @@ def _of_signing_request(status: Status) -> str:
 
 
 def _of_certificate_request(status: Status) -> str:
-    told = ((each.get("type"), each.get("reason")) for each in status.get("conditions") or ())
-    return "Failed" if ("Ready", "Failed") in told else _of_signing_request(status)
+    reasons = ((each.get("type"), each.get("reason")) for each in status.get("conditions") or ())
+    return "Failed" if ("Ready", "Failed") in reasons else _of_signing_request(status)
 
 
 # Sources: each project's API types.
@@ -87,12 +93,12 @@ _SIGNS: Final[Mapping[tuple[str, str], Sign]] = {
 
 
 def can_finish(group: str, resource: str) -> bool:
-    """Whether the signs of this resource are known."""
+    """Whether this resource has a known way to show that an object has finished."""
     return (group, resource) in _SIGNS
 
 
 def final_state_of(group: str, resource: str, status: Status) -> str:
-    """Return the word with which an object has finished, such as Failed. "" if that is not known."""
+    """Return an object's final state, such as Failed, or "" if it is not known to have finished."""
     try:
         return _SIGNS.get((group, resource), _of_any_kind)(status)
     except (TypeError, AttributeError, RecursionError):
@@ -100,14 +106,21 @@ def final_state_of(group: str, resource: str, status: Status) -> str:
 
 
 def _of_any_kind(status: Status) -> str:
-    """An end time and a final word, while nothing says that it runs again."""
-    true = (name for name, holds in _conditions(status).items() if holds == "True")
-    if not any(map(status.get, _ENDED_AT)) or any(map(_UNDER_WAY.search, true)):
+    """Return the final state of an object of an unknown kind, or "".
+
+    It must have an end time, and no condition or nested state may say that it runs again.
+    """
+    true_conditions = (
+        name for name, condition_status in _conditions(status).items() if condition_status == "True"
+    )
+    if not any(map(status.get, _ENDED_AT)) or any(map(_UNDER_WAY.search, true_conditions)):
         return ""
     if not all(map(_OVER.fullmatch, _states({**status, "conditions": ()}))):
         return ""
-    if told := [str(status[name]).capitalize() for name in ("phase", "state") if status.get(name)]:
-        return told[0] if set(told) <= set(_FINAL) else ""
+    if top_states := [
+        str(status[name]).capitalize() for name in ("phase", "state") if status.get(name)
+    ]:
+        return top_states[0] if set(top_states) <= set(_FINAL) else ""
     return _condition(*_FINAL)(status)
 
 

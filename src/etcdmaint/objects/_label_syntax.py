@@ -1,4 +1,7 @@
-"""Says what Kubernetes allows as a label. Any other client of etcd can store anything in its place."""
+"""Checks label names and values by Kubernetes' syntax.
+
+A stored label may be invalid, because any other client of etcd can write anything at an object's key.
+"""
 
 from __future__ import annotations
 

@@ -9,7 +9,7 @@ from etcdmaint.objects.paths import Document, part
 
 # The API server maintains these, or derives them from the request.
 _BOOKKEEPING: Final = ("resourceVersion", "generation", "managedFields", "selfLink")
-_MOST_NAMED: Final = 3
+_MAX_NAMED: Final = 3
 
 
 def lost_fields(before: Document, after: Document) -> list[str]:
@@ -24,11 +24,12 @@ def changed_fields(before: Document, after: Document) -> list[str]:
 
 def name_fields(paths: Sequence[str]) -> str:
     """Name the first paths, and count the others."""
-    more = f" and {len(paths) - _MOST_NAMED} more" if len(paths) > _MOST_NAMED else ""
-    return ", ".join(paths[:_MOST_NAMED]) + more
+    more = f" and {len(paths) - _MAX_NAMED} more" if len(paths) > _MAX_NAMED else ""
+    return ", ".join(paths[:_MAX_NAMED]) + more
 
 
 def _content(document: Document) -> Document:
+    """Return the object without its apiVersion, and without empty or bookkeeping metadata."""
     metadata = {
         name: value
         for name, value in part(document, "metadata").items()

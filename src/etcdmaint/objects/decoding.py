@@ -13,13 +13,17 @@ from etcdmaint.compression import cbor, protobuf
 from etcdmaint.compression.stored_value import PROTOBUF_MAGIC, Content, StoredValue, identify
 from etcdmaint.objects import unknown_fields
 
-# Whatever writes a document follows it by recursion.
-_MOST_DEPTH = 128
+# Deeper documents are refused, because the code that prints a document is recursive.
+_MAX_DEPTH = 128
 
 
 @dataclass(frozen=True, slots=True)
 class DecodedObject:
-    """An object. If `unmatched` says why no schema fits, `document` lists the fields by their numbers."""
+    """A decoded object, and the format that it was stored in.
+
+    If no protobuf schema fits, `unmatched` says why, and `document` lists the fields by their numbers.
+    `damaged` means that the value should have matched its schema, or that its YAML is invalid.
+    """
 
     document: dict[str, Any]
     content: Content
@@ -34,7 +38,7 @@ class DecodedObject:
         return self.unmatched or unknown_fields.describe(self.document)
 
     def parsed(self) -> DecodedObject:
-        """Return the object itself also if it is stored as YAML, of which `document` has only the text."""
+        """Return the object with its YAML parsed. `decode` leaves YAML as text, in the field `yaml`."""
         if self.content is not Content.YAML:
             return self
         import yaml
@@ -52,47 +56,54 @@ class DecodedObject:
 
 def decode(plaintext: bytes) -> DecodedObject | None:
     """Decode an object; None if the value is not one, or is incomplete. No bytes make it raise."""
-    found = identify(plaintext)
+    identity = identify(plaintext)
     try:
-        match found.content:
+        match identity.content:
             case Content.PROTOBUF:
-                decoded = _protobuf(plaintext, found)
+                decoded = _decode_protobuf(plaintext, identity)
             case Content.JSON:
-                decoded = DecodedObject(json.loads(plaintext), found.content)
+                decoded = DecodedObject(json.loads(plaintext), identity.content)
             case Content.CBOR:
-                decoded = DecodedObject(cbor.loads(plaintext), found.content)
+                decoded = DecodedObject(cbor.loads(plaintext), identity.content)
             case Content.YAML:
                 text = plaintext.decode("utf-8", "replace")
-                decoded = DecodedObject({"yaml": text}, found.content)
+                decoded = DecodedObject({"yaml": text}, identity.content)
             case _:
                 return None
     except (ValueError, RecursionError):
         return None
-    return decoded if decoded.document and _has_an_end(decoded.document) else None
+    return decoded if decoded.document and _is_within_depth_limit(decoded.document) else None
 
 
-def _protobuf(plaintext: bytes, found: StoredValue) -> DecodedObject:
+def _decode_protobuf(plaintext: bytes, identity: StoredValue) -> DecodedObject:
+    """Decode an envelope's object by its schema, or by field numbers if no schema fits."""
     from etcdmaint.objects import json_form, schema
 
     (raw,) = protobuf.last(plaintext[len(PROTOBUF_MAGIC) :], 2)
     if not raw:
         raise ValueError("the envelope is empty")
-    kind, release = f"{found.kind} of {found.api_version}", f"Kubernetes {schema.release()}"
-    unmatched, damaged = f"{release} has no schema for {kind}", False
+    kind = f"{identity.kind} of {identity.api_version}"
+    release = f"Kubernetes {schema.release()}"
+    unmatched = f"{release} has no schema for {kind}"
+    damaged = False
     try:
-        if document := json_form.from_protobuf(raw, found.api_version, found.kind):
-            return DecodedObject(document, found.content)
+        if document := json_form.from_protobuf(raw, identity.api_version, identity.kind):
+            return DecodedObject(document, identity.content)
     except ValueError:
         # Only an alpha API may change the type of a field between releases.
-        damaged = "alpha" not in found.api_version
+        damaged = "alpha" not in identity.api_version
         unmatched = f"the value does not match the schema that {release} has for {kind}"
-    numbered = {"apiVersion": found.api_version, "kind": found.kind, "fields": protobuf.dump(raw)}
-    return DecodedObject(numbered, found.content, unmatched, damaged)
+    numbered = {
+        "apiVersion": identity.api_version,
+        "kind": identity.kind,
+        "fields": protobuf.dump(raw),
+    }
+    return DecodedObject(numbered, identity.content, unmatched, damaged)
 
 
-def _has_an_end(document: dict[str, Any]) -> bool:
+def _is_within_depth_limit(document: dict[str, Any]) -> bool:
     level: list[Any] = [document]
-    for _ in range(_MOST_DEPTH):
+    for _ in range(_MAX_DEPTH):
         values = (each.values() if isinstance(each, dict) else each for each in level)
         level = [below for each in values for below in each if isinstance(below, dict | list)]
         if not level:

@@ -48,6 +48,8 @@ class Definition:
         spec = part(crd, "spec")
         versions = spec.get("versions") or ()
         keeps_all = spec.get("preserveUnknownFields")
+        # The root is marked as an embedded resource, because apiVersion, kind and metadata are never pruned
+        # there.
         schemas = {
             version["name"]: {_PRESERVE: True}
             if keeps_all
@@ -97,6 +99,7 @@ def _field_schema(schema: Document, name: str) -> Document | None:
 
 
 def _pruned(value: Any, schema: Document, path: str, *, preserve: bool = False) -> Iterator[str]:
+    """Yield the paths of the fields that the API server would drop, because the schema lacks them."""
     preserve = preserve or bool(schema.get(_PRESERVE))
     if isinstance(value, list):
         for index, item in enumerate(value):
@@ -105,11 +108,11 @@ def _pruned(value: Any, schema: Document, path: str, *, preserve: bool = False) 
         for name, child in value.items():
             if child is None or (schema.get(_EMBEDDED) and name in _META_FIELDS):
                 continue
-            below = f"{path}.{name}".removeprefix(".")
+            child_path = f"{path}.{name}".removeprefix(".")
             if (child_schema := _field_schema(schema, name)) is not None:
-                yield from _pruned(child, child_schema, below)
+                yield from _pruned(child, child_schema, child_path)
             elif not preserve:
-                yield below
+                yield child_path
 
 
 def _children(value: Any, schema: Document, path: str) -> Iterator[tuple[Any, Document, str]]:
@@ -124,6 +127,7 @@ def _children(value: Any, schema: Document, path: str) -> Iterator[tuple[Any, Do
 
 
 def _invalid(value: Any, schema: Document, path: str) -> Iterator[str]:
+    """Yield the paths of missing required fields, and of values with a wrong type or outside an enum."""
     if value is None:
         return
     types = _TYPES.get(schema.get("type", ""), (type(value),))
@@ -133,8 +137,8 @@ def _invalid(value: Any, schema: Document, path: str) -> Iterator[str]:
     if isinstance(value, dict):
         absent = (name for name in schema.get("required", ()) if name not in value)
         yield from (f"{path}.{name}".removeprefix(".") for name in absent)
-    for child, child_schema, below in _children(value, schema, path):
-        yield from _invalid(child, child_schema, below)
+    for child, child_schema, child_path in _children(value, schema, path):
+        yield from _invalid(child, child_schema, child_path)
 
 
 def _set_defaults(value: Any, schema: Document) -> None:
@@ -148,9 +152,10 @@ def _set_defaults(value: Any, schema: Document) -> None:
 
 
 def _covers(schema: Document, other: Document) -> bool:
+    """Whether `schema` keeps every field that the `other` schema allows, at any depth."""
     if any(other.get(key) and not schema.get(key) for key in (_PRESERVE, _EMBEDDED)):
         return False
-    # A field that only `schema` names was kept whole by the other, and is now pruned inside.
+    # `other` allows fields of any name. If only `schema` declares such a field, it may prune its content.
     if other.get(_PRESERVE) or other.get("additionalProperties"):
         only_here = part(schema, "properties").keys() - part(other, "properties").keys()
         if only_here.difference(_META_FIELDS):

@@ -31,41 +31,44 @@ def from_protobuf(raw: bytes, api_version: str, kind: str) -> dict[str, Any] | N
 
     Raises ValueError if the bytes are not an object of this kind.
     """
-    known = schema.message_class(api_version, kind)
-    if known is None:
+    message_class = schema.message_class(api_version, kind)
+    if message_class is None:
         return None
     try:
-        return {"apiVersion": api_version, "kind": kind, **_struct(known.FromString(raw))}
+        return {"apiVersion": api_version, "kind": kind, **_struct(message_class.FromString(raw))}
     except (DecodeError, OverflowError, UnicodeError):
         # Not chained: the cause may quote the value.
         raise ValueError("the value does not match the schema of its kind") from None
 
 
 def _struct(message: Any) -> dict[str, Any]:
+    """Convert a message to a JSON object. Each field's `Rule` says whether it is printed when empty."""
     present = {field.name: value for field, value in message.ListFields()}
-    found: dict[str, Any] = {}
+    document: dict[str, Any] = {}
     unknown = _unknown_numbers(message)
     for field in schema.json_fields(message.DESCRIPTOR):
         if field.rule is Rule.INLINE:
-            found |= _struct(getattr(message, field.attribute))
-            unknown += found.pop(MARKER, [])
+            document |= _struct(getattr(message, field.attribute))
+            unknown += document.pop(MARKER, [])
         elif field.attribute in present:
             value = _field(present[field.attribute], field)
             if value or field.rule is not Rule.OMIT_EMPTY:
-                found[field.name] = value
+                document[field.name] = value
         elif field.rule is Rule.ALWAYS:
-            found[field.name] = _field(getattr(message, field.attribute), field)
+            document[field.name] = _field(getattr(message, field.attribute), field)
         elif field.rule is Rule.NULLABLE:
-            found[field.name] = None
+            document[field.name] = None
     if unknown:
-        found[MARKER] = unknown
-    return found
+        document[MARKER] = unknown
+    return document
 
 
 def _unknown_numbers(message: Any) -> list[int]:
+    """Return the numbers of the fields that the descriptor lacks. Raises ValueError for a wrong type."""
     numbers: dict[int, None] = {}
     unknown: Any = UnknownFieldSet(message)
     for field in unknown:
+        # The library treats a declared field with the wrong wire type as unknown.
         if field.field_number in message.DESCRIPTOR.fields_by_number:
             raise ValueError("a field has the wrong type")
         if (message.DESCRIPTOR.name, field.field_number, field.data) != _RETIRED:
@@ -107,6 +110,7 @@ def _time(message: Any, precision: str) -> str | None:
 
 
 def _embedded(raw: bytes) -> Any:
+    """Parse the JSON or CBOR that a field of raw bytes contains."""
     if raw.startswith(cbor.SELF_DESCRIBED):
         return cbor.loads(raw)
     return json.loads(raw.decode("utf-8", "replace")) if raw else None

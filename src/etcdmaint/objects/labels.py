@@ -29,15 +29,17 @@ def parse_selector(text: str) -> tuple[LabelCondition, ...]:
 
 
 def _condition(text: str) -> LabelCondition:
-    found = _CONDITION.fullmatch(text.strip())
-    if found is None:
+    match = _CONDITION.fullmatch(text.strip())
+    if match is None:
         raise InvalidInput(
             "", f"{quoted(text)} is none of a=b, a!=b, a, !a, a in (b,c) and a notin (b,c)"
         )
-    absent, name, operator = found["absent"], found["name"], found["is"] or found["in"]
+    absent = match["absent"]
+    name = match["name"]
+    operator = match["is"] or match["in"]
     if absent:
         return lambda labels: absent not in labels
     if not operator:
         return lambda labels: name in labels
-    values = [each.strip() for each in (found["values"] or found["value"]).split(",")]
+    values = [each.strip() for each in (match["values"] or match["value"]).split(",")]
     return lambda labels: (labels.get(name) in values) is (operator not in ("!=", "notin"))

@@ -1,7 +1,7 @@
 """Turns a stored object into a manifest that creates it again, by removing what the control plane set.
 
 Defaults stay, so that the new object behaves like the old one. Values that the control plane allocates, such
-as a cluster IP, stay only if a client chose them: metadata.managedFields tells.
+as a cluster IP, stay only if a client chose them, which metadata.managedFields shows.
 """
 
 from __future__ import annotations
@@ -14,11 +14,11 @@ from etcdmaint.objects import served_version, unknown_fields
 from etcdmaint.objects.paths import Document, part, take
 
 # Not ownerReferences: a restored owner has a new UID, so the garbage collector would delete the object.
-_METADATA: Final = (
+_KEPT_METADATA: Final = (
     *("name", "generateName", "namespace", "labels", "annotations", "finalizers"),
     unknown_fields.MARKER,
 )
-_ANNOTATIONS: Final = (
+_DROPPED_ANNOTATIONS: Final = (
     "kubectl.kubernetes.io/last-applied-configuration",
     "deployment.kubernetes.io/revision",
     "deprecated.daemonset.template.generation",
@@ -27,7 +27,7 @@ _ANNOTATIONS: Final = (
     "pv.kubernetes.io/bound-by-controller",
     "volume.kubernetes.io/selected-node",
 )
-_FINALIZERS: Final = (
+_DROPPED_FINALIZERS: Final = (
     "foregroundDeletion",
     "orphan",
     "batch.kubernetes.io/job-tracking",
@@ -40,23 +40,25 @@ _JOB_LABELS: Final = ("controller-uid", "batch.kubernetes.io/controller-uid")
 
 
 def to_manifest(document: Document, *, keep_status: bool = False) -> Document:
-    """Return the manifest of an object, which is changed on the way.
+    """Return the manifest of an object. This modifies `document`.
 
     `keep_status` is for a custom resource without the status subresource, whose clients write its status.
     """
     served_version.convert(document)
-    if clean := _BY_KIND.get((document["apiVersion"], document["kind"])):
+    if clean := _CLEANER_BY_KIND.get((document["apiVersion"], document["kind"])):
         clean(document)
     if not keep_status:
         take(document, "status")
-    meta = take(document.pop("metadata"), *_METADATA)
-    take(part(meta, "annotations"), *_ANNOTATIONS)
-    meta["finalizers"] = [each for each in meta.get("finalizers") or () if each not in _FINALIZERS]
+    meta = take(document.pop("metadata"), *_KEPT_METADATA)
+    take(part(meta, "annotations"), *_DROPPED_ANNOTATIONS)
+    meta["finalizers"] = [
+        each for each in meta.get("finalizers") or () if each not in _DROPPED_FINALIZERS
+    ]
     metadata = {name: value for name, value in meta.items() if value}
     return {**take(document, "apiVersion", "kind"), "metadata": metadata, **document}
 
 
-def _chosen(document: Document, *path: str) -> bool:
+def _set_by_client(document: Document, *path: str) -> bool:
     """Whether a client set this field of the spec. Without managedFields, that cannot be ruled out."""
     entries = part(document, "metadata").get("managedFields")
     return not entries or any(
@@ -64,64 +66,66 @@ def _chosen(document: Document, *path: str) -> bool:
     )
 
 
-def _service(service: Document) -> None:
+def _clean_service(service: Document) -> None:
     spec = part(service, "spec")
-    chosen = _chosen(service, "f:clusterIP") or _chosen(service, "f:clusterIPs")
+    chosen = _set_by_client(service, "f:clusterIP") or _set_by_client(service, "f:clusterIPs")
     if spec.get("clusterIP") != "None" and not chosen:
         take(spec, "clusterIP", "clusterIPs")
-    if not _chosen(service, "f:healthCheckNodePort"):
+    if not _set_by_client(service, "f:healthCheckNodePort"):
         take(spec, "healthCheckNodePort")
     for port in spec.get("ports", ()):
         key = {"port": port.get("port"), "protocol": port.get("protocol")}
         item = "k:" + json.dumps(key, separators=(",", ":"))
-        if not _chosen(service, "f:ports", item, "f:nodePort"):
+        if not _set_by_client(service, "f:ports", item, "f:nodePort"):
             take(port, "nodePort")
 
 
-def _pod(pod: Document) -> None:
+def _clean_pod(pod: Document) -> None:
     spec = part(pod, "spec")
     # Admission computes the first three, and a new Pod may not have the last.
     take(spec, "priority", "preemptionPolicy", "overhead", "ephemeralContainers")
-    if not _chosen(pod, "f:nodeName"):
+    if not _set_by_client(pod, "f:nodeName"):
         take(spec, "nodeName")
 
 
-def _job(job: Document) -> None:
+def _clean_job(job: Document) -> None:
     spec = part(job, "spec")
+    # The API server generates the selector and its labels from the Job's UID, which will be new.
     if not spec.get("manualSelector"):
         take(spec, "selector")
         for labelled in (job, part(spec, "template")):
             take(part(labelled, "metadata", "labels"), *_JOB_LABELS)
 
 
-def _stateful_set(stateful_set: Document) -> None:
+def _clean_stateful_set(stateful_set: Document) -> None:
     for template in part(stateful_set, "spec").get("volumeClaimTemplates", ()):
         take(template, "status")
 
 
-def _secret(secret: Document) -> None:
+def _clean_secret(secret: Document) -> None:
     if secret.get("type") == "kubernetes.io/service-account-token":
         # The token is bound to the old ServiceAccount's UID. The token controller issues a new one.
         take(part(secret, "data"), "token", "ca.crt", "namespace")
         take(part(secret, "metadata", "annotations"), "kubernetes.io/service-account.uid")
 
 
-def _volume(volume: Document) -> None:
+def _clean_volume(volume: Document) -> None:
     # With the UID of a claim that is gone, the volume would be released, and perhaps deleted.
     take(part(volume, "spec", "claimRef"), "uid", "resourceVersion")
 
 
-def _cluster_role(role: Document) -> None:
+def _clean_cluster_role(role: Document) -> None:
+    # A controller fills in the rules of an aggregated role.
     if role.get("aggregationRule"):
         take(role, "rules")
 
 
-_BY_KIND: Final[dict[tuple[str, str], Callable[[Document], None]]] = {
-    ("v1", "PersistentVolume"): _volume,
-    ("v1", "Pod"): _pod,
-    ("v1", "Secret"): _secret,
-    ("v1", "Service"): _service,
-    ("apps/v1", "StatefulSet"): _stateful_set,
-    ("batch/v1", "Job"): _job,
-    ("rbac.authorization.k8s.io/v1", "ClusterRole"): _cluster_role,
+_CLEANER_BY_KIND: Final[dict[tuple[str, str], Callable[[Document], None]]] = {
+    ("v1", "PersistentVolume"): _clean_volume,
+    ("v1", "Pod"): _clean_pod,
+    ("v1", "Secret"): _clean_secret,
+    ("v1", "Service"): _clean_service,
+    ("apps/v1", "StatefulSet"): _clean_stateful_set,
+    ("batch/v1", "Job"): _clean_job,
+    ("rbac.authorization.k8s.io/v1", "ClusterRole"): _clean_cluster_role,
 }

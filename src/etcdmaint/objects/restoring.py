@@ -38,7 +38,7 @@ RUNTIME_STATE: Final = frozenset(
 """Resources that record the state of a running cluster, or ask for a single action."""
 
 # What a Pod refers to, or is restricted by, exists before any workload.
-_FIRST: Final = [
+_APPLIED_FIRST: Final = [
     NAMESPACES,
     DEFINITIONS,
     *_built_in(
@@ -48,7 +48,7 @@ _FIRST: Final = [
     ),
 ]
 # These can reject other objects: a quota until its usage is computed, a webhook until its server runs.
-_LAST: Final = [
+_APPLIED_LAST: Final = [
     ("apiregistration.k8s.io", "apiservices"),
     *_built_in(
         "resourcequotas mutatingadmissionpolicybindings validatingadmissionpolicybindings "
@@ -75,12 +75,15 @@ _GENERATED_OBJECTS: Final = {
 
 
 def apply_order(at: Location) -> tuple[int, Location]:
-    """Return the key that sorts objects into the order in which they are applied."""
+    """Return the key that sorts objects into the order in which they are applied.
+
+    That is `_APPLIED_FIRST`, the other built-in resources, custom resources, and then `_APPLIED_LAST`.
+    """
     resource = at.group, at.resource
-    if resource in _FIRST:
-        return _FIRST.index(resource) - len(_FIRST), at
-    if resource in _LAST:
-        return 2 + _LAST.index(resource), at
+    if resource in _APPLIED_FIRST:
+        return _APPLIED_FIRST.index(resource) - len(_APPLIED_FIRST), at
+    if resource in _APPLIED_LAST:
+        return 2 + _APPLIED_LAST.index(resource), at
     return (0 if BUILT_IN.get(at.resource) == resource else 1), at
 
 
@@ -94,13 +97,16 @@ def omissions(at: Location, document: Document) -> list[Omission]:
         Omission.FINISHED: _is_finished(at, part(document, "status")),
         Omission.TERMINATING: bool(metadata.get("deletionTimestamp")),
     }
-    return [reason for reason, holds in reasons.items() if holds]
+    return [reason for reason, applies in reasons.items() if applies]
 
 
 def _is_generated(at: Location, document: Document) -> bool:
     """Whether the control plane creates this object itself, although it names no owner."""
-    resource, meta = named(at.group, at.resource), part(document, "metadata")
-    labels, annotations = part(meta, "labels"), part(meta, "annotations")
+    resource = named(at.group, at.resource)
+    meta = part(document, "metadata")
+    labels = part(meta, "labels")
+    annotations = part(meta, "annotations")
+    # A default ServiceAccount counts as generated only if nothing was added to it.
     if (resource, at.name) == ("serviceaccounts", "default"):
         return not (labels or annotations or document.keys() - {"apiVersion", "kind", "metadata"})
     if labels.get("kubernetes.io/bootstrapping") == "rbac-defaults":
@@ -119,7 +125,7 @@ def _is_generated(at: Location, document: Document) -> bool:
 
 
 def _is_finished(at: Location, status: Document) -> bool:
-    """Whether this is a single run that has ended, and would run again if it were created."""
+    """Whether this is a one-time task, such as a Job, that has ended and would run again if created."""
     if at.group == COZYSTACK_GROUP and at.resource in ("etcddefrags", "etcdsnapshots"):
         return status.get("phase") in ("Complete", "Failed")
     resource = (at.group, at.resource)

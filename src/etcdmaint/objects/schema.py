@@ -57,10 +57,10 @@ def message_class(api_version: str, kind: str) -> type[Message] | None:
     package = _mapping()["apiVersions"].get(api_version)
     if package is None or not (kind.isascii() and kind.isalnum()):
         return None
-    found = _file(package).message_types_by_name.get(kind)
-    if found is None or "metadata" not in found.fields_by_name:
+    descriptor = _file(package).message_types_by_name.get(kind)
+    if descriptor is None or "metadata" not in descriptor.fields_by_name:
         return None
-    return message_factory.GetMessageClass(found)
+    return message_factory.GetMessageClass(descriptor)
 
 
 @cache
@@ -72,17 +72,18 @@ def mapping_of(message: Descriptor) -> str:
 @cache
 def json_fields(message: Descriptor) -> tuple[JsonField, ...]:
     """Return the fields of a struct, in the order in which the API server prints them."""
+    # Each word is NUMBER:RULE or NUMBER:RULE:JSON_NAME. A field without a word has the rule OMIT_EMPTY.
     words = (word.split(":") for word in mapping_of(message).split())
     rules = {int(number): rest for number, *rest in words}
-    found = []
+    fields = []
     for field in message.fields:
         rule, name, *_ = *rules.get(field.number, [Rule.OMIT_EMPTY]), field.name
         # The only nested messages are the entries of maps.
         entry = field.message_type
         value = entry.fields_by_name["value"] if entry and entry.containing_type else field
         is_bytes = value.type == value.TYPE_BYTES
-        found.append(JsonField(field.name, name, Rule(rule), is_bytes, value is not field))
-    return tuple(found)
+        fields.append(JsonField(field.name, name, Rule(rule), is_bytes, value is not field))
+    return tuple(fields)
 
 
 @cache
@@ -98,6 +99,7 @@ def _serialized_files() -> list[int | bytes]:
 
 @cache
 def _file(package: str) -> Any:
+    """Load a protobuf package into the pool, after those that it imports, and return its descriptor."""
     described = _mapping()["packages"][package]
     for imported in described["imports"]:
         _file(imported)

@@ -93,6 +93,7 @@ def _definition_faults(crd: Document) -> Iterator[str]:
 
 
 def _untyped(schema: Document, path: str) -> Iterator[str]:
+    """Yield the paths in a schema that have no type, which apiextensions.k8s.io/v1 requires."""
     exempt = ("x-kubernetes-int-or-string", "x-kubernetes-preserve-unknown-fields")
     if not any(schema.get(key) for key in ("type", *exempt)):
         yield path or "the object"
@@ -125,6 +126,10 @@ def served_api_version(manifest: Document, definition: Definition | None) -> str
 
 
 def _custom_version(manifest: Document, definition: Definition) -> str:
+    """Return a served version that takes the custom object unchanged. Raises SchemaUnknown.
+
+    That is its stored version if that is served. Otherwise the CRD's storage version is tried first.
+    """
     stored = version_of(manifest)
     if stored in definition.served:
         if pruned := definition.pruned_fields(manifest, stored):
@@ -148,10 +153,11 @@ def convert(document: Document) -> None:
             document["apiVersion"] = "apiregistration.k8s.io/v1"
         case "apiextensions.k8s.io/v1beta1":
             document["apiVersion"] = "apiextensions.k8s.io/v1"
-            _definition(part(document, "spec"))
+            _convert_crd_spec(part(document, "spec"))
 
 
-def _definition(spec: Document) -> None:
+def _convert_crd_spec(spec: Document) -> None:
+    """Change a CRD's spec from v1beta1 to v1, in place."""
     # v1beta1 stores once what all versions have in common.
     shared = take(spec, "subresources", "additionalPrinterColumns", "selectableFields")
     if "validation" in spec:

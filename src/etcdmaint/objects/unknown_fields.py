@@ -10,22 +10,22 @@ from collections.abc import Iterator
 from typing import Any, Final
 
 MARKER: Final = "fieldsNotKnown"
-_MOST_NAMED = 5
+_MAX_NAMED = 5
 
 
 def describe(document: dict[str, Any]) -> str:
     """Return a sentence that names the unknown fields, or "" if there are none."""
-    places = [
+    field_paths = [
         f"number {number} in {path.lstrip('.') or 'the object'}"
         for path, parent in _marked(document, "")
         for number in parent[MARKER]
     ]
-    if not places:
+    if not field_paths:
         return ""
     from etcdmaint.objects.schema import release
 
-    more = f" and {len(places) - _MOST_NAMED} more" if len(places) > _MOST_NAMED else ""
-    named = ", ".join(places[:_MOST_NAMED])
+    more = f" and {len(field_paths) - _MAX_NAMED} more" if len(field_paths) > _MAX_NAMED else ""
+    named = ", ".join(field_paths[:_MAX_NAMED])
     return f"fields that Kubernetes {release()} does not have cannot be decoded: {named}{more}"
 
 
@@ -36,6 +36,7 @@ def remove(document: dict[str, Any]) -> None:
 
 
 def _marked(value: Any, path: str) -> Iterator[tuple[str, dict[str, Any]]]:
+    """Yield the path and the mapping of each part of the object that has unknown fields."""
     if isinstance(value, dict):
         # A label or a ConfigMap's key may have the same name, but holds a string.
         if isinstance(value.get(MARKER), list):
