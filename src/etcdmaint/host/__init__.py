@@ -1,1 +1,6 @@
-"""Reads the files of a control-plane host: the configuration of etcd and kube-apiserver."""
+"""Reads the files of a control-plane host: the configuration of etcd and kube-apiserver.
+
+Commands use it to find etcd's address and certificates without flags. Begin with `known_places`. `profiles`
+lists where each installer keeps its files, `configuration` reads them, and `clusters` derives how to reach
+etcd.
+"""

@@ -1,4 +1,7 @@
-"""Where each installer keeps etcd's quota. The advice and docs/how-to/raise-the-quota.md follow this table.
+"""Says how to raise etcd's quota and restart etcd with each installer of Kubernetes.
+
+The advice of `diagnose` and docs/how-to/raise-the-quota.md follow this table. A *drop-in* is a file in
+config.yaml.d, which k3s and RKE2 read after config.yaml.
 
 Source: pkg/configfilearg and pkg/daemons/executor of k3s, which RKE2 uses too, and Talos' "etcd maintenance".
 """
@@ -26,7 +29,10 @@ _TALOS_PATCH = f'{{"cluster":{{"etcd":{{"extraArgs":{{"{_QUOTA}":"{BYTES}"}}}}}}
 
 
 def _add_drop_in(config: str, earlier: Iterable[PurePath] = ()) -> str:
-    """`etcd-arg+` adds to the arguments of the `earlier` drop-ins, where `etcd-arg` would replace them."""
+    """Return the shell command that writes a drop-in with the quota, named to sort after `earlier`.
+
+    It uses `etcd-arg+`, which adds to the arguments of earlier files. `etcd-arg` would replace them.
+    """
     # Files are read by name, and the last quota wins.
     name = max([f"zz-{_DROP_IN}", *(each.name for each in earlier)])
     if not name.endswith(_DROP_IN):
@@ -37,6 +43,7 @@ def _add_drop_in(config: str, earlier: Iterable[PurePath] = ()) -> str:
 
 
 def _rancher(name: str, profile: Profile, service: Service) -> EtcdInstaller:
+    """Return the description of k3s or RKE2, whose server is started by this service."""
     return EtcdInstaller(
         name=name,
         flags="Give etcd's flags as etcd-arg in config.yaml, without their dashes.",
@@ -73,38 +80,42 @@ INSTALLER_BY_PROFILE = {
 
 
 def installer_on(host: HostConfiguration, member: Settings) -> EtcdInstaller | None:
-    """Return the row of the host's profile, corrected by the host's files; None if it has no row."""
+    """Return the installer of the host's profile, adapted to the host's files, or None if it has none."""
     name = next((each for each in INSTALLER_BY_PROFILE if INSTALLERS[each] == host.profile), "")
     if not (name and host.service):
         return INSTALLER_BY_PROFILE.get(name)
     service = host.service
-    found = _rancher(INSTALLER_BY_PROFILE[name].name, host.profile, service)
-    assert found.server is not None
+    installer = _rancher(INSTALLER_BY_PROFILE[name].name, host.profile, service)
+    assert installer.server is not None
     # After --cluster-reset, the file has that setting until the next start.
     resets = member.flags.get("--force-new-cluster", "").lower() == "true"
-    server = replace(found.server, etcd_config="" if resets else member.source)
-    return _with_settings(replace(found, server=server), host, service)
+    server = replace(installer.server, etcd_config="" if resets else member.source)
+    return _with_settings(replace(installer, server=server), host, service)
 
 
 def _with_settings(
-    found: EtcdInstaller, host: HostConfiguration, service: Service
+    installer: EtcdInstaller, host: HostConfiguration, service: Service
 ) -> EtcdInstaller:
-    """Set the quota where nothing overrides it. The service's command line comes after every file."""
+    """Return the installer with the quota that its files already name, and advice that takes effect.
+
+    The service's command line overrides every config file. If it sets the quota, a drop-in would not help.
+    """
     config = service.likely_config or host.profile.server_config
     first, *drop_ins = config_files(HostRoot(host.root.folder), config)
     texts = settings_in(host.root, (first, *drop_ins))
+    # Only what follows the last `etcd-arg:` counts, because that replaces all earlier arguments.
     in_effect = _REPLACES_ARGUMENTS.split("\n".join(texts.values()))[-1]
     words = service.start.possible_arguments
-    named = _QUOTA_VALUE.findall("\n".join((in_effect, *(each.text for each in words))))
-    found = replace(found, pending_quota=max(map(int, named), default=0))
+    quotas = _QUOTA_VALUE.findall("\n".join((in_effect, *(each.text for each in words))))
+    installer = replace(installer, pending_quota=max(map(int, quotas), default=0))
     if overriding := [each.file for each in words if _QUOTA in each.text]:
         reload = "" if service.is_openrc else "systemctl daemon-reload && "
         return replace(
-            found,
+            installer,
             quota=f"change {_QUOTA} to {BYTES} in {overriding[-1]}, which overrides etcd-arg in config.yaml. "
             "If an install script writes that file, change its arguments too, or an upgrade undoes this",
             set_quota="",
-            restart=f"{reload}{found.restart}",
+            restart=f"{reload}{installer.restart}",
         )
     earlier = (each for each in drop_ins if "etcd-arg" in texts.get(each, ""))
-    return replace(found, set_quota=_add_drop_in(config, earlier))
+    return replace(installer, set_quota=_add_drop_in(config, earlier))

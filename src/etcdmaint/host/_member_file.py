@@ -12,11 +12,11 @@ from etcdmaint.host.root import HostRoot
 from etcdmaint.host.settings import Settings
 
 DATABASE = Path("member/snap/db")
-"""Where it is in a data directory."""
+"""The path of etcd's database within a data directory."""
 
 
 def is_own_file(place: KnownPlace, database: Path) -> bool:
-    """Whether this is the file of the host's member, and no copy of it."""
+    """Whether `database` is the live file of this host's etcd member, and not a copy of it."""
     directory = place.cluster.data_dir if place.cluster else None
     with suppress(OSError):
         return directory is not None and database.samefile(directory / DATABASE)
@@ -24,7 +24,7 @@ def is_own_file(place: KnownPlace, database: Path) -> bool:
 
 
 def host_profile_of(database: Path, root: Path = Path("/")) -> KnownPlace | None:
-    """Return the installer of this host if the file is that of its main member."""
+    """Return this host's profile if `database` is the file of its main etcd member, or else None."""
     with suppress(InvalidInput):
         place = only_place(root)
         return place if place and is_own_file(place, database) else None
@@ -32,7 +32,10 @@ def host_profile_of(database: Path, root: Path = Path("/")) -> KnownPlace | None
 
 
 def quota_in_data_directory(database: Path) -> int | None:
-    """Return the quota in the file `config` of its data directory, which k3s and RKE2 write; None without."""
+    """Return the quota from the file `config` in the database's data directory, or None.
+
+    k3s and RKE2 write etcd's configuration there.
+    """
     path = database.absolute()
     if path.parts[-len(DATABASE.parts) :] != DATABASE.parts:
         return None

@@ -1,6 +1,6 @@
-"""Says what may let a Job read a host's files where SELinux denies them.
+"""Advises how the chart's Job might get access to a host's files if SELinux denies it.
 
-The types are from RKE2's own Pods and from container-selinux. They have run on no host with SELinux.
+The types are from RKE2's own Pods and from container-selinux. They are untested on a host with SELinux.
 """
 
 from __future__ import annotations

@@ -31,7 +31,7 @@ _DATA_DIR_FLAGS = ("--data-dir", "-data-dir", "-d")
 
 @dataclass(frozen=True, slots=True)
 class Service:
-    """What starts the server."""
+    """The systemd or OpenRC service that starts a k3s or RKE2 server. `start` is its command line."""
 
     name: str
     start: StartCommand = field(default=StartCommand((), {}), repr=False)
@@ -47,15 +47,18 @@ class Service:
 
     @property
     def config(self) -> str:
-        """The file that it names instead of the usual config.yaml; "" if none."""
+        """The config file that the service names instead of the usual config.yaml, or ""."""
         # Unlike with other flags, the first counts.
-        by_flag = next(_values(self._arguments(), _CONFIG_FLAGS), "")
+        by_flag = next(_flag_values(self._arguments(), _CONFIG_FLAGS), "")
         named = self._variable("CONFIG_FILE") or by_flag
         return named if named.startswith("/") else ""
 
     @property
     def likely_config(self) -> str:
-        """The same, or the file that a script is given. That may be the script's own."""
+        """Like `config`, but if the service starts a wrapper script, the config file passed to that.
+
+        This is a guess, because that file may be the script's own configuration.
+        """
         if self.start.words or self._variable("CONFIG_FILE"):
             return self.config
         given = " ".join(each.text for each in self.start.possible_arguments)
@@ -64,38 +67,41 @@ class Service:
     @property
     def data_dir(self) -> str:
         """The absolute path that its command line gives as --data-dir; "" if none, or if that is not known."""
-        return _if_absolute(_flag(self._arguments(), _DATA_DIR_FLAGS))
+        return _if_absolute(_last_flag_value(self._arguments(), _DATA_DIR_FLAGS))
 
     @property
     def data_dir_variable(self) -> str:
-        """The same, as K3S_DATA_DIR or RKE2_DATA_DIR; "" if the command line may override that."""
+        """The data directory in K3S_DATA_DIR or RKE2_DATA_DIR, or "" if the command line may override it."""
         arguments = self._arguments()
-        if _flag(arguments, _DATA_DIR_FLAGS) or any(each.startswith("$") for each in arguments):
+        if _last_flag_value(arguments, _DATA_DIR_FLAGS) or any(
+            each.startswith("$") for each in arguments
+        ):
             return ""
         return _if_absolute(self._variable("DATA_DIR"))
 
     @property
     def runs_k3s_server(self) -> bool:
-        """Whether it starts that, and not an agent or another program."""
+        """Whether the service starts `k3s server`, and not an agent or another program."""
         words = [PurePath(each.text).name for each in self.start.words]
         return bool(words) and (self.is_openrc or ("k3s", "server") in pairwise(words))
 
     def _variable(self, ending: str) -> str:
+        """Return the value of K3S_<ending> or RKE2_<ending>, or ""."""
         values = (self.start.variables.get(f"{each}_{ending}") for each in ("K3S", "RKE2"))
         return next((each.text for each in values if each and each.text), "")
 
     def _arguments(self) -> list[str]:
-        """The words after `server`."""
+        """Return the words of the command line after `server`."""
         words = [each.text for each in self.start.words]
         return words[words.index("server") + 1 :] if "server" in words else []
 
 
-def _flag(arguments: Sequence[str], names: Sequence[str]) -> str:
-    """The last value of the flag with these names."""
-    return ["", *_values(arguments, names)][-1]
+def _last_flag_value(arguments: Sequence[str], names: Sequence[str]) -> str:
+    """Return the last value of the flag that has any of these names, or ""."""
+    return ["", *_flag_values(arguments, names)][-1]
 
 
-def _values(arguments: Sequence[str], names: Sequence[str]) -> Iterator[str]:
+def _flag_values(arguments: Sequence[str], names: Sequence[str]) -> Iterator[str]:
     words = iter(arguments)
     for word in words:
         flag, has_value, value = word.partition("=")
@@ -106,14 +112,14 @@ def _values(arguments: Sequence[str], names: Sequence[str]) -> Iterator[str]:
 
 
 def _if_absolute(path: str) -> str:
-    """What a variable or a specifier of systemd would complete is not known."""
+    """Return the path if it is absolute, and has no unexpanded variable or systemd specifier. Else ""."""
     return path if path.startswith("/") and not re.search(r"[$%]", path) else ""
 
 
 def service_on(root: HostRoot, usual: str) -> Service:
     """Return the service of the usual name, or else the only server that INSTALL_K3S_NAME has renamed."""
-    if found := _service(root, usual):
-        return found
+    if service := _service(root, usual):
+        return service
     quiet = HostRoot(root.folder)
     files = (*quiet.files(UNIT_FOLDERS[0], ".service"), *quiet.files(_OPENRC_FOLDER, ""))
     names = {each.name.removesuffix(".service") for each in files}
@@ -123,6 +129,7 @@ def service_on(root: HostRoot, usual: str) -> Service:
 
 
 def _service(root: HostRoot, name: str) -> Service | None:
+    """Read the systemd unit or else the OpenRC script of this name. Return None if there is neither."""
     quiet = HostRoot(root.folder)
     if start := start_by_systemd(quiet, name):
         return Service(name, start)
@@ -141,7 +148,8 @@ def config_files(root: HostRoot, first: str) -> list[PurePath]:
 
 def settings_in(root: HostRoot, files: Iterable[str | PurePath]) -> dict[PurePath, str]:
     """Return the text of those files that have any, without comments."""
-    # A user who may not read these can still reach etcd, and needs no warning.
+    # A new HostRoot keeps read errors out of `root.problems`. A user who may not read these files can still
+    # reach etcd, and needs no warning.
     quiet = HostRoot(root.folder)
     texts = {PurePath(each): quiet.text(each) for each in files}
     return {file: _COMMENT.sub("", text) for file, text in texts.items() if text}

@@ -68,7 +68,8 @@ class ApiServerManifest:
     @property
     def address(self) -> str:
         """The `host:port` that this API server publishes. Raises InvalidInput."""
-        host, port = self.flags.get("--advertise-address"), self.flags.get("--secure-port", "6443")
+        host = self.flags.get("--advertise-address")
+        port = self.flags.get("--secure-port", "6443")
         if not host or not port.isdecimal():
             fault = "has no --advertise-address and --secure-port by which to find this API server"
             raise InvalidInput(str(self.path), fault)
@@ -96,10 +97,15 @@ class ApiServerManifest:
                 yield path
 
     def with_compression(self, file: Path | None, min_compatibility: str = "") -> Pod:
-        """Return the Pod that loads this file and reads etcd past the gateways; with None, that loads none."""
+        """Return a copy of the Pod that loads the compression policy `file`, or none if that is None.
+
+        With a file, the Pod also mounts its folder, and connects to etcd directly instead of through this
+        host's gateways, which are etcdmaint's compressing proxies.
+        """
         pod = copy.deepcopy(self.pod)
-        container, spec = _api_server(pod), pod["spec"]
-        changes = {FILE_FLAG: str(file or ""), **(self._past_gateways() if file else {})}
+        container = _api_server(pod)
+        spec = pod["spec"]
+        changes = {FILE_FLAG: str(file or ""), **(self._flags_without_gateways() if file else {})}
         if min_compatibility:
             changes[VERSION_FLAG] = min_compatibility
         for flag, value in changes.items():
@@ -117,7 +123,7 @@ class ApiServerManifest:
                 holder[key] = [*(v for v in holder.get(key) or () if v["name"] != VOLUME), new]
         return pod
 
-    def _past_gateways(self) -> dict[str, str]:
+    def _flags_without_gateways(self) -> dict[str, str]:
         """Return the etcd flags with each gateway of this host replaced by its member of etcd."""
         members: dict[str, str] = {}
         for pod in read_pods(self.path.parent):
@@ -156,9 +162,9 @@ def flags_of(pod: Pod) -> dict[str, str]:
 
 def _api_server(pod: Pod) -> dict[str, Any]:
     containers = pod["spec"]["containers"]
-    found: dict[str, Any]
-    (found,) = (c for c in containers if "".join(words_of(c)[:1]).endswith("kube-apiserver"))
-    return found
+    container: dict[str, Any]
+    (container,) = (c for c in containers if "".join(words_of(c)[:1]).endswith("kube-apiserver"))
+    return container
 
 
 def _flags(container: Mapping[str, Any]) -> dict[str, str]:
@@ -169,6 +175,7 @@ def _set_flag(container: dict[str, Any], flag: str, value: str) -> None:
     """Replace a flag, or remove it if the value is empty."""
     lists = [container[key] for key in ("command", "args") if container.get(key)]
     for words in lists:
+        # Delete from the end, so that the earlier spans stay valid.
         for name, _, span in reversed([*flag_spans([*map(str, words)])]):
             if name == flag:
                 del words[span]

@@ -1,4 +1,8 @@
-"""Derives from a host's configuration which etcd clusters it uses, and how a client reaches each."""
+"""Derives from a host's configuration which etcd clusters it uses, and how a client reaches each.
+
+The *main* cluster is the one in the API server's --etcd-servers. Other clusters store single resources, such as
+Events, by --etcd-servers-overrides. `known_places` is the caller.
+"""
 
 from __future__ import annotations
 
@@ -19,7 +23,10 @@ EVENTS = "/events"
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class HostCluster:
-    """One etcd, as far as this host's files tell. All but endpoints and prefix is of its own member."""
+    """What this host's files say about one etcd cluster.
+
+    `endpoints` and `prefix` describe the cluster. The other fields describe only its member on this host.
+    """
 
     endpoints: tuple[Endpoint, ...] = ()
     prefix: str | None = None
@@ -31,57 +38,64 @@ class HostCluster:
 
     @property
     def plaintext(self) -> bool:
-        """Whether it is known to have no TLS."""
+        """Whether the cluster is known to be reached without TLS."""
         return bool(self.endpoints) and not self.endpoints[0].secure
 
 
 def main_member(host: HostConfiguration) -> Settings:
-    """Return this host's member of the etcd that has most objects; empty settings if there is none."""
+    """Return this host's member of the main cluster, or empty settings if it has none."""
     servers = host.api_server.urls("--etcd-servers")
     for member in host.members:
         if member.serves(servers):
             return member
-    # A local address that no member serves is a proxy, and the overrides may lead past it.
+    # No member has one of those addresses. Take the first that does not belong to another cluster. If the
+    # addresses are local they are a proxy, and an override may lead past it to the main cluster.
     remote = not all(each.is_local for each in servers)
-    others = [url for urls in host.api_server.overrides.values() for url in urls if remote]
-    return next((m for m in host.members if not (_named_events(m) or m.serves(others))), Settings())
+    override_urls = [url for urls in host.api_server.overrides.values() for url in urls if remote]
+    return next(
+        (m for m in host.members if not (_named_events(m) or m.serves(override_urls))), Settings()
+    )
 
 
 def main_cluster(host: HostConfiguration) -> HostCluster:
-    """Describe the etcd that has most objects."""
+    """Describe the main cluster. The profile's defaults fill in what the configuration does not name."""
     member = main_member(host)
-    found = _cluster(host, member, host.api_server.urls("--etcd-servers"))
-    if host.members or not found.endpoints:  # An external etcd is not the installer's.
+    cluster = _cluster(host, member, host.api_server.urls("--etcd-servers"))
+    if host.members or not cluster.endpoints:  # An external etcd is not the installer's.
         usual = host.path(host.profile.etcd_data) if host.profile.etcd_data else None
         installer = installer_on(host, member)
-        found = replace(found, data_dir=found.data_dir or usual, installer=installer)
+        cluster = replace(cluster, data_dir=cluster.data_dir or usual, installer=installer)
     return replace(
-        found,
-        metrics=found.metrics or tuple(map(Endpoint.parse, host.profile.metrics_urls)),
-        probes=_probes(host, member, found.endpoints),
+        cluster,
+        metrics=cluster.metrics or tuple(map(Endpoint.parse, host.profile.metrics_urls)),
+        probes=_probes(host, member, cluster.endpoints),
     )
 
 
 def other_clusters(host: HostConfiguration) -> dict[str, HostCluster]:
-    """Describe each etcd that has single resources, by the resource: `/events`."""
-    main, servers = main_member(host), host.api_server.urls("--etcd-servers")
-    wanted = host.api_server.overrides
+    """Describe each cluster that stores single resources, by the resource, such as `/events`."""
+    main = main_member(host)
+    servers = host.api_server.urls("--etcd-servers")
+    urls_by_resource = host.api_server.overrides
     if not servers:
         # A host that runs only etcd.
-        wanted.setdefault(EVENTS, _own_urls(next(filter(_named_events, host.members), Settings())))
-    found = {}
-    for resource, urls in wanted.items():
+        urls_by_resource.setdefault(
+            EVENTS, _own_urls(next(filter(_named_events, host.members), Settings()))
+        )
+    clusters = {}
+    for resource, urls in urls_by_resource.items():
         if urls and not main.serves(urls) and set(urls).isdisjoint(servers):
             member = next((m for m in host.members if m.serves(urls)), Settings())
             # Controllers keep their Leases in another etcd.
             probes = replace(_probes(host, member, urls), api_server=False)
-            found[resource] = replace(_cluster(host, member, urls), probes=probes)
-    return found
+            clusters[resource] = replace(_cluster(host, member, urls), probes=probes)
+    return clusters
 
 
 def client_files(host: HostConfiguration) -> tuple[Path, Path, Path]:
     """Return the CA, a client certificate and its key: the first that exist, else the first that are named."""
-    member, api_server = main_member(host), host.api_server
+    member = main_member(host)
+    api_server = host.api_server
     named = (
         api_server.file("--etcd-cafile"),
         member.file("--etcdctl-cacert"),
@@ -97,10 +111,11 @@ def client_files(host: HostConfiguration) -> tuple[Path, Path, Path]:
 def _client_pairs(
     host: HostConfiguration, member: Settings
 ) -> Iterator[tuple[PurePath | None, PurePath | None]]:
-    """A certificate that was made for tools comes before the API server's own."""
+    """Yield the candidates for a client certificate and key. Those for tools precede the API server's."""
     certificate, key = map(PurePath, host.profile.client)
     yield member.file("--etcdctl-cert"), member.file("--etcdctl-key")
     authority = member.file("--trusted-ca-file")
+    # The installer keeps its client certificate next to the CA, so look next to the configured CA.
     if authority and certificate.parent == PurePath(host.profile.ca).parent:
         yield authority.parent / certificate.name, authority.parent / key.name
     yield host.api_server.file("--etcd-certfile"), host.api_server.file("--etcd-keyfile")
@@ -122,25 +137,30 @@ def _cluster(host: HostConfiguration, member: Settings, servers: list[Endpoint])
 
 
 def _own_urls(member: Settings) -> list[Endpoint]:
-    """One address of the member: with TLS if it has any, and on loopback if it listens there."""
+    """Return at most one client address of the member. TLS is preferred, and then loopback."""
     urls = (each for each in member.client_urls if not each.is_unspecified)
     return sorted(urls, key=lambda each: (not each.secure, not each.is_local))[:1]
 
 
 def _named_events(member: Settings) -> bool:
+    """Whether the name of the member's file says that it is the etcd for Events."""
     return "events" in PurePath(member.source).name
 
 
 def _probes(host: HostConfiguration, member: Settings, endpoints: Sequence[Endpoint]) -> Probes:
+    """Return the liveness probes that can restart the member. `found=()` means that there are none."""
+    # The member runs on another host, so its probes are unknown.
     if not member.flags and not all(each.is_local for each in endpoints):
         return Probes()
     if host.profile.one_process or host.profile.pid_files:
+        # k3s and k0s do not run etcd in a Pod.
         return Probes(found=(), api_server=True, renew_deadline=host.renew_deadline)
     try:
-        found = host_probes(host.pods, [each.url for each in member.client_urls])
+        probes = host_probes(host.pods, [each.url for each in member.client_urls])
     except (AttributeError, TypeError, ValueError):
         host.root.problems.append("a static Pod has a liveness probe that is not valid")
         return Probes()
-    if found.found is None and member.source in host.profile.etcd_environments:
+    # No Pod runs it, and an environment file configures it: it is a service of the host.
+    if probes.found is None and member.source in host.profile.etcd_environments:
         return Probes(found=())
-    return found
+    return probes

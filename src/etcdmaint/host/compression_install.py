@@ -21,13 +21,17 @@ _RESTART_ANNOTATION: Final = "etcdmaint.io/compression-installed-at"
 
 
 def file_beside(manifest: Path) -> Path:
-    """Return where the compression file goes: beside the folder of manifests."""
+    """Return the path of the compression file, in a folder next to the folder of manifests."""
     return manifest.parent.parent / "storage-compression" / "storage-compression.yaml"
 
 
 @dataclass(frozen=True, slots=True)
 class Installation:
-    """One change of a host: the new Pod and file, and the old ones. `old_file` is None if there was none."""
+    """One change of a host's API server manifest and compression file, with what is needed to undo it.
+
+    `manifest` and `old_file` are the present state, and `old_file` is None if there is no file. `pod` and
+    `new_file` are the wanted state. `at` is the time, which names the backup.
+    """
 
     manifest: ApiServerManifest
     pod: Pod
@@ -51,7 +55,7 @@ class Installation:
 
     @property
     def backup(self) -> Path:
-        """The folder for copies of the old files. The kubelet would start a copy beside the manifest."""
+        """The folder for copies of the old files. The kubelet would start a copy next to the manifest."""
         return self.manifest.path.parent.parent / "etcdmaint-backup" / f"{self.at:%Y%m%dT%H%M%SZ}"
 
     @property
@@ -99,7 +103,10 @@ class Installation:
 
 @contextmanager
 def exclusively(manifest: Path) -> Iterator[None]:
-    """Keep other installations on this host out: to the Lease, they are all one holder. Raises LockHeld."""
+    """Lock out other installations on this host. Raises LockHeld.
+
+    The Lease cannot do that, because all installations on one host are the same holder.
+    """
     folder = os.open(manifest.parent, os.O_RDONLY)
     try:
         try:

@@ -37,15 +37,21 @@ _K3S_OWN_DEADLINE = 30.0
 
 
 class HostConfiguration:
-    """What is found where a profile says to look. It reads files and dials nothing."""
+    """The flags of etcd and Kubernetes on a host, read from the files that an installer's profile names.
+
+    The constructor reads the files, and dials nothing. Files that cannot be used are listed in `root.problems`.
+    """
 
     def __init__(self, profile: Profile, root: HostRoot) -> None:
-        self.profile, self.root = profile, root
+        self.profile = profile
+        self.root = root
         self.members: list[Settings] = []
         """The etcd members of this host."""
         self.pods: list[Json] = []
         self._programs: dict[str, Settings] = {}
+        """The flags of kube-apiserver and kube-controller-manager, by program name."""
         self._gateways: dict[str, str] = {}
+        """The etcd URL behind each URL on which one of etcdmaint's gateways listens."""
         self.service = service_on(root, profile.service) if profile.service else None
         """What starts the server of k3s or RKE2."""
         config = self._config_file()
@@ -64,24 +70,25 @@ class HostConfiguration:
         if profile.pid_files:
             self._add_member(self._process("etcd"))
             self._programs = {name: self._process(name) for name in _KUBERNETES}
+        # Where no Pod or process shows a program's flags, take them from config.yaml of k3s or RKE2.
         for name in _KUBERNETES if server else ():
             flags = _server_flags(server, name)
             self._programs.setdefault(name, Settings(config, flags))
 
     def path(self, of_profile: str | PurePath) -> Path:
-        """Return where a path of the profile, or of the host, is here."""
+        """Return the local path of a host path. A relative one is below the installer's data directory."""
         return self.root.path(self.data_dir / of_profile)
 
     @property
     def api_server(self) -> Settings:
         """The flags of kube-apiserver, with each gateway of this host replaced by its etcd."""
-        found = self._programs.get("kube-apiserver", Settings())
+        settings = self._programs.get("kube-apiserver", Settings())
         direct = {
             name: re.sub(r"[^,;#]+", lambda url: self._gateways.get(url[0]) or url[0], value)
-            for name, value in found.flags.items()
+            for name, value in settings.flags.items()
             if name.startswith("--etcd-servers")
         }
-        return replace(found, flags={**found.flags, **direct})
+        return replace(settings, flags={**settings.flags, **direct})
 
     @property
     def renew_deadline(self) -> float:
@@ -97,14 +104,14 @@ class HostConfiguration:
         return min([_K3S_OWN_DEADLINE, *deadlines])
 
     def _config_file(self) -> str:
-        """The service's own config.yaml if that can be seen from here, or else the usual one."""
+        """Return the config.yaml that the service names, if it is visible from here, or else the usual one."""
         named = self.service.config if self.service else ""
         files = config_files(self.root, named) if named else ()
         is_seen = any(exists(self.root.path(each)) for each in files)
         return named if is_seen else self.profile.server_config
 
     def _data_dir(self) -> str:
-        """The server's command line overrides config.yaml, and that overrides its variable."""
+        """Return the data directory: from the command line, config.yaml, a variable or the default."""
         flag = self.service.data_dir if self.service else ""
         if named := flag or self._server.get("data-dir"):
             return str(named)
@@ -114,6 +121,7 @@ class HostConfiguration:
         return variable if is_used else self.profile.data_dir
 
     def _add_member(self, member: Settings) -> None:
+        """Add an etcd member, unless it has no flags or its file is already known."""
         if file := member.file("--config-file"):
             # With this file, etcd ignores all flags and variables.
             flags = config_file_flags(self.root, file)
@@ -135,6 +143,7 @@ class HostConfiguration:
                 self.pods.append(pod)
 
     def _read_container(self, blank: Settings, container: Json) -> None:
+        """Record the flags of a gateway, etcd or Kubernetes container. `blank` has its file and mounts."""
         words = words_of(container)
         variables = _variable_flags(variables_of(container))
         if {"gateway", "run"} <= set(words):
@@ -153,6 +162,7 @@ class HostConfiguration:
                 self._programs.setdefault(name, replace(blank, flags=flags, complete=True))
 
     def _process(self, program: str) -> Settings:
+        """Read the flags of a running program, through its PID file and /proc."""
         pid = self.root.text(f"{self.profile.pid_files}/{program}.pid").strip()
         file = f"/proc/{pid}/cmdline"
         words = self.root.text(file).split("\0") if pid.isdecimal() else [""]
@@ -179,6 +189,7 @@ def config_file_flags(root: HostRoot, file: PurePath) -> dict[str, str]:
 
 
 def _server_flags(server: Mapping[str, Any], program: str) -> dict[str, str]:
+    """Return the flags that config.yaml of k3s or RKE2 gives one Kubernetes program."""
     flags = {}
     # Any other datastore is an SQL database, whose address has a password in it.
     if (servers := str(server.get("datastore-endpoint"))).startswith(("http://", "https://")):
@@ -199,6 +210,7 @@ def _variable_flags(variables: Mapping[str, str]) -> dict[str, str]:
 
 
 def _mounts(pod: Json, container: Json) -> Iterator[tuple[str, PurePath]]:
+    """Yield the container's path and the host's path of each hostPath mount."""
     volumes = {v["name"]: v.get("hostPath") for v in pod["spec"].get("volumes") or ()}
     for mount in container.get("volumeMounts") or ():
         if host := volumes.get(mount["name"]):

@@ -1,5 +1,8 @@
 """Finds the etcd of a control-plane host, and the files that a client of it needs.
 
+A `KnownPlace` is a *host profile*: what one installer, such as kubeadm or k3s, has put on this host. Commands
+get it by --profile (`known_place`), or by detection (`only_place`).
+
 This module is imported for every `--help`, so it imports the readers only when a command runs.
 """
 
@@ -49,7 +52,7 @@ class KnownPlace:
     denied: bool = False
 
     def for_events(self) -> KnownPlace:
-        """Return the same for the etcd that holds Events. Raises InvalidInput if there is none."""
+        """Return this profile with the etcd for Events as its cluster. Raises InvalidInput without one."""
         from etcdmaint.host.clusters import EVENTS
 
         if EVENTS not in self.others:
@@ -60,9 +63,10 @@ class KnownPlace:
     def cluster_at(self, seeds: Collection[Endpoint]) -> HostCluster | None:
         """Return the cluster that has the port of these addresses: --endpoints may lead to another one."""
         ports = {seed.port for seed in seeds}
-        for each in filter(None, (self.cluster, *self.others.values())):
-            if ports & {endpoint.port for endpoint in each.endpoints}:
-                return each
+        for cluster in filter(None, (self.cluster, *self.others.values())):
+            if ports & {endpoint.port for endpoint in cluster.endpoints}:
+                return cluster
+        # No port matches. Assume the main cluster only if its addresses are unknown.
         return None if self.cluster and self.cluster.endpoints else self.cluster
 
     def fault(self) -> str:
@@ -85,7 +89,7 @@ class KnownPlace:
 
 
 def _read_place(name: str, root: Path) -> tuple[KnownPlace, bool]:
-    """Return what a profile finds, and whether the installer's own CA file is there."""
+    """Read the files of one profile. Also return whether that installer's own CA file exists."""
     from etcdmaint.host.clusters import client_files, main_cluster, other_clusters
     from etcdmaint.host.configuration import HostConfiguration
 
@@ -117,13 +121,13 @@ def known_place(profile: str, root: Path) -> KnownPlace:
 
 def only_place(root: Path) -> KnownPlace | None:
     """Find the installer that this host has, or None. Raises InvalidInput if there are several."""
-    # Several installers use kubeadm's manifests. Their own CA file tells them apart.
+    # Several installers use kubeadm's manifests. Their own CA file distinguishes them.
     kubeadm, _ = _read_place("kubeadm", root)
     others = (_read_place(name, root) for name in PROFILES if name != kubeadm.profile)
-    found = [place for place, has_ca in others if has_ca and not place.fault()]
-    if not kubeadm.fault() and all(place.ca != kubeadm.ca for place in found):
-        found.insert(0, kubeadm)
-    if len(found) > 1:
-        names = " and ".join(place.profile for place in found)
+    usable = [place for place, has_ca in others if has_ca and not place.fault()]
+    if not kubeadm.fault() and all(place.ca != kubeadm.ca for place in usable):
+        usable.insert(0, kubeadm)
+    if len(usable) > 1:
+        names = " and ".join(place.profile for place in usable)
         raise InvalidInput("--profile", f"is needed: this host has the files of {names}")
-    return found[0] if found else None
+    return usable[0] if usable else None

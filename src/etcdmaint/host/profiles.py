@@ -9,7 +9,13 @@ METRICS_SETTING = "add the host's address to etcd's --listen-metrics-urls"
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Profile:
-    """Paths on a host; relative ones are below `data_dir`."""
+    """Where one installer keeps its files on a host. Relative paths are below `data_dir`.
+
+    `manifests` is the folder of static Pods. `etcd_config` is etcd's --config-file, and `etcd_environments` are
+    files with its variables. `databases` is a folder that contains `etcd` only if the installer uses etcd.
+    `server_name` is the name to verify in a member's certificate. `metrics_setting` is the advice on how to
+    expose etcd's metrics.
+    """
 
     data_dir: str
     ca: str

@@ -9,12 +9,15 @@ from typing import Any
 from etcdmaint.errors import InvalidInput
 from etcdmaint.files import read_whole
 
-_MOST_LINKS = 40
+_MAX_LINKS = 40
 
 
 @dataclass(frozen=True, slots=True)
 class HostRoot:
-    """A file that is missing tells nothing. One that cannot be used is also named in `problems`."""
+    """Reads a host's files below `folder`, where the host's root directory is mounted.
+
+    A missing file reads as empty. So does one that cannot be used, but that is also listed in `problems`.
+    """
 
     folder: Path = Path("/")
     problems: list[str] = field(default_factory=list)
@@ -22,23 +25,25 @@ class HostRoot:
     """The files that this process may not read."""
 
     def path(self, on_host: str | PurePath) -> Path:
-        """Return where a path of the host is here. Symbolic links and `..` mean what they mean there."""
+        """Return the local path of a host path. Symbolic links and `..` are resolved within the host's root."""
         if self.folder == Path("/"):
             return self.folder / on_host
-        found, parts, links = self.folder, list(PurePath(on_host).parts), 0
+        resolved = self.folder
+        parts = list(PurePath(on_host).parts)
+        links = 0
         while parts:
             part = parts.pop(0)
             if part.startswith("/"):
-                found = self.folder
+                resolved = self.folder
             elif part == "..":
-                found = found if found == self.folder else found.parent
-            elif (target := _link(found / part)) is None:
-                found /= part
-            elif (links := links + 1) > _MOST_LINKS:
+                resolved = resolved if resolved == self.folder else resolved.parent
+            elif (target := _link_target(resolved / part)) is None:
+                resolved /= part
+            elif (links := links + 1) > _MAX_LINKS:
                 raise InvalidInput("--root", f"{on_host} is a loop of symbolic links")
             else:
                 parts[:0] = target.parts
-        return found
+        return resolved
 
     def files(self, folder: str | PurePath, *suffixes: str) -> list[PurePath]:
         """List the files of a folder that are not hidden and have one of these endings."""
@@ -78,21 +83,21 @@ class HostRoot:
         from etcdmaint.yaml_reader import YamlLimitExceeded, load_all
 
         try:
-            found: Any = next(filter(None, load_all(text)), {})
+            document: Any = next(filter(None, load_all(text)), {})
         except YamlLimitExceeded as error:
             self.problems.append(f"{self.path(on_host)} {error.fault}")
             return {}
         except (yaml.YAMLError, RecursionError, ValueError):
-            found = None
-        if isinstance(found, dict):
-            return found
+            document = None
+        if isinstance(document, dict):
+            return document
         # The parser's own message quotes the file, which may hold a token.
         self.problems.append(f"{self.path(on_host)} is not a valid YAML mapping")
         return {}
 
 
 def exists(path: Path) -> bool:
-    """Whether the file exists; also if this user may not know: reading it then says so."""
+    """Whether the file exists. True also if access is denied, so that reading it reports that error."""
     try:
         path.stat()
     except PermissionError:
@@ -102,7 +107,7 @@ def exists(path: Path) -> bool:
     return True
 
 
-def _link(path: Path) -> Path | None:
+def _link_target(path: Path) -> Path | None:
     try:
         return path.readlink()
     except (OSError, ValueError):

@@ -15,9 +15,10 @@ DEFAULT_QUOTA = 2 << 30
 
 @dataclass(frozen=True, slots=True)
 class Settings:
-    """`source` is the file. `mounts` leads from paths in a container to those on the host.
+    """The flags of one program, and the file `source` that they were read from.
 
-    `complete`: a flag that is not here is known not to be set.
+    `mounts` maps paths in its container to paths on the host. If `complete` is set, a flag that is not in
+    `flags` is known to be unset.
     """
 
     source: str = ""
@@ -49,7 +50,7 @@ class Settings:
 
     @property
     def client_urls(self) -> list[Endpoint]:
-        """Where an etcd member listens for clients, and where it says that it does."""
+        """The URLs on which an etcd member listens for clients, and those that it advertises."""
         return self.urls("--listen-client-urls", "--advertise-client-urls")
 
     def serves(self, endpoints: Collection[Endpoint]) -> bool:
@@ -70,9 +71,9 @@ class Settings:
         return None if value < 0 else value or DEFAULT_QUOTA
 
     def _parse(self, urls: Iterable[str]) -> list[Endpoint]:
-        found = []
+        endpoints = []
         for url in urls:
-            # Unix sockets, and variables that only the running program knows.
+            # Skip unix sockets, and variables that only the running program knows.
             with contextlib.suppress(InvalidInput):
-                found.append(Endpoint.parse(url, secure="--etcd-cafile" in self.flags))
-        return found
+                endpoints.append(Endpoint.parse(url, secure="--etcd-cafile" in self.flags))
+        return endpoints

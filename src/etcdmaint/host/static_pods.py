@@ -24,7 +24,7 @@ def read_probes(client_urls: Collection[str], folder: Path = MANIFESTS) -> Probe
     try:
         return control_plane_probes(pods, client_urls)
     except (AttributeError, LookupError, TypeError, ValueError):
-        # No manifest that a kubelet would start.
+        # The manifest is malformed, so no kubelet would start it.
         return Probes()
 
 
