@@ -1,6 +1,6 @@
-"""The custom resources as frozen models: names, vocabulary, specs, statuses, conditions.
+"""Defines the custom resources as frozen pydantic models: their names, specs, statuses and conditions.
 
-Everything that comes from the Kubernetes API is parsed here, once, and refused with the path of the
-field at fault; nothing behind this room sees a raw object. It must not know how objects are read or
-written, nor what is done with them.
+Each kind has one file, such as `defrag` or `connection`. `schema` has the base classes and `fields` the field
+types. Objects from the Kubernetes API are parsed here, and refused with the path of the invalid field. This
+package must not know how objects are read or written, nor what is done with them.
 """

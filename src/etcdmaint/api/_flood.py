@@ -1,4 +1,4 @@
-"""The source of a flood, as the status of an EtcdConnection has it."""
+"""Defines `status.flood` of an EtcdConnection: the source of the new objects that are filling etcd."""
 
 from __future__ import annotations
 

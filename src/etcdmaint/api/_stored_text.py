@@ -1,7 +1,7 @@
-"""Reads the sentences of etcdmaint that come without their fields.
+"""Recovers facts from etcdmaint's own messages, where only the text is available.
 
-They come from a stored status, or from an object that another program has built with plain text. The words
-here are those of the releases. Keep them when a message changes.
+Such a message comes from a stored status, or from an object that another program has built with plain text. The
+phrases here are those that releases have written. Keep them when a message changes.
 """
 
 from __future__ import annotations
@@ -28,12 +28,12 @@ _NOTE_REASONS = {
 
 
 def note_reason(note: str) -> str:
-    """Return the reason of a run's note, or ""."""
+    """Return the reason code, such as AlarmKept, for a note of a defragmentation run, or ""."""
     return next((reason for words, reason in _NOTE_REASONS.items() if words in note), "")
 
 
 def is_forecast(note: str) -> bool:
-    """Whether a run's note says what may happen during a member's turn."""
+    """Whether a run's note predicts what may happen while a member is defragmented."""
     return note.startswith(_FORECASTS)
 
 

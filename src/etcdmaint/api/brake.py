@@ -26,7 +26,7 @@ INSTALL_POLICY: Final = (
 )
 
 WRITTEN_BY_EVERYONE: Final = frozenset({"configmaps", "events", "secrets"})
-"""A namespace or a field manager does not tell the writers of these resources apart."""
+"""So many clients write these resources that a namespace or a field manager does not identify one."""
 NEVER_BRAKED: Final = {
     "": ("bindings", "endpoints", "namespaces", "nodes", "pods", "serviceaccounts"),
     "etcdmaint.io": ("etcdconnections", "storagecompressionconfigurations"),
@@ -68,9 +68,9 @@ class BrakeScope:
 
     @classmethod
     def of_writer(cls, resource: str, namespace: str, writer: str) -> BrakeScope:
-        """Return the narrowest scope that stored objects show.
+        """Return the narrowest scope for a writer that was found in stored objects.
 
-        Their writer counts as field manager, unless it is an owner (Kind/name) or everyone writes the resource.
+        The writer becomes the field manager, unless it is an owner (Kind/name) or everyone writes the resource.
         """
         is_manager = resource not in WRITTEN_BY_EVERYONE and "/" not in writer
         return cls(resource, namespace, manager=writer if is_manager else "")
@@ -92,11 +92,11 @@ class BrakeScope:
 
     @property
     def is_exempt(self) -> bool:
-        """Whether the policy never applies here."""
+        """Whether the admission policy always exempts this resource or namespace."""
         group, plural = self.stored_as
         excluded = {plural, "*"} & set(NEVER_BRAKED.get(group, ()))
-        own = (group, plural) == (ETCD_BRAKES.group, ETCD_BRAKES.plural)
-        return bool(excluded) or own or self.namespace == "kube-system"
+        is_brake_resource = (group, plural) == (ETCD_BRAKES.group, ETCD_BRAKES.plural)
+        return bool(excluded) or is_brake_resource or self.namespace == "kube-system"
 
     @property
     def name(self) -> str:
@@ -111,7 +111,7 @@ class BrakeScope:
 
     @property
     def lacks_user(self) -> bool:
-        """Whether a brake of this scope would deny clients that have no part in a flood."""
+        """Whether the scope needs a user, so as not to deny clients that do not flood etcd."""
         is_wide = self.resource in WRITTEN_BY_EVERYONE or not (self.namespace or self.manager)
         return is_wide and not self.user
 
@@ -140,7 +140,8 @@ class Brake:
     @classmethod
     def of(cls, obj: Mapping[str, Any]) -> Brake:
         """Read an object that the CRD has admitted."""
-        spec, metadata = obj["spec"], obj["metadata"]
+        spec = obj["spec"]
+        metadata = obj["metadata"]
         fields = (spec.get(name, "") for name in ("resource", "namespace", "user", "manager"))
         try:
             until = datetime.fromisoformat(spec["until"]).astimezone(UTC)

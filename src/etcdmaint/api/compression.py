@@ -1,8 +1,8 @@
-"""StorageCompressionConfiguration: KEP-6264's configuration file as an object, and what became of it.
+"""Models the StorageCompressionConfiguration: KEP-6264's configuration file as a custom resource.
 
-Of the entries only the types are checked here: whether they make a policy is judged by the very code
-that reads the file, in compression/. The status says what is stored by form, and by design has no place
-for what would tell how well a resource compresses.
+Only the types of the entries are checked here. The reader of the file, in compression/, checks whether they
+form a valid policy. The status counts stored values by their form, such as protobuf or a compressed *frame*. It
+deliberately has no field that would show how well one resource compresses.
 """
 
 from __future__ import annotations
@@ -37,7 +37,7 @@ MIN_AUDIT_RATE: Final = 64 << 10
 MAX_AUDIT_RATE: Final = 1 << 40
 MAX_ENTRIES: Final = 256
 MAX_SELECTORS: Final = 64
-"""… of one entry."""
+"""The most resource names that one entry may have."""
 
 
 def _audit_interval(value: object) -> float:
@@ -59,7 +59,7 @@ def _min_size(value: object) -> object:
 
 
 class EntrySpec(Spec):
-    """One entry of the file, as it was written: nothing that was left out is filled in."""
+    """One entry of the policy, as it was written. No defaults are filled in."""
 
     resources: Annotated[tuple[str, ...], AS_TUPLE, Field(min_length=1, max_length=MAX_SELECTORS)]
     algorithm: str
@@ -68,14 +68,18 @@ class EntrySpec(Spec):
 
 
 class AuditSpec(Spec):
-    """Seconds between two audits, 0 for off, and bytes a second."""
+    """The schedule of the *audit*, which reads and counts all stored values. An `interval` of 0 is off."""
 
     interval: Annotated[float, BeforeValidator(_audit_interval)] = DEFAULT_AUDIT_INTERVAL
     bytes_per_second: Annotated[int, BeforeValidator(_audit_rate)] = DEFAULT_AUDIT_RATE
 
 
 class GatewaySpec(Spec):
-    """Has gateways verify what the entries select by name, and store `compress` of it compressed."""
+    """Turns on the gateways, etcdmaint's compressing proxies in front of etcd.
+
+    They test the compression of the resources that the entries select by name, and store those in `compress`
+    compressed.
+    """
 
     compress: Annotated[tuple[str, ...], AS_TUPLE, Field(max_length=MAX_ENTRIES)] = ()
 
@@ -87,7 +91,7 @@ class MigrationSpec(Spec):
 
 
 class StorageCompressionSpec(Spec):
-    """The policy, for which etcd it is, and how what is stored there is counted."""
+    """The compression policy, the etcd that it is for, and the settings of its rollout and audit."""
 
     cluster_ref: ClusterRef | None = None
     stage: Word[CompressionStage] = CompressionStage.ALPHA
@@ -98,7 +102,7 @@ class StorageCompressionSpec(Spec):
 
 
 class ApiServerStatus(Status):
-    """What the API server says of itself."""
+    """The versions that the API server reports."""
 
     version: str | None = None
     emulation: str | None = None
@@ -106,7 +110,7 @@ class ApiServerStatus(Status):
 
 
 class FormCount(Status):
-    """How many values have a form; bytes where they may be told."""
+    """How many values are stored in one form. `bytes` is set only where it may be disclosed."""
 
     form: Annotated[str, Field(min_length=1)]
     values: Count = 0
@@ -122,7 +126,7 @@ class EncryptionCount(Status):
 
     @property
     def names(self) -> tuple[str, str]:
-        """Which row it is."""
+        """The provider and the key name, which identify this row."""
         return self.provider, self.key_name
 
 
@@ -136,7 +140,11 @@ class ResourceCount(Status):
 
 
 class AuditStatus(Status):
-    """What was found when everything was last counted."""
+    """The result of the last audit, which reads and counts all stored values.
+
+    `consistent` means that everything was read at one revision. `reversible` means that the quota has room to
+    store everything uncompressed.
+    """
 
     cluster_id: MemberId | None = None
     started_at: Time | None = None
@@ -164,11 +172,11 @@ class GatewayRow(Status):
 
 
 class GatewaysStatus(Status):
-    """What gateways have been told, and by which ways API servers reach etcd.
+    """The gateways' policy, and how many API servers reach etcd through a gateway.
 
-    `verified` and `compressed` are the resources in the policy that lies in etcd. `api_servers` counts all that
-    run, `through_gateways` those of them that read every selected resource through a gateway. `proven` are the
-    resources that all of them do.
+    `verified` and `compressed` are the resources in the policy that is stored in etcd. `api_servers` counts all
+    running API servers, and `through_gateways` those that read every selected resource through a gateway.
+    `proven` are the resources that all API servers read through one.
     """
 
     policy_revision: Int64 | None = None
@@ -207,12 +215,14 @@ OBJECTS_LEFT: Final = "ObjectsLeft"
 
 
 class MigrationStatus(Status):
-    """The whole state of the migration to the file with this `hash`.
+    """The state of the *migration*, which rewrites stored objects to match the policy file with `hash`.
 
-    All API servers had loaded it at `revision`, and the last resource was migrated at `migrated_revision`.
-    `compressed` outlives a policy: the resources that may have frames, which encryption hides.
-    `min_sizes` has those that were migrated whole, with the minSize that they follow. `deferred` resources were
-    moved to the end of `pending`. The command line has left some objects of the `incomplete` ones as they were.
+    All API servers had loaded the file at `revision`, and the last resource was migrated at
+    `migrated_revision`. `pending` is the queue of resources, and `deferred` ones were moved to its end. The
+    command line has left some objects of the `incomplete` resources unchanged.
+
+    `compressed` outlives a policy: it lists the resources that may have frames, which encryption can hide.
+    `min_sizes` has the resources that were migrated completely, with the minSize that they follow.
     """
 
     hash: str | None = None
@@ -273,7 +283,7 @@ class CompressionCondition(StrEnum):
 
 
 class StorageCompressionStatus(ResourceStatus):
-    """What became of the policy, and what is stored."""
+    """How far the policy is rolled out, and what etcd stores."""
 
     cluster_id: MemberId | None = None
     config_map: str | None = None

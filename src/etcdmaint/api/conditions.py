@@ -10,14 +10,14 @@ from typing import Any, Final
 from etcdmaint.api.fields import format_time
 
 MAX_MESSAGE: Final = 4096
-"""Characters; the API allows 32768, but this is written to an etcd that is to stay small."""
+"""The longest message, in characters. The API allows 32768, but each status takes space in etcd."""
 
 _STATUS = {True: "True", False: "False", None: "Unknown"}
 
 
 @dataclass(frozen=True, slots=True)
 class Condition:
-    """What a condition is to say; `status` None is Unknown."""
+    """The content of a condition, without its type and times. A `status` of None means Unknown."""
 
     status: bool | None
     reason: str
@@ -25,7 +25,10 @@ class Condition:
 
 
 def ready(*conditions: Condition) -> Condition:
-    """The condition Ready, by which tools for any kind judge an object: the first that does not hold."""
+    """Combine conditions into the Ready condition: the first that is not True, or else all their messages.
+
+    Generic tools judge an object of any kind by Ready.
+    """
     for condition in conditions:
         if not condition.status:
             return condition
@@ -39,14 +42,15 @@ def set_conditions(
     generation: int,
     now: datetime,
 ) -> list[dict[str, Any]]:
-    """The list with the wanted conditions set, by type.
+    """Return the existing conditions, with the wanted ones added or replaced by type.
 
     lastTransitionTime moves only when the status flips, so equal input gives an equal list and nothing need
     be written.
     """
     by_type = {str(each.get("type")): dict(each) for each in existing}
     for kind, condition in wanted.items():
-        status, message = _STATUS[condition.status], condition.message
+        status = _STATUS[condition.status]
+        message = condition.message
         before = by_type.get(kind, {})
         since = before.get("lastTransitionTime") if before.get("status") == status else None
         by_type[str(kind)] = {
@@ -61,5 +65,5 @@ def set_conditions(
 
 
 def find_condition(conditions: Iterable[Mapping[str, Any]], type: str) -> Mapping[str, Any] | None:  # noqa: A002  # the API's own word
-    """The condition of that type."""
+    """Return the condition of this type, or None."""
     return next((each for each in conditions if each.get("type") == type), None)

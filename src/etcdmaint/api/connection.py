@@ -1,6 +1,6 @@
-"""EtcdConnection: an etcd that no operator on this Kubernetes manages, and how to reach it.
+"""Models the EtcdConnection, which says how to reach an etcd that no operator in this cluster manages.
 
-The CRD has all its rules: no object comes past them, since no other operator installs this kind.
+The CRD has all validation rules. No object can bypass them, because no other operator installs this kind.
 """
 
 from __future__ import annotations
@@ -52,7 +52,7 @@ class ClientCertSecretRef(SecretRef):
 
 
 class CredentialsSecretRef(SecretRef):
-    """With `password_key`, that key has root's password, and the Secret's other keys mean nothing."""
+    """The Secret with etcd's login. If `password_key` is set, only that key is read, as root's password."""
 
     password_key: str | None = None
 
@@ -89,14 +89,17 @@ class KubernetesStorageSpec(Spec):
 
 
 class ControlPlaneSpec(Spec):
-    """Kubernetes controllers run beside the members, and exit after `renew_deadline` seconds."""
+    """Says that Kubernetes controllers run on the members' hosts, and exit after `renew_deadline` seconds.
+
+    With `enforce`, that deadline limits how long a member may defragment.
+    """
 
     renew_deadline: MaxTurn
     enforce: bool = False
 
 
 class EtcdConnectionSpec(Spec):
-    """How to reach the cluster, and what is known about it beside etcd itself."""
+    """How to reach the cluster, the facts that etcd does not report, and what the operator may do."""
 
     endpoints: Annotated[tuple[str, ...], AS_TUPLE, Field(min_length=1)]
     tls: TlsSpec | None = None
@@ -132,7 +135,11 @@ class AwaitedCompaction(Status):
 
 
 class CompactionStatus(Status):
-    """What is known about compaction."""
+    """The state of periodic compaction.
+
+    `clock` is the version of the key compact_rev_key, which counts the rounds. `last_won_at` is when this
+    operator last won a round, and `last_seen_at` when any compactor was last seen to.
+    """
 
     revision: Int64 | None = None
     clock: Count | None = None
@@ -142,7 +149,7 @@ class CompactionStatus(Status):
 
 
 class SizeSample(Status):
-    """One hour: the size of the largest file as measured last, and between what the size in use was."""
+    """The sizes of one hour: the largest file at the last measurement, and the range of the size in use."""
 
     hour: Time
     db_size: Count
@@ -152,7 +159,7 @@ class SizeSample(Status):
 
 
 class ForecastStatus(Status):
-    """When file and in use reach the quota, as a sentence and as a time."""
+    """When the size in use and the file will reach the quota, each as a sentence and as a time."""
 
     in_use: str | None = None
     in_use_full_at: Time | None = None
@@ -174,7 +181,7 @@ class ConnectionCondition(StrEnum):
 
 
 class EtcdConnectionStatus(ResourceStatus):
-    """What was measured last and written."""
+    """The last measurement of the cluster, and the record of its compaction and protection."""
 
     cluster_id: MemberId | None = None
     observed_endpoints: Annotated[tuple[str, ...], AS_TUPLE] | None = None
@@ -193,7 +200,7 @@ class EtcdConnectionStatus(ResourceStatus):
     flood: FloodSource | None = None
 
     def is_of(self, endpoints: Sequence[str], generation: int) -> bool:
-        """Whether the members were found through these endpoints, which this generation of the spec has."""
+        """Whether `members` were found through these endpoints, which the spec has at this generation."""
         if self.observed_endpoints is not None:
             return self.observed_endpoints == tuple(endpoints)
         # Earlier releases kept the members of an earlier spec while no member could be asked.
@@ -202,7 +209,7 @@ class EtcdConnectionStatus(ResourceStatus):
         return self.observed_generation == generation and (measured or generation == 1)
 
     def to_wire(self) -> dict[str, Any]:
-        """As the Kubernetes API has it; without the lists of incidents and brakes while they are empty."""
+        """Return the status as JSON for the Kubernetes API, without empty lists of incidents and brakes."""
         optional = ("incidents", "brakes")
         return {k: value for k, value in super().to_wire().items() if value or k not in optional}
 

@@ -28,29 +28,35 @@ def variables_of(container: Json) -> dict[str, str]:
 
 
 def flag_spans(words: list[str]) -> Iterator[tuple[str, str, slice]]:
-    """Yield each flag, its value and its words. `--flag value` counts, and `_` is `-`."""
+    """Yield each flag's name, its value, and the slice of `words` that it takes.
+
+    Both `--flag=value` and `--flag value` are understood. A `_` in a name becomes `-`.
+    """
     for index, word in enumerate(words):
         name, joined, value = word.partition("=")
         if name.startswith("--"):
-            apart = [w for w in words[index + 1 : index + 2] if not (joined or w.startswith("-"))]
-            span = slice(index, index + 1 + len(apart))
-            yield name.replace("_", "-"), apart[0] if apart else value, span
+            separate_value = [
+                w for w in words[index + 1 : index + 2] if not (joined or w.startswith("-"))
+            ]
+            span = slice(index, index + 1 + len(separate_value))
+            yield name.replace("_", "-"), separate_value[0] if separate_value else value, span
 
 
 def parse_flags(words: list[str]) -> dict[str, str]:
     """Return the flags with their values. The last one counts, but lists of etcd servers add up."""
-    found: dict[str, str] = {}
+    flags: dict[str, str] = {}
     for name, value, _ in flag_spans(words):
-        is_list = name in found and name.startswith("--etcd-servers")
-        found[name] = f"{found[name]},{value}" if is_list else value
-    return found
+        is_list = name in flags and name.startswith("--etcd-servers")
+        flags[name] = f"{flags[name]},{value}" if is_list else value
+    return flags
 
 
 def program_flags(container: Json, program: str) -> dict[str, str] | None:
     """Return the flags of a program, also behind a wrapper or `sh -c`; None if it is not run."""
+    # Expand $(NAME), as the kubelet does.
     variables = variables_of(container)
     words = [
-        re.sub(r"\$\((\w+)\)", lambda found: variables.get(found[1], found[0]), word)
+        re.sub(r"\$\((\w+)\)", lambda match: variables.get(match[1], match[0]), word)
         for word in words_of(container)
     ]
     if words and words[0].endswith("sh"):
@@ -63,4 +69,5 @@ def program_flags(container: Json, program: str) -> dict[str, str] | None:
         is_command = before in ("exec", "-c", "--") or word.endswith(f"bin/{program}")
         if is_command and not word.startswith("-") and word.rpartition("/")[2] == program:
             return parse_flags(words[index + 1 :])
+    # The command may be the image's entrypoint, so trust the container's name.
     return parse_flags(words) if container.get("name") == program else None

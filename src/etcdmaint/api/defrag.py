@@ -1,7 +1,7 @@
-"""EtcdDefrag: the wish for one defragmentation, and the record of it.
+"""Models the EtcdDefrag: the request for one defragmentation run over a cluster, and its record.
 
-The spec means what the EtcdDefrag page says. The status is the operator's record, but other clients may have
-written to it, so it is read with tolerance: a row that cannot be understood is no row.
+The manual's EtcdDefrag page defines the spec. The operator writes the status, but other clients may have
+changed it. So the status is read leniently, and a member's row that cannot be parsed is skipped.
 """
 
 from __future__ import annotations
@@ -54,7 +54,7 @@ class ClusterRef(Spec):
 
 
 class RuleSpec(Spec):
-    """When a member is worth defragmenting (D20); what was left out has its default already."""
+    """The thresholds above which a member is defragmented (D20), with their defaults filled in."""
 
     all: bool = False
     free_space_above: Size = DEFAULT_FREE_SPACE_ABOVE
@@ -92,7 +92,7 @@ class RuleSpec(Spec):
 
 
 class RunSpec(Spec):
-    """What an EtcdDefrag asks for, and an EtcdDefragPolicy for each of its runs."""
+    """The fields that an EtcdDefrag shares with an EtcdDefragPolicy, which passes them to its runs."""
 
     cluster_ref: ClusterRef
     rule: RuleSpec = Field(default_factory=RuleSpec)
@@ -102,13 +102,13 @@ class RunSpec(Spec):
 
 
 class EtcdDefragSpec(RunSpec):
-    """What is asked for; immutable once created."""
+    """The spec of an EtcdDefrag, which is immutable. `max_turn` limits the seconds for one member."""
 
     max_turn: MaxTurn | None = None
 
 
 class StatusRow(Status):
-    """What is recorded of one member; sizes in bytes, None while unknown."""
+    """One member's entry in `status.members`. Sizes are in bytes, and None while unknown."""
 
     name: Annotated[str, Field(min_length=1)]
     member_id: MemberId | None = None
@@ -163,7 +163,7 @@ class EtcdDefrag(CustomResource):
 
     @property
     def dry_run(self) -> bool:
-        """Whether nothing may be touched: asked for by the spec or by the annotation (D8)."""
+        """Whether the spec or the annotation asks for a dry run, which changes nothing (D8)."""
         return self.spec.dry_run or is_dry_run(self.metadata.annotations)
 
     @property

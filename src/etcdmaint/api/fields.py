@@ -1,7 +1,7 @@
-"""The types of single fields: sizes, names, references, times.
+"""Defines the types of single fields in the models: sizes, durations, names, references and times.
 
-The limits here and those of the CRDs say the same; a test holds them against each other. Each type
-refuses with a fault only; `schema.parse` adds the path.
+The limits here equal those in the CRDs, and a test compares them. A validator raises InvalidInput without the
+field's path, which `schema.parse` adds.
 """
 
 from __future__ import annotations
@@ -33,7 +33,7 @@ MAX_SIZE: Final = 1 << 60
 
 MIN_COMPACTION_INTERVAL: Final = 10.0
 MIN_KUBERNETES_COMPACTION_INTERVAL: Final = 300.0
-"""Where Kubernetes objects are stored: API servers promise their watchers as much history."""
+"""The minimum for an etcd with Kubernetes objects: API servers promise their watchers this much history."""
 MAX_COMPACTION_INTERVAL: Final = 24 * 3600.0
 MAX_INTERVAL_LENGTH: Final = 32
 MAX_TURN: Final = 24 * 3600.0
@@ -46,7 +46,7 @@ _RFC3339 = re.compile(
 
 
 def parse_time(text: str) -> datetime:
-    """An RFC 3339 time, in UTC. Raises InvalidInput."""
+    """Parse an RFC 3339 time, and convert it to UTC. Raises InvalidInput."""
     if not isinstance(text, str):
         raise InvalidInput("", f"must be a time, not {kind(text)}")
     try:
@@ -58,12 +58,12 @@ def parse_time(text: str) -> datetime:
 
 
 def format_time(moment: datetime) -> str:
-    """As Kubernetes writes times: UTC, whole seconds (a fraction is cut)."""
+    """Format a time as Kubernetes does: in UTC, and cut to whole seconds."""
     return moment.astimezone(UTC).strftime("%Y-%m-%dT%H:%M:%SZ")
 
 
 def parse_compaction_interval(value: str | int, field: str = "") -> float:
-    """Seconds between two compactions, 0 for off; a Go duration from 10s to 24h, or `0` or `0s`.
+    """Parse the seconds between two compactions: a Go duration from 10s to 24h, or `0` or `0s` for off.
 
     For the field of an EtcdConnection and the annotation on an EtcdCluster. Raises InvalidInput.
     """
@@ -74,7 +74,7 @@ def parse_compaction_interval(value: str | int, field: str = "") -> float:
 def parse_interval(
     value: object, limits: tuple[float, float], words: str, field: str = ""
 ) -> float:
-    """A Go duration within `limits` (seconds; `words` says them), or 0 for off: `0` or `0s`."""
+    """Parse a Go duration within `limits`, or `0` or `0s` for off. `words` names the limits in an error."""
     if value in ("0", "0s") or (value == 0 and type(value) is int):
         return 0.0
     written = str(value) if type(value) is int else value
@@ -82,7 +82,7 @@ def parse_interval(
 
 
 def parse_history(value: object, field: str = "") -> float:
-    """Seconds of history to keep: a Go duration from 1s to 24h. Raises InvalidInput."""
+    """Parse the seconds of history to keep: a Go duration from 1s to 24h. Raises InvalidInput."""
     return _duration(value, (1.0, MAX_COMPACTION_INTERVAL), "from 1s to 24h", field)
 
 
@@ -134,7 +134,7 @@ Size = Annotated[int, BeforeValidator(_size)]
 MaxTurn = Annotated[
     float, BeforeValidator(lambda value: _duration(value, (1.0, MAX_TURN), "from 1s to 24h"))
 ]
-"""Seconds that a member's turn may take, written as a Go duration from 1s to 24h (D25)."""
+"""Seconds that one member's defragmentation may take, written as a Go duration from 1s to 24h (D25)."""
 
 Share = Annotated[Fraction, BeforeValidator(parse_percent)]
 """A part of a whole, written as a percentage."""
@@ -143,7 +143,7 @@ ObjectName = Annotated[str, AfterValidator(_object_name)]
 WordT = TypeVar("WordT", bound=StrEnum)
 
 Word = Annotated[WordT, Field(strict=False)]
-"""One of a closed set: JSON has a string for it, which strict parsing refuses."""
+"""A member of an enum. It is parsed leniently, because strict parsing would refuse its JSON string."""
 
 Int64 = Annotated[int, Field(ge=-(2**63), le=2**63 - 1)]
 Count = Annotated[int, Field(ge=0, le=2**63 - 1)]
@@ -163,7 +163,7 @@ MemberId = Annotated[
 """An integer here, 16 hexadecimal digits on the wire."""
 
 AS_TUPLE = BeforeValidator(_tuple)
-"""In an annotation of a tuple: a JSON list is one."""
+"""Annotates a tuple field, so that it accepts a JSON list."""
 
 
 class SecretRef(Spec):

@@ -1,4 +1,4 @@
-"""What all kinds have alike: metadata, what our annotations mean, and the common part of a status."""
+"""Defines what all our kinds share: metadata, the meaning of our annotations, and the base status."""
 
 from __future__ import annotations
 
@@ -27,12 +27,12 @@ def is_paused(annotations: object) -> bool:
 
 
 def is_dry_run(annotations: object) -> bool:
-    """Whether the annotation asks for a dry run (D8): any value but `false` does, as above."""
+    """Whether the annotation asks for a dry run (D8): any value but `false` does."""
     return _switched_on(annotations, DRY_RUN_ANNOTATION)
 
 
 def asks_for_dry_run(run: Mapping[str, Any]) -> bool:
-    """Whether an EtcdDefrag is a dry run, by its spec or its annotation (D8), however odd its spec is."""
+    """Whether an EtcdDefrag is a dry run, by its spec or its annotation (D8). The spec may be invalid."""
     annotations = part_of(run, "metadata").get("annotations")
     return part_of(run, "spec").get("dryRun") is True or is_dry_run(annotations)
 
@@ -49,12 +49,12 @@ def _switched_on(annotations: object, name: str) -> bool:
 
 
 def allowed_unsafe_version(annotations: Mapping[str, str]) -> str:
-    """The etcd version whose risk is accepted (D17), "" for none."""
+    """Return the unsafe etcd version whose risk the annotation accepts (D17), or ""."""
     return annotations.get(ALLOW_UNSAFE_VERSION_ANNOTATION, "").strip()
 
 
 class Metadata(Model):
-    """Of a namespaced object that the API server has admitted."""
+    """The metadata of a namespaced object that the API server has admitted."""
 
     name: ObjectName
     namespace: ObjectName
@@ -71,7 +71,7 @@ class CustomResource(Model):
 
     @classmethod
     def parse(cls, obj: Mapping[str, Any]) -> Self:
-        """Read an object, whatever was stored under its name.
+        """Parse an object from the API, however malformed it is.
 
         Raises InvalidInput and nothing else, with the path of the first field at fault (D52).
         """
@@ -86,10 +86,10 @@ class ResourceStatus(Status):
 
     @classmethod
     def of(cls, obj: Mapping[str, Any]) -> Self:
-        """The status of an object, also of one whose spec is refused; never raises."""
+        """Parse the status of an object, even if its spec is invalid. Never raises."""
         return cls.model_validate(dict(part_of(obj, "status")))
 
 
 def generation_of(obj: Mapping[str, Any]) -> int:
-    """Which spec of the object it is; 0 where it does not say."""
+    """Return the object's metadata.generation, or 0 if it has none."""
     return int(part_of(obj, "metadata").get("generation") or 0)

@@ -1,6 +1,6 @@
-"""Every name by which the Kubernetes API knows us, once: groups, versions, annotations, the finalizer.
+"""Defines our names in the Kubernetes API: groups, versions, annotations, labels and the finalizer.
 
-The names of a kind are in its own module. No models are imported: the command line does not pay for them.
+The names of a kind are in its own module. This imports no models, so that the command line starts quickly.
 """
 
 from __future__ import annotations
@@ -50,11 +50,11 @@ class Resource:
 
     @property
     def api_version(self) -> str:
-        """As an object's `apiVersion` has it."""
+        """The value of an object's `apiVersion`, such as `apps/v1`."""
         return f"{self.group}/{self.version}" if self.group else self.version
 
     def path(self, namespace: str = "", name: str = "", subresource: str = "") -> str:
-        """The path of a collection, an object or its subresource; all namespaces when none is given."""
+        """Return the URL path of a collection, object or subresource. No namespace means all namespaces."""
         parts = ["apis", self.group] if self.group else ["api"]
         parts.append(self.version)
         if namespace and self.namespaced:

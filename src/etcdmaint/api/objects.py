@@ -12,17 +12,17 @@ ClusterKey = tuple[str, str, str]
 
 
 def part_of(obj: Mapping[str, Any], *keys: str) -> Mapping[str, Any]:
-    """A nested object, empty where anything on the way is missing or is no object."""
+    """Return the nested mapping at these keys, or {} if any of them is missing or is not a mapping."""
     for key in keys:
-        found = obj.get(key)
-        if not isinstance(found, Mapping):
+        child = obj.get(key)
+        if not isinstance(child, Mapping):
             return {}
-        obj = found
+        obj = child
     return obj
 
 
 def cluster_of(obj: Mapping[str, Any]) -> ClusterKey:
-    """Return what an object's clusterRef says. `ClusterResolver` finds out what it means."""
+    """Return the namespace, name and kind in an object's clusterRef. `ClusterResolver` may change the kind."""
     reference = part_of(obj, "spec", "clusterRef")
     kind = reference.get("kind") or ClusterKind.ETCD_CLUSTER.value
     return str(obj["metadata"]["namespace"]), str(reference.get("name") or ""), str(kind)

@@ -1,7 +1,7 @@
-"""EtcdDefragPolicy: when EtcdDefrags are made, and what became of the last ones.
+"""Models the EtcdDefragPolicy, which creates EtcdDefrags by a schedule or when a threshold is exceeded.
 
-A superset of the kind of that name that other releases of its group have: same names, same meanings. Whether
-`cron` and `timezone` can be read is judged where the ticks are reckoned.
+It is a superset of the kind of that name in other releases of its API group, with the same names and meanings.
+`cron` and `timezone` are validated only where the *ticks*, the scheduled times, are computed.
 """
 
 from __future__ import annotations
@@ -24,7 +24,7 @@ DEFRAG_POLICIES: Final = Resource(
 
 
 class ScheduleSpec(Spec):
-    """Ticks, and by how many seconds at most they are spread."""
+    """A cron schedule. `jitter_seconds` is the most by which its runs are spread out."""
 
     cron: Annotated[str, Field(min_length=1, max_length=512)]
     timezone: Annotated[str, Field(max_length=64)] = ""
@@ -32,7 +32,7 @@ class ScheduleSpec(Spec):
 
 
 class WhenSpec(Spec):
-    """Conditions of the cluster that make a run at once."""
+    """The states of the cluster that trigger a run without waiting for the schedule."""
 
     no_space: bool = True
     quota_usage_above: Share | None = None
@@ -53,7 +53,7 @@ class WhenSpec(Spec):
 
 
 class EtcdDefragPolicySpec(RunSpec):
-    """What is asked for; may be changed."""
+    """The spec of an EtcdDefragPolicy. Unlike that of an EtcdDefrag, it may be changed."""
 
     schedule: ScheduleSpec | None = None
     when: WhenSpec | None = None
@@ -94,7 +94,11 @@ class DefragmentedMember(Status):
 
 
 class SkippedLeader(Status):
-    """The leader that the last run has skipped for expiring keys, and its sizes then."""
+    """The leader that the last run skipped, and its sizes then.
+
+    The run could not move leadership, because the quota had no room for expiring keys. The leader can trigger a
+    run again at `retry_at`, at the latest.
+    """
 
     member_id: MemberId
     skipped_at: Time
@@ -104,7 +108,12 @@ class SkippedLeader(Status):
 
 
 class EtcdDefragPolicyStatus(ResourceStatus):
-    """What the policy has done."""
+    """The policy's runs and their results.
+
+    `failures` counts the consecutive runs that failed, had nothing to do or did not clear their trigger, and
+    sets the back-off. `awaits_free_space` means that etcd was too full for a run to disarm NOSPACE.
+    `unsuccessful_ticks` counts the scheduled times since a run was last Complete.
+    """
 
     dry_run: bool | None = None
     last_schedule_time: Time | None = None
@@ -128,10 +137,10 @@ class EtcdDefragPolicy(CustomResource):
 
     @property
     def suspended(self) -> bool:
-        """Whether no run is to be made: by the spec or by the annotation (P14)."""
+        """Whether the spec or the pause annotation stops the policy from creating runs (P14)."""
         return self.spec.suspend or is_paused(self.metadata.annotations)
 
     @property
     def dry_run(self) -> bool:
-        """Whether its runs are to touch nothing: by the spec or by the annotation (P14)."""
+        """Whether the spec or the annotation makes the policy's runs dry runs (P14)."""
         return self.spec.dry_run or is_dry_run(self.metadata.annotations)

@@ -1,4 +1,7 @@
-"""Quota protection as objects ask for it, and the incidents that it records."""
+"""Models quota protection: its settings in a spec or an annotation, and the incidents that it records.
+
+Protection compacts early when etcd is about to fill, and *rescues* an etcd that is full.
+"""
 
 from __future__ import annotations
 
@@ -37,7 +40,7 @@ class QuotaProtectionSpec(Spec):
 
     @property
     def keep_when_critical(self) -> float:
-        """The same where that does not fit. A `minHistory` that is set alone applies there too."""
+        """The seconds to keep if `keep` does not fit. A `minHistory` that is set alone applies here too."""
         given = filter(None, (self.min_history, self.min_history_when_critical))
         return min(given, default=MIN_HISTORY_WHEN_CRITICAL)
 
@@ -93,7 +96,7 @@ class BrakeState(StrEnum):
 
 
 class BrakeRecord(Status):
-    """An automatic brake of the present incident."""
+    """The record of an EtcdBrake that the operator has set during the present flood of new objects."""
 
     resource: str
     namespace: str | None = None

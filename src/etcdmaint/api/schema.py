@@ -1,8 +1,8 @@
-"""How a model is parsed, and how pydantic's errors become ours.
+"""Defines the base classes of the models, and turns pydantic's errors into InvalidInput.
 
-A spec is read strictly: a field that this release does not know may be one that makes the run
-harmless, so it is refused and not skipped. A status is read with tolerance: any client with the
-subresource may have written it, so what cannot be understood counts as not there.
+A spec is read strictly. An unknown field is refused and not skipped, because it may be one that should make the
+run harmless. A status is read leniently. Any client with access to the subresource may have written it, so a
+field that cannot be parsed counts as absent.
 """
 
 from __future__ import annotations
@@ -25,13 +25,13 @@ from etcdmaint.errors import InvalidInput
 
 
 def wire_name(name: str) -> str:
-    """A field's name in the Kubernetes API: `member_id` is `memberID` there, `db_size` `dbSize`."""
+    """Return a field's name in the Kubernetes API: `memberID` for `member_id`, `dbSize` for `db_size`."""
     camel = to_camel(name)
     return f"{camel[:-2]}ID" if name.endswith("_id") else camel
 
 
 class Model(BaseModel):
-    """Named as on the wire, where unknown fields are ignored."""
+    """A frozen model that reads fields by their names in the API, and ignores unknown ones."""
 
     model_config = ConfigDict(
         frozen=True,
@@ -43,7 +43,7 @@ class Model(BaseModel):
 
 
 class Spec(Model):
-    """What a person writes: unknown fields and wrong types are refused."""
+    """The base of models that a person writes. Unknown fields and wrong types are refused."""
 
     model_config = ConfigDict(extra="forbid")
 
@@ -57,7 +57,7 @@ class Spec(Model):
 
 
 class Status(Model):
-    """What a program wrote: a field that is unknown or cannot be read counts as not there.
+    """The base of models that a program writes. An unknown or unreadable field counts as absent.
 
     Python names of fields are taken too.
     """
@@ -76,7 +76,7 @@ class Status(Model):
             return read({k: v for k, v in value.items() if k not in unreadable})
 
     def to_wire(self) -> dict[str, Any]:
-        """As the Kubernetes API has it: camelCase, RFC 3339 times, nothing that is unknown."""
+        """Return JSON for the Kubernetes API: camelCase names, RFC 3339 times, and no field that is None."""
         return self.model_dump(mode="json", by_alias=True, exclude_none=True)
 
 
@@ -105,21 +105,24 @@ def _objects(value: object) -> tuple[Any, ...]:
 
 
 OBJECTS = BeforeValidator(_objects)
-"""In an annotation of a tuple of dicts: what is no object is left out."""
+"""Annotates a tuple of dicts, so that items of other types are dropped."""
 
 
 def readable(model: type[BaseModel], key: str, *more: str) -> BeforeValidator:
-    """In an annotation of a tuple: the items that can be read, the first of each `key` and `more`."""
+    """Return a validator for a tuple of `model`, which drops unreadable items and duplicates.
+
+    Items are duplicates if they agree in the attributes `key` and `more`. The first one stays.
+    """
 
     def read(value: object) -> tuple[BaseModel, ...]:
-        found: dict[object, BaseModel] = {}
+        rows: dict[object, BaseModel] = {}
         for item in value if isinstance(value, (list, tuple)) else ():
             try:
                 row = model.model_validate(item)
             except ValidationError:
                 continue
-            found.setdefault(tuple(getattr(row, name) for name in (key, *more)), row)
-        return tuple(found.values())
+            rows.setdefault(tuple(getattr(row, name) for name in (key, *more)), row)
+        return tuple(rows.values())
 
     return BeforeValidator(read)
 

@@ -1,6 +1,6 @@
-"""The closed sets of words, and the defaults, that specs and statuses share with the domain.
+"""Defines the enums and defaults that the models share with the rest of the code.
 
-Nothing but the standard library is imported: code that needs only the words does not load the models.
+It imports only the standard library, so code that needs an enum does not load pydantic.
 """
 
 from __future__ import annotations
@@ -10,14 +10,14 @@ from typing import Final
 
 
 class Severity(StrEnum):
-    """Of an event, as Kubernetes has them."""
+    """The type of a Kubernetes Event."""
 
     NORMAL = "Normal"
     WARNING = "Warning"
 
 
 class Phase(StrEnum):
-    """Where a run stands (D1): the last two are absorbing, the first is never written."""
+    """The phase of a defragmentation run (D1). COMPLETE and FAILED are final, and NEW is never written."""
 
     NEW = ""
     PENDING = "Pending"
@@ -50,11 +50,11 @@ class Role(StrEnum):
 
 DEFAULT_FREE_SPACE_ABOVE: Final = 200 << 20
 DEFAULT_MIN_RECLAIM: Final = 32 << 20
-"""Bytes, of the rule by which a member is due (D20)."""
+"""The default thresholds, in bytes, of the rule that selects members for defragmentation (D20)."""
 
 
 class LeaderTransfer(StrEnum):
-    """Whether leadership is moved off the leader before its turn (D31)."""
+    """Whether leadership is moved to another member before the leader is defragmented (D31)."""
 
     ALWAYS = "Always"
     AUTO = "Auto"
@@ -69,7 +69,7 @@ class ClusterKind(StrEnum):
 
 
 class ConcurrencyPolicy(StrEnum):
-    """What a tick does while an earlier run of the policy is not over (P12)."""
+    """Whether a scheduled run is created while an earlier run of the policy is unfinished (P12)."""
 
     FORBID = "Forbid"
     ALLOW = "Allow"
@@ -85,7 +85,7 @@ class Cause(StrEnum):
 
 
 class PolicyResult(StrEnum):
-    """What comes of a tick, or of a condition that holds."""
+    """The result of a policy's attempt to create a run, at a scheduled time or for a trigger."""
 
     CREATED = "Created"
     MISSED = "MissedSchedule"
@@ -105,7 +105,7 @@ class PolicyCondition(StrEnum):
 
 
 class CompressionStage(StrEnum):
-    """How far KEP-6264 has come: which fields the published file may have."""
+    """The maturity stage of KEP-6264, which decides the fields that a policy file may have."""
 
     ALPHA = "alpha"
     BETA = "beta"
