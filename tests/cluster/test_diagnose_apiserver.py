@@ -77,7 +77,7 @@ def test_a_restore_under_a_running_api_server(
         plane.api.request("GET", deployments)
         before = deployments_listed_from_etcd(plane)
         with monkeypatch.context() as large:
-            large.setattr(watch_cache, "_MOST_OBJECTS", 0)
+            large.setattr(watch_cache, "_MAX_OBJECTS", 0)
             assert cache().startswith("passed")
         assert deployments_listed_from_etcd(plane) == before
 
@@ -89,7 +89,7 @@ def test_a_restore_under_a_running_api_server(
         plane.etcd.restore(snapshot)
         assert "ahead of etcd" in cache()
         with monkeypatch.context() as large:
-            large.setattr(watch_cache, "_MOST_OBJECTS", 0)
+            large.setattr(watch_cache, "_MAX_OBJECTS", 0)
             assert "has configmaps at revision" in cache()
         assert "not proven to belong to this etcd" in cache(control_plane.kubeconfig())
 

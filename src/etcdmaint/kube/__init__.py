@@ -1,5 +1,5 @@
-"""The Kubernetes API, as seen by the operator.
+"""Adapts the Kubernetes API for the operator and the commands. Begin with `client`, the HTTP client.
 
-Adapters only: they turn objects into what the domain asks for, and what the domain says into objects.
-Nothing here decides when a member is defragmented, and the domain never imports this.
+The modules here turn objects into the values that the domain packages need, and their results into objects.
+Nothing here decides when a member is defragmented, and the domain packages never import this one.
 """

@@ -1,4 +1,7 @@
-"""Finds and deletes EtcdBrakes that have ended. The API server converts each new object once for each."""
+"""Finds and deletes EtcdBrakes that have ended.
+
+Such a brake denies nothing, but still slows the API server, which converts each new object once for each brake.
+"""
 
 from __future__ import annotations
 
@@ -16,10 +19,15 @@ def leftover_brakes(
 ) -> list[Brake]:
     """Return the brakes that have ended, and that only a person can delete.
 
-    The operator deletes its own while it has that right. It would take another's deletion for a lift.
+    The operator deletes its own while it has that right. If someone else deleted one, the operator would
+    conclude that the brake was lifted.
     """
-    is_tidied = bool(policy and policy.automatic)
-    return [each for each in brakes if each.until <= now and not (each.automatic and is_tidied)]
+    operator_deletes = bool(policy and policy.automatic)
+    return [
+        brake
+        for brake in brakes
+        if brake.until <= now and not (brake.automatic and operator_deletes)
+    ]
 
 
 async def delete_if_ended(api: KubeApi, name: str) -> bool:
@@ -36,7 +44,7 @@ async def delete_if_ended(api: KubeApi, name: str) -> bool:
 
 
 def deletion_advice(count: int) -> str:
-    """Return the sentences that ask a person to delete so many."""
+    """Return the sentences that ask a person to delete `count` ended brakes."""
     ended = "1 EtcdBrake has" if count == 1 else f"{count} EtcdBrakes have"
     return (
         f"{ended} ended. Each still slows the creation of other objects. "

@@ -1,11 +1,12 @@
-"""Says which API servers exist, also those that are down, for every proof about compression.
+"""Lists the API servers of a cluster, including those that are down.
 
-No single source knows them all. One that shuts down takes back its address, and newer releases also their
-identity Lease. Its Pod stays. An API server that no kubelet runs has no Pod.
+Compressed values are safe only if every API server can read them, so each such check begins here. No single
+source knows all API servers. One that shuts down removes its address from the Service `kubernetes`, and in
+newer releases also its identity Lease, but its Pod stays. An API server that no kubelet runs has no Pod.
 
-A list can make etcd send all Pods of kube-system, so a periodic check takes their names from the watch cache.
-It reads everything else as it is now. A cache that lags can then hide only an API server that is new and down.
-Before anything begins to store frames, the Pods are listed without the cache.
+A list can make etcd send all Pods of kube-system, so a periodic check takes their names from the watch cache,
+and reads everything else directly. A cache that lags can then hide only an API server that is both new and
+down. Before anything begins to store compressed values, the Pods are listed without the cache.
 """
 
 from __future__ import annotations
@@ -29,8 +30,8 @@ _ENDPOINT_SLICES: Final = Resource("discovery.k8s.io", "v1", "endpointslices", "
 _IDENTITY: Final = "apiserver.kubernetes.io/identity=kube-apiserver"
 _NAMESPACE: Final = "default"
 # A Lease is renewed every ten seconds.
-_FRESH: Final = timedelta(hours=1)
-_RENEWED: Final = timedelta(minutes=1)
+_MAX_LEASE_AGE: Final = timedelta(hours=1)
+_NOT_RENEWED_AFTER: Final = timedelta(minutes=1)
 
 
 @dataclass(frozen=True, slots=True)
@@ -42,7 +43,7 @@ class ServerPod:
 
     @property
     def host(self) -> str:
-        """The address that it publishes, without the port; "" if the flags do not tell."""
+        """The address that it publishes, without the port; "" if the flags do not show it."""
         host = self.flags.get("--advertise-address", "")
         with suppress(ValueError):
             address = ip_address(host)
@@ -52,13 +53,13 @@ class ServerPod:
 
 @dataclass(frozen=True, slots=True)
 class KnownServers:
-    """The `addresses` of those that are up, the `hosts` that have an identity Lease, and the Pods.
+    """The `addresses` of the API servers that are up, the `hosts` with an identity Lease, and the Pods.
 
     `silent_leases` names the Leases that are no longer renewed. `pods_fault` says why the Pods are not known.
 
-    `restart_marks` changes when an API server may have restarted with other flags. Its identity Lease gets a
-    new holder only if the release deletes it at a shutdown. Each shutdown takes back the address. After a kill,
-    or where another program publishes, only the Pod shows the new flags.
+    `restart_marks` changes when an API server may have restarted with other flags. It combines three signs. The
+    identity Lease gets a new holder, but only in releases that delete it at a shutdown. Each shutdown removes
+    the address. After a kill, or if another program publishes the addresses, only the Pod shows the new flags.
     """
 
     addresses: tuple[str, ...]
@@ -70,35 +71,39 @@ class KnownServers:
 
     @property
     def count(self) -> int:
-        """How many there are at least."""
-        return max(len(self.hosts), len(self.pods), self._up + len(self._absent_pods))
+        """The least number of API servers that exist, up or down."""
+        return max(len(self.hosts), len(self.pods), self._up_count + len(self._absent_pods))
 
     @property
     def missing(self) -> str:
-        """Why there may be one that cannot be asked, and what to delete if it is gone; "" if all are up."""
+        """Why an API server may be down or unknown, and what to delete if it is gone. "" if all are up."""
         if not self.hosts:
             return "no API server has an identity Lease in kube-system, so nothing tells how many there are"
-        if self.count == self._up:
+        if self.count == self._up_count:
             return self.pods_fault
-        names, left = self.hosts, []
-        if self._absent_pods or len(self.pods) > self._up:
+        names = self.hosts
+        to_delete = []
+        if self._absent_pods or len(self.pods) > self._up_count:
             names = tuple(pod.name for pod in self.pods)
-            left.append(f"its Node, which removes the Pod {format_list(self._absent_pods)}".strip())
-        if len(self.hosts) > self._up:
-            left.append(f"its identity Lease {format_list(self.silent_leases)}".strip())
-        up = format_part(self._up, self.count, "API server", "is", "are")
+            to_delete.append(
+                f"its Node, which removes the Pod {format_list(self._absent_pods)}".strip()
+            )
+        if len(self.hosts) > self._up_count:
+            to_delete.append(f"its identity Lease {format_list(self.silent_leases)}".strip())
+        up = format_part(self._up_count, self.count, "API server", "is", "are")
         return (
             f"{up} up ({', '.join(sorted(names))}); if a host is gone for good, delete "
-            f"{', and '.join(left)} in kube-system"
+            f"{', and '.join(to_delete)} in kube-system"
         )
 
     @property
-    def _up(self) -> int:
+    def _up_count(self) -> int:
         # Where none is published, there is the one that has answered.
         return len(self.addresses) or 1
 
     @property
     def _absent_pods(self) -> list[str]:
+        """The names of the API server Pods whose address is not published."""
         published = hosts_at(self.addresses)
         if published.isdisjoint(pod.host for pod in self.pods):
             return []  # Another program publishes, such as the address of a load balancer.
@@ -106,24 +111,29 @@ class KnownServers:
 
 
 def hosts_at(addresses: Iterable[str]) -> set[str]:
-    """The addresses without their ports, as `ServerPod.host` has them."""
+    """Return the addresses without their ports, in the form of `ServerPod.host`."""
     return {address.rpartition(":")[0].strip("[]") for address in addresses if address}
 
 
 async def known_servers(
     api: KubeApi, *, needs_pods: bool = True, cached: bool = False
 ) -> KnownServers:
-    """Read the addresses, the Leases and the Pods, which `server_pods` may find `cached`. Raises KubeError.
+    """Read the API servers' addresses, identity Leases and Pods. Raises KubeError.
 
-    Pods can be frames that this API server cannot read. To find that out, a caller must do without them.
+    With `cached`, the Pods' names come from the watch cache. The Pods may be stored compressed, in a form that
+    this API server cannot read. A caller that wants to detect that passes `needs_pods=False`, and gets
+    `pods_fault` instead of an error.
     """
-    leases, slices = await identity_leases(api), await _endpoint_slices(api)
+    leases = await identity_leases(api)
+    slices = await _endpoint_slices(api)
     try:
-        pods, fault = await server_pods(api, cached=cached), ""
+        pods = await server_pods(api, cached=cached)
+        fault = ""
     except MaybeUnreadable as error:
         if needs_pods:
             raise
-        pods, fault = (), f"the Pods of the API servers cannot be listed: {error}"
+        pods = ()
+        fault = f"the Pods of the API servers cannot be listed: {error}"
     marks = (
         *(str(part_of(each, "spec").get("holderIdentity")) for each in leases),
         *(str(each["metadata"].get("resourceVersion")) for each in slices),
@@ -133,7 +143,9 @@ async def known_servers(
         addresses=tuple(sorted({address for each in slices for address in _addresses_in(each)})),
         hosts=tuple(map(_host_of, leases)),
         pods=pods,
-        silent_leases=tuple(e["metadata"]["name"] for e in leases if _age(api, e) > _RENEWED),
+        silent_leases=tuple(
+            e["metadata"]["name"] for e in leases if _age(api, e) > _NOT_RENEWED_AFTER
+        ),
         pods_fault=fault,
         restart_marks=frozenset(marks),
     )
@@ -141,7 +153,7 @@ async def known_servers(
 
 async def server_pods(api: KubeApi, *, cached: bool = False) -> tuple[ServerPod, ...]:
     """Read the Pods of the API servers; if `cached`, those that the watch cache knows. Raises KubeError."""
-    found = []
+    pods = []
     for listed in await _list(api, PODS, "kube-system", "component=kube-apiserver", cached=cached):
         name = listed["metadata"]["name"]
         try:
@@ -149,8 +161,8 @@ async def server_pods(api: KubeApi, *, cached: bool = False) -> tuple[ServerPod,
         except NotFound:
             continue
         flags = (program_flags(each, "kube-apiserver") for each in containers_of(pod))
-        found.append(ServerPod(name, next(filter(None, flags), {})))
-    return tuple(found)
+        pods.append(ServerPod(name, next(filter(None, flags), {})))
+    return tuple(pods)
 
 
 async def _list(
@@ -158,8 +170,8 @@ async def _list(
 ) -> list[Json]:
     """List the objects that have the label KEY=VALUE, also while the watch cache does not start.
 
-    Kubernetes 1.31 and 1.32 give the same answer for a cache that is starting and for one that has met a frame.
-    They pass a list without a selector on to etcd, which then gives the objects or the cause.
+    Kubernetes 1.31 and 1.32 give the same answer for a cache that is starting and for one that has met a
+    compressed value. They pass a list without a selector on to etcd, which then gives the objects or the cause.
     """
     try:
         return await api.list(resource, namespace, labels=label, cached=cached)
@@ -172,14 +184,14 @@ async def _list(
 
 
 async def api_server_hosts(api: KubeApi) -> list[str]:
-    """The host of each API server that renews an identity Lease."""
+    """Return the host name of each API server that has a recent identity Lease."""
     return [_host_of(lease) for lease in await identity_leases(api)]
 
 
 async def identity_leases(api: KubeApi) -> list[Json]:
-    """The identity Leases that API servers have renewed within the last hour."""
+    """List the identity Leases that API servers have renewed within the last hour."""
     leases = await _list(api, LEASES, "kube-system", _IDENTITY)
-    return [lease for lease in leases if _age(api, lease) < _FRESH]
+    return [lease for lease in leases if _age(api, lease) < _MAX_LEASE_AGE]
 
 
 def _host_of(lease: Json) -> str:
@@ -198,7 +210,7 @@ async def api_server_processes(api: KubeApi) -> frozenset[str]:
 
 
 async def api_server_addresses(api: KubeApi) -> list[str]:
-    """Where the API servers listen, as the Service `kubernetes` knows them."""
+    """Return the `host:port` of each API server, from the EndpointSlices of the Service `kubernetes`."""
     return [address for each in await _endpoint_slices(api) for address in _addresses_in(each)]
 
 
@@ -207,7 +219,7 @@ async def _endpoint_slices(api: KubeApi) -> list[Json]:
 
 
 async def published_addresses(api: KubeApi) -> list[str]:
-    """The same, with only the right to get the one EndpointSlice that kube-apiserver writes."""
+    """Like `api_server_addresses`, but needs only the right to get kube-apiserver's own EndpointSlice."""
     try:
         return _addresses_in(await api.get(_ENDPOINT_SLICES, _NAMESPACE, "kubernetes"))
     except NotFound:

@@ -29,7 +29,10 @@ _LOCAL_ETCD: Final = ("https://127.0.0.1:2379", "https://[::1]:2379")
 
 @dataclass(frozen=True, slots=True)
 class KubeadmSettings:
-    """The extra flags and mount paths that `kubeadm upgrade` gives the API servers; `fault` if not known."""
+    """The extra flags and mount paths that `kubeadm upgrade` gives the API servers.
+
+    `fault` says why they are unknown.
+    """
 
     flags: Mapping[str, str] = field(default_factory=dict)
     mount_paths: tuple[str, ...] = ()
@@ -41,26 +44,27 @@ class KubeadmSettings:
 async def read_kubeadm_settings(api: KubeApi) -> KubeadmSettings | None:
     """Read the ConfigMap kubeadm-config; None if the cluster has none. Raises KubeError."""
     try:
-        found = await api.get(CONFIG_MAPS, "kube-system", "kubeadm-config")
+        config_map = await api.get(CONFIG_MAPS, "kube-system", "kubeadm-config")
     except NotFound:
         return None
     try:
-        return settings_of(yaml_reader.load(found["data"]["ClusterConfiguration"]))
+        return settings_of(yaml_reader.load(config_map["data"]["ClusterConfiguration"]))
     except (KeyError, TypeError, AttributeError, ValueError, yaml.YAMLError):
         return KubeadmSettings(fault=f"{KUBEADM_CONFIG} cannot be read")
 
 
 def settings_of(configuration: Mapping[str, Any]) -> KubeadmSettings:
     """Return what a ClusterConfiguration gives the API servers."""
-    api_server, etcd = configuration.get("apiServer") or {}, configuration.get("etcd") or {}
-    given = _extra_args(api_server)
-    own = dict(_extra_args(part_of(etcd, "local"))).get("advertise-client-urls")
+    api_server = configuration.get("apiServer") or {}
+    etcd = configuration.get("etcd") or {}
+    extra_args = _extra_args(api_server)
+    etcd_urls = dict(_extra_args(part_of(etcd, "local"))).get("advertise-client-urls")
     if external := etcd.get("external"):
-        own = ",".join(external["endpoints"])
+        etcd_urls = ",".join(external["endpoints"])
     # To kubeadm, etcd_servers is another flag. To kube-apiserver it is the same.
-    if "etcd-servers" not in dict(given) and (own or "etcd_servers" in dict(given)):
-        given.insert(0, ("etcd-servers", own or _LOCAL_ETCD[0]))
-    words = [f"--{name}={value}" for name, value in dict.fromkeys(given)]
+    if "etcd-servers" not in dict(extra_args) and (etcd_urls or "etcd_servers" in dict(extra_args)):
+        extra_args.insert(0, ("etcd-servers", etcd_urls or _LOCAL_ETCD[0]))
+    words = [f"--{name}={value}" for name, value in dict.fromkeys(extra_args)]
     names = [name for name, _, _ in flag_spans(words)]
     return KubeadmSettings(
         parse_flags(words),
@@ -83,21 +87,23 @@ def changed_flags(
     running = [pod.flags for pod in pods if pod.flags]
     removed: list[str] = []
     for flag in flags:
-        then = settings.flags.get(flag, "")
+        upgraded = settings.flags.get(flag, "")
         values = {each.get(flag, "") for each in running}
-        others = sorted(now for now in values if _meaning(flag, now) != _meaning(flag, then))
-        if flag in settings.repeated and (others or not running or _depends_on_order(flag, then)):
+        differing = sorted(now for now in values if _meaning(flag, now) != _meaning(flag, upgraded))
+        if flag in settings.repeated and (
+            differing or not running or _depends_on_order(flag, upgraded)
+        ):
             return (
                 f"the next `kubeadm upgrade` sets {flag} more than once: keep one entry {flag[2:]} under "
                 f"apiServer.extraArgs in {KUBEADM_CONFIG}"
             )
-        if others and then:
-            now = f"{flag}={others[0]}" if others[0] else "no such flag"
+        if differing and upgraded:
+            now = f"{flag}={differing[0]}" if differing[0] else "no such flag"
             return (
-                f"the next `kubeadm upgrade` sets {flag}={then}, and an API server now has {now}: make "
+                f"the next `kubeadm upgrade` sets {flag}={upgraded}, and an API server now has {now}: make "
                 f"apiServer.extraArgs in {KUBEADM_CONFIG} agree with the manifests"
             )
-        removed += (f"{flag}={value}" for value in others)
+        removed += (f"{flag}={value}" for value in differing)
     if not removed:
         return ""
     return (
@@ -107,23 +113,27 @@ def changed_flags(
 
 
 def _meaning(flag: str, value: str) -> dict[str, str]:
-    """The order of a list does not matter, except that the last override of a resource counts."""
+    """Return a flag's value in a form for comparison, in which the order of a list does not matter.
+
+    The last override of a resource counts. kubeadm's default, the local etcd, equals an absent flag.
+    """
     if flag == _SERVERS and value in _LOCAL_ETCD:
         return {}
     return dict(each.partition("#")[::2] for each in value.split(",") if each)
 
 
 def _depends_on_order(flag: str, value: str) -> bool:
+    """Whether the effect of a repeated flag depends on the order of its values."""
     return flag not in ETCD_FLAGS or len(_meaning(flag, value)) < len(set(value.split(",")))
 
 
 def find_dropped(
     settings: KubeadmSettings | None, pods: Iterable[ServerPod], direct: Collection[str] = ()
 ) -> str:
-    """Why the next `kubeadm upgrade` may connect API servers to etcd directly; "" where it would not.
+    """Return why the next `kubeadm upgrade` may connect API servers to etcd without the gateways, or "".
 
-    Only the present flags are proven, so kubeadm has to write the same. Those of the API servers at the
-    addresses `direct` lead to no gateway, and need not stay.
+    Only the present etcd flags are proven to lead through a gateway, so kubeadm must write the same. The API
+    servers at the addresses `direct` already use no gateway, so their flags may change.
     """
     if settings is None or settings.fault:
         return settings.fault if settings else ""

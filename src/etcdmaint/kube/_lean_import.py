@@ -1,4 +1,4 @@
-"""Spares the operator the synchronous half of the Kubernetes client, with requests, oauthlib and websocket."""
+"""Avoids importing the synchronous Kubernetes client, with requests, oauthlib and websocket."""
 
 from __future__ import annotations
 

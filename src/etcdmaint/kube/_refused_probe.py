@@ -1,4 +1,8 @@
-"""The words for a probe that RBAC has refused. They pass through a condition, where only text is left."""
+"""Writes and recognizes the message for a gateway probe that RBAC has refused.
+
+A *gateway probe* is a read that shows whether an API server uses a gateway. The message passes through a
+condition, so only its text can identify it later.
+"""
 
 from __future__ import annotations
 

@@ -1,7 +1,8 @@
-"""Finds out which API servers read a resource through a gateway.
+"""Finds out which API servers read a resource through a gateway, etcdmaint's compressing proxy.
 
-Before Kubernetes 1.38, one that reads etcd directly cannot read compressed values. Each is asked for an object
-that does not exist: it sends this request to etcd, and a gateway counts it.
+Before Kubernetes 1.38, an API server that reads etcd directly cannot read compressed values. So each gets a
+*gateway probe*: a request for an object that does not exist. The API server passes that request to etcd, and a
+gateway on its path counts it.
 """
 
 from __future__ import annotations
@@ -29,12 +30,12 @@ from etcdmaint.kube._kubeadm_flags import read_kubeadm_settings as read_kubeadm_
 from etcdmaint.kube._refused_probe import refusal_of
 from etcdmaint.kube.client import Forbidden, KubeApi, KubeError, NotFound
 
-_PASSES_WITHIN: Final = 3.0
-_LOOK_EVERY: Final = 0.1
-_QUESTIONS: Final = 8
+_COUNT_TIMEOUT_SECONDS: Final = 3.0
+_POLL_SECONDS: Final = 0.1
+_PROBES_PER_SERVER: Final = 8
 # From 1.38 on, the watch cache answers a GET (ConsistentGetFromCache). A list of that one name, at a revision
 # that no cache has, still asks etcd for the same key.
-_GETS_FROM_CACHE: Final = 38
+_FIRST_MINOR_WITH_CACHED_GET: Final = 38
 _AT_FIRST_REVISION: Final = (
     f"fieldSelector=metadata.name%3D{PROBE}&resourceVersion=1&resourceVersionMatch=Exact"
 )
@@ -45,10 +46,11 @@ Probes = Callable[[str], Awaitable[int]]
 
 @dataclass(frozen=True, slots=True)
 class Routes:
-    """How many API servers there are, and how many of them read through a gateway.
+    """How many API servers exist, and how many of them read a resource through a gateway.
 
-    `fault` says what is missing to all of them, "" where nothing is. `bypassed`: one has answered without a
-    gateway seeing it, as opposed to being absent. A resource whose CRD is deleted is not `served`.
+    `fault` says why not all of them do, or is "". `bypassed` means that one has answered without a gateway
+    seeing it, as opposed to being absent. `served` is false if the API server does not serve the resource, as
+    after its CRD was deleted.
     """
 
     api_servers: int = 0
@@ -72,10 +74,10 @@ async def check_routes(
     probes: Probes,
     known: KnownServers | None = None,
 ) -> Routes:
-    """Ask every API server for an object of this resource, whose keys begin with `prefix`.
+    """Send gateway probes for one resource, whose keys begin with `prefix`, to every API server.
 
-    They are listed unless they are `known`.
-    Raises KubeError where it cannot be known how many there are, and what `probes` raises.
+    The API servers are listed first, unless they are given as `known`. Raises KubeError if their number cannot
+    be found out, and whatever `probes` raises.
     """
     known = known or await known_servers(api)
     # Where none is published, there is the one that this client knows.
@@ -84,29 +86,33 @@ async def check_routes(
     name = named(group, plural)
     if resource is None:
         return Routes(known.count, 0, f"the API server serves no {name}", served=False)
-    passed, faults, direct = 0, [], []
+    passed = 0
+    faults = []
+    direct = []
     refusing = []
     erring = False
     for address in addresses:
-        server, told = api.at(address), f"API server {address}".rstrip()
+        server = api.at(address)
+        label = f"API server {address}".rstrip()
         try:
-            if await probes_seen(server, resource, prefix.decode(), probes) >= _QUESTIONS:
+            if await probes_seen(server, resource, prefix.decode(), probes) >= _PROBES_PER_SERVER:
                 passed += 1
             else:
                 direct.append(address)
-                faults.append(f"{told} does not read {name} through a gateway each time")
+                faults.append(f"{label} does not read {name} through a gateway each time")
         except KubeError as error:
             erring = erring or bool(error.status)
             if error.status == HTTPStatus.UNAUTHORIZED:
-                faults.append(f"{told} does not accept the credentials")
+                faults.append(f"{label} does not accept the credentials")
             elif isinstance(error, Forbidden):
-                refusing.append(told)
+                refusing.append(label)
             else:
-                faults.append(f"{told} does not answer: {error}")
+                faults.append(f"{label} does not answer: {error}")
         finally:
             await server.close()
     if passed or direct:
-        # Another has honoured the right. One that has just started has not read the roles yet.
+        # Another API server has allowed the probe, so the right exists. One that has just started has not read
+        # the roles yet.
         faults += (f"{each} refuses the probe" for each in refusing)
     elif refusing:
         faults.append(refusal_of(name))
@@ -123,17 +129,17 @@ async def check_routes(
 
 
 async def probes_seen(server: KubeApi, resource: Resource, prefix: str, probes: Probes) -> int:
-    """Have an API server ask etcd several questions, and count those that gateways see.
+    """Send several gateway probes to one API server, and return how many of them the gateways count.
 
-    One with several addresses in --etcd-servers takes them in turn, so it is asked more than once. The
-    namespace does not exist and nobody knows it: others could ask another API server for the same object.
+    One probe is not enough, because an API server alternates between the addresses in --etcd-servers. The
+    namespace is random, so that no other client asks another API server for the same key.
     """
     namespace = f"etcdmaint-{secrets.token_hex(16)}"
     key = f"{prefix}{namespace}/{PROBE}" if resource.namespaced else f"{prefix}{PROBE}"
     minor = str((await server.server_version()).get("minor")).rstrip("+")
-    by_get = minor.isdecimal() and int(minor) < _GETS_FROM_CACHE
+    by_get = minor.isdecimal() and int(minor) < _FIRST_MINOR_WITH_CACHED_GET
     before = await probes(key)
-    for _ in range(_QUESTIONS):
+    for _ in range(_PROBES_PER_SERVER):
         try:
             if by_get:
                 await server.get(resource, namespace, PROBE)
@@ -142,27 +148,30 @@ async def probes_seen(server: KubeApi, resource: Resource, prefix: str, probes: 
         except KubeError as error:
             if not isinstance(error, NotFound) and error.status != HTTPStatus.GONE:
                 raise
-    seen = 0
+    counted = 0
     with suppress(TimeoutError):
-        async with asyncio.timeout(_PASSES_WITHIN):
-            while (seen := await probes(key) - before) < _QUESTIONS:  # noqa: ASYNC110  # it is asked of etcd
-                await asyncio.sleep(_LOOK_EVERY)
-    return seen
+        async with asyncio.timeout(_COUNT_TIMEOUT_SECONDS):
+            while (counted := await probes(key) - before) < _PROBES_PER_SERVER:  # noqa: ASYNC110  # it is asked of etcd
+                await asyncio.sleep(_POLL_SECONDS)
+    return counted
 
 
 async def served_resource(api: KubeApi, group: str, plural: str) -> Resource | None:
-    """The resource, in the version that the API server prefers of those that have it."""
+    """Return the resource in the most preferred version that can list it, or None if it is not served."""
     versions = ["v1"]
     if group:
         try:
-            found = await api.document(f"/apis/{group}")
+            discovery = await api.document(f"/apis/{group}")
         except NotFound:
             return None
-        versions = [each["version"] for each in (found["preferredVersion"], *found["versions"])]
+        versions = [
+            entry["version"] for entry in (discovery["preferredVersion"], *discovery["versions"])
+        ]
     for version in dict.fromkeys(versions):
         path = f"/apis/{group}/{version}" if group else f"/api/{version}"
-        for each in (await api.document(path))["resources"]:
-            if each["name"] == plural and "list" in each["verbs"]:
-                kind, namespaced = str(each["kind"]), bool(each["namespaced"])
+        for entry in (await api.document(path))["resources"]:
+            if entry["name"] == plural and "list" in entry["verbs"]:
+                kind = str(entry["kind"])
+                namespaced = bool(entry["namespaced"])
                 return Resource(group, version, plural, kind, namespaced=namespaced)
     return None

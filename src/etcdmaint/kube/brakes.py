@@ -1,4 +1,8 @@
-"""Reads the brake policy, and sets, confirms and lifts EtcdBrakes. All of it raises KubeError."""
+"""Sets, confirms and lifts EtcdBrakes, and reads the admission policy that enforces them.
+
+A *brake* makes the API server deny new objects of one resource for a while. Every request here may raise
+KubeError.
+"""
 
 from __future__ import annotations
 
@@ -42,7 +46,7 @@ class BrakePolicy:
     automatic: frozenset[str] = frozenset()
     seconds: int = 0
     only: frozenset[str] = frozenset()
-    """The resources to which the policy is kept; empty if it covers all."""
+    """The resources to which the policy is limited; empty if it covers all."""
 
     def covers(self, resource: str) -> bool:
         """Whether the policy sees the creations of a resource."""
@@ -50,12 +54,15 @@ class BrakePolicy:
 
     def exempts(self, scope: BrakeScope) -> bool:
         """Whether a brake of this scope would deny nothing."""
-        is_spared = scope.is_exempt or scope.namespace in self.exempt_namespaces
-        return is_spared or not self.covers(scope.resource)
+        is_excluded = scope.is_exempt or scope.namespace in self.exempt_namespaces
+        return is_excluded or not self.covers(scope.resource)
 
 
 async def may_read_policy(api: KubeApi) -> bool:
-    """Ask first, so that the audit log gets no refusal. The right is installed with the policy."""
+    """Ask whether we may read the admission policy, so that no refusal appears in the audit log.
+
+    The right is installed together with the policy.
+    """
     wanted = {"group": _POLICIES.group, "resource": _POLICIES.plural, "name": BRAKE_POLICY}
     question = {"spec": {"resourceAttributes": {**wanted, "verb": "get"}}}
     return bool(part_of(await api.create(_REVIEWS, "", question), "status").get("allowed"))
@@ -101,13 +108,14 @@ async def list_brakes(api: KubeApi) -> list[Brake]:
 
 
 async def set_brake(api: KubeApi, brake: Brake, *, dry_run: bool = False) -> None:
-    """Create a brake. One that a person has set with the same scope is replaced."""
+    """Create a brake. Unless it is automatic, it replaces an existing brake of the same scope."""
     if brake.automatic:
         await api.create(ETCD_BRAKES, "", brake.to_wire(), dry_run=dry_run)
         return
     try:
         await api.create(ETCD_BRAKES, "", brake.to_wire(), dry_run=dry_run)
     except KubeError as error:
+        # The policy denies a second creation of a brake that is in force, so that also means "it exists".
         if not (isinstance(error, Conflict) or _is_denial_by(brake, error)):
             raise
         if not dry_run:

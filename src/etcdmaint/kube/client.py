@@ -1,8 +1,8 @@
-"""The few requests that the operator makes of the Kubernetes API, over plain dictionaries.
+"""A small HTTP client for the Kubernetes API, which takes and returns objects as plain dictionaries.
 
-It does not use the official client's generated API classes:
-each of those costs 9 MiB resident and its first use a second. An answer is a plain JSON object; what
-goes wrong is one of a few classes. This module must not know what the objects mean.
+It does not use the official client's generated API classes, because each takes 9 MiB of memory, and a second at
+its first use. Every failure is one of a few subclasses of KubeError. This module must not know what the objects
+mean.
 """
 
 from __future__ import annotations
@@ -30,15 +30,15 @@ from etcdmaint.kube.resources import FIELD_MANAGER, ObjectRef
 Json = dict[str, Any]
 """An object of the API, as it came. The caller takes it apart at once."""
 
-_PAGE = 100
-"""Objects; a page at a time is in memory as a whole."""
+_PAGE_SIZE = 100
+"""Objects in one page of a list. A whole page is in memory at once."""
 _RETRIES = 10
 """How often Retry-After is followed for one request, as in client-go."""
 _MERGE_PATCH = "application/merge-patch+json"
 _APPLY_PATCH = "application/apply-patch+yaml"
 _NO_CACHE = "storage is (re)initializing"
 # An election or a slow etcd gives the same status as a value that cannot be decoded.
-_OF_ETCD = ("etcdserver:", "rpc error", "context deadline", "context canceled")
+_ETCD_ERROR_PHRASES = ("etcdserver:", "rpc error", "context deadline", "context canceled")
 
 
 class NotFound(KubeError):
@@ -67,7 +67,7 @@ class Rejected(KubeError):
 
 
 class Unavailable(KubeError):
-    """No answer, or one that says: later. The request may have been carried out.
+    """The API server has not answered, or asks to try again later. The request may have been carried out.
 
     `cause` is `CacheNotReady` where the watch cache has not started, and the answer does not say why.
     """
@@ -86,14 +86,15 @@ class MaybeUnreadable(Unavailable):
 
 
 Observe = Callable[[str, str, int | None, float], None]
-"""Told of each request: its verb, resource, HTTP status (None when there was no answer) and seconds."""
+"""Called after each request with its verb, resource, HTTP status (None without an answer) and seconds."""
 
 
 class KubeApi:
     """Get, list, create, replace, apply, patch and delete; every call raises only KubeError subclasses.
 
     `timeout` is in seconds and covers a whole request, with any wait for Retry-After.
-    `reachable` says whether the latest request was answered, and not by an excuse; None before the first.
+    `reachable` says whether the latest request got a usable answer: a status below 500, or the error of a
+    full etcd. It is None before the first request.
     """
 
     def __init__(
@@ -109,9 +110,10 @@ class KubeApi:
         self._observe = observe
         self._clock = clock or SystemClock()
         self._timeout = timeout
-        self._dated: tuple[datetime, float] | None = None
+        self._server_time: tuple[datetime, float] | None = None
+        """The API server's time at its last answer, and our monotonic time then."""
         self.reachable: bool | None = None
-        self._leave = False
+        self._close_next_connection = False
 
     @property
     def address(self) -> str:
@@ -119,7 +121,10 @@ class KubeApi:
         return self._access.server.removeprefix("https://")
 
     def at(self, address: str) -> KubeApi:
-        """A client of the API server at `host:port`, or "" for this one, as the same user; close it."""
+        """Return a new client, as the same user, for the API server at `host:port`. The caller closes it.
+
+        An empty address means this client's server.
+        """
         access = self._access.at("" if address in ("", self.address) else f"https://{address}")
         return KubeApi(access, observe=self._observe, clock=self._clock, timeout=self._timeout)
 
@@ -129,23 +134,25 @@ class KubeApi:
             await self._session.close()
 
     def server_now(self) -> datetime:
-        """The API server's time, from the Date of its last answer (D4); to the second.
+        """Return the API server's time, to the second, based on the Date header of its last answer (D4).
 
         A step of this machine's clock does not move it.
         """
-        if self._dated is None:
+        if self._server_time is None:
             return self._clock.now()
-        return self._dated[0] + timedelta(seconds=self._clock.monotonic() - self._dated[1])
+        return self._server_time[0] + timedelta(
+            seconds=self._clock.monotonic() - self._server_time[1]
+        )
 
     def age(self, obj: Json) -> float:
-        """Seconds since the object was created, by the API server's clock; never negative."""
+        """Return the seconds since the object was created, by the API server's clock. Never negative."""
         created = read_time(obj.get("metadata", {}).get("creationTimestamp"))
         return 0.0 if created is None else max(0.0, (self.server_now() - created).total_seconds())
 
     async def get(
         self, resource: Resource, namespace: str, name: str, *, timeout: float | None = None
     ) -> Json:
-        """One object."""
+        """Read one object."""
         path = resource.path(namespace, name)
         return await self._request("get", resource.plural, path, timeout=timeout)
 
@@ -158,13 +165,13 @@ class KubeApi:
         fields: str = "",
         cached: bool = False,
     ) -> list[Json]:
-        """Every object, of one namespace or of all.
+        """List the objects of one namespace, or of all.
 
         A `cached` list comes from the watch cache, which can lag. For any other, Kubernetes 1.30 has etcd send
         all objects of the namespace, whatever the selectors say.
         """
-        found = self.iterate(resource, namespace, labels, fields, cached=cached)
-        return [each async for each in found]
+        objects = self.iterate(resource, namespace, labels, fields, cached=cached)
+        return [each async for each in objects]
 
     async def iterate(
         self,
@@ -176,7 +183,7 @@ class KubeApi:
         cached: bool = False,
     ) -> AsyncIterator[Json]:
         """Read every object page by page, without managedFields, which take most of the memory."""
-        query = {"limit": str(_PAGE), "labelSelector": labels, "fieldSelector": fields}
+        query = {"limit": str(_PAGE_SIZE), "labelSelector": labels, "fieldSelector": fields}
         if cached:
             query["resourceVersion"] = "0"
         while True:
@@ -199,9 +206,9 @@ class KubeApi:
         strict: bool = False,
         dry_run: bool = False,
     ) -> Json:
-        """A new object; Conflict when there is one of that name.
+        """Create an object. Raises Conflict if one of that name exists.
 
-        `strict`: Rejected where the API server does not know a field, which it would drop otherwise.
+        With `strict`, a field that the API server does not know raises Rejected, instead of being dropped.
         """
         path = resource.path(namespace) + f"?fieldManager={FIELD_MANAGER}"
         if strict:
@@ -213,7 +220,7 @@ class KubeApi:
     async def replace(
         self, resource: Resource, namespace: str, body: Json, *, timeout: float | None = None
     ) -> Json:
-        """The whole object; Conflict unless its resourceVersion is still the one in `body`."""
+        """Replace a whole object. Raises Conflict unless it still has the resourceVersion in `body`."""
         name = body["metadata"]["name"]
         path = resource.path(namespace, name) + f"?fieldManager={FIELD_MANAGER}"
         return await self._request("update", resource.plural, path, body, timeout=timeout)
@@ -243,7 +250,7 @@ class KubeApi:
     async def merge(
         self, ref: ObjectRef, change: Json, subresource: str = "", *, dry_run: bool = False
     ) -> Json:
-        """Merge into an object, or into its subresource; Conflict unless at the version in `change`."""
+        """Send a merge patch. Raises Conflict if `change` has a resourceVersion that is out of date."""
         path = ref.resource.path(ref.namespace, ref.name, subresource)
         return await self._request(
             "patch",
@@ -254,7 +261,7 @@ class KubeApi:
         )
 
     async def patch_status(self, ref: ObjectRef, status: Json, resource_version: str) -> Json:
-        """Merge into the status; Conflict unless the object is still at that version."""
+        """Send a merge patch to the status. Raises Conflict unless the object still has that version."""
         change = {"metadata": {"resourceVersion": resource_version}, "status": status}
         return await self.merge(ref, change, "status")
 
@@ -263,8 +270,8 @@ class KubeApi:
     ) -> Json:
         """Delete exactly this object: its UID and its version, where given, must still be the same.
 
-        The answer is a Status, or the object while finalizers or a grace period keep it. `propagation` is to
-        its dependents: Background, Foreground or Orphan.
+        The answer is a Status, or the object while finalizers or a grace period keep it. `propagation` says
+        what happens to its dependents: Background, Foreground or Orphan.
         """
         conditions = {"uid": ref.uid, "resourceVersion": resource_version}
         body: Json = {"preconditions": {key: value for key, value in conditions.items() if value}}
@@ -274,29 +281,30 @@ class KubeApi:
         return await self._request("delete", ref.resource.plural, path, body)
 
     async def schema(self, resource: Resource) -> Json:
-        """The OpenAPI document of the resource's group and version; every client may read it."""
+        """Read the OpenAPI document of the resource's group and version. Every client may read it."""
         path = f"/openapi/v3/apis/{resource.group}/{resource.version}"
         return await self._request("get", "openapi", path)
 
     async def server_version(self) -> Json:
-        """What the API server says of its release; every client may ask it."""
+        """Read /version, the API server's release. Every client may read it."""
         return await self._request("get", "version", "/version")
 
     async def document(self, path: str, accept: str = "application/json") -> Json:
-        """The JSON object at any other path, in the form that `accept` names."""
+        """Read the JSON object at any path, in the form that `accept` names."""
         return await self._request("get", "document", path, accept=accept)
 
     async def text(self, path: str) -> str:
-        """The text at a path, such as /metrics."""
+        """Read the text at a path, such as /metrics."""
         data = await self._send("get", "text", path, accept="text/plain")
         return data.decode("utf-8", "replace")
 
     async def _request(
         self, verb: str, resource: str, path: str, body: Json | None = None, **how: Any
     ) -> Json:
+        """Send a request, and return its answer, which must be a JSON object."""
         answer = _decode(await self._send(verb, resource, path, body, **how))
         if answer is None:
-            # A proxy's page, perhaps: taken for an empty list, every object would be gone.
+            # This may be a proxy's HTML. Read as an empty list, it would mean that every object is gone.
             self.reachable = False
             raise Unavailable(f"{verb} {path.partition('?')[0]}: the answer is no JSON object")
         return answer
@@ -312,6 +320,7 @@ class KubeApi:
         content_type: str = "application/json",
         timeout: float | None = None,
     ) -> bytes:
+        """Send a request, and return the answer's body. Follow Retry-After while the timeout allows it."""
         if (login := self._access.login) and login.interactive:
             await login.refresh()  # a person who logs in needs more than the timeout
         headers = {"Accept": accept, "Content-Type": content_type}
@@ -339,6 +348,7 @@ class KubeApi:
         headers: dict[str, str],
         deadline: float,
     ) -> tuple[aiohttp.ClientResponse, bytes]:
+        """Make one HTTP request, and update `reachable` and the server's time. Raises Unavailable."""
         method = {"list": "GET", "create": "POST", "update": "PUT"}.get(verb, verb.upper())
         started = self._clock.monotonic()
         status: int | None = None
@@ -350,14 +360,16 @@ class KubeApi:
                 response = await self._session.request(
                     method,
                     self._access.server + path,
-                    headers=headers | ({"Connection": "close"} if self._leave else {}),
+                    headers=headers
+                    | ({"Connection": "close"} if self._close_next_connection else {}),
                     json=body,
                     timeout=aiohttp.ClientTimeout(),
                 )
                 status = response.status
                 data = await response.read()
         except (aiohttp.ClientError, TimeoutError, OSError, InvalidInput) as error:
-            status, self.reachable = None, False
+            status = None
+            self.reachable = False
             # aiohttp puts the repr of its TLS context into the text.
             kind = re.sub(r" ssl:\S*(?: object at \w+>)?", "", str(error)) or type(error).__name__
             raise Unavailable(f"the Kubernetes API did not answer: {kind}") from error
@@ -365,25 +377,26 @@ class KubeApi:
             self._observe(verb, resource, status, self._clock.monotonic() - started)
         # A replica must stay ready, and be scraped, while a full etcd refuses its Lease.
         self.reachable = status < 500 or b"database space exceeded" in data
-        # Only a new connection may lead to another API server behind the Service. (One on which no
-        # answer came in time is closed anyway.)
-        self._leave = not (self.reachable or self._leave)
-        self._note_date(response.headers)
+        # After a server error, let the next request close its connection: only a new connection may lead to
+        # another API server behind the Service. One that has timed out is closed anyway.
+        self._close_next_connection = not (self.reachable or self._close_next_connection)
+        self._record_server_time(response.headers)
         return response, data
 
-    def _note_date(self, headers: Mapping[str, str]) -> None:
+    def _record_server_time(self, headers: Mapping[str, str]) -> None:
         try:
             date = parsedate_to_datetime(headers["Date"])
         except (KeyError, ValueError):
             return
-        date, now = date.astimezone(UTC), self._clock.now()
+        date = date.astimezone(UTC)
+        now = self._clock.now()
         # The header has whole seconds, rounded down: below that, the clocks are taken to agree.
         agree = abs((date - now).total_seconds()) <= 1.5
-        self._dated = now if agree else date, self._clock.monotonic()
+        self._server_time = now if agree else date, self._clock.monotonic()
 
 
 async def read_exactly(api: KubeApi, ref: ObjectRef) -> Json:
-    """The object. Raises NotFound when it is not there, or another one has its name by now."""
+    """Read an object. Raises NotFound if it is gone, or if its name now belongs to another UID."""
     try:
         obj = await api.get(ref.resource, ref.namespace, ref.name)
     except NotFound:
@@ -394,7 +407,7 @@ async def read_exactly(api: KubeApi, ref: ObjectRef) -> Json:
 
 
 def merge_patch(before: object, after: Mapping[str, Any]) -> Json:
-    """The merge patch from one object to the other: null for what is there no more."""
+    """Return the merge patch that turns `before` into `after`. Removed fields become null."""
     old = before if isinstance(before, Mapping) else {}
     patch: Json = {key: None for key in old if key not in after}
     for key, value in after.items():
@@ -415,6 +428,7 @@ def _decode(data: bytes) -> Json | None:
 
 
 def _error(status: int, answer: Json, what: str) -> KubeError:
+    """Return the KubeError for an HTTP error status and its body. `what` names the request."""
     message = str(answer.get("message") or f"HTTP {status}")[:500]
     details = answer.get("details")
     causes = details.get("causes") if isinstance(details, dict) else None
@@ -428,7 +442,7 @@ def _error(status: int, answer: Json, what: str) -> KubeError:
         return Forbidden(text, status=status, cause=cause)
     # From Kubernetes 1.33 on, a watch cache that has failed to start names the cause.
     failed = status == 500 or f"{_NO_CACHE}: " in message
-    if failed and not any(each in message for each in _OF_ETCD):
+    if failed and not any(each in message for each in _ETCD_ERROR_PHRASES):
         return MaybeUnreadable(text, status=status)
     if status in (410, 429) or status >= 500:  # 410: a page of a list that took too long
         cause = "CacheNotReady" if message.endswith(_NO_CACHE) else ""
@@ -437,7 +451,7 @@ def _error(status: int, answer: Json, what: str) -> KubeError:
 
 
 def read_time(value: object) -> datetime | None:
-    """A time as the API has it; None for anything else."""
+    """Parse a timestamp of the API, or return None for any other value."""
     try:
         return parse_time(value) if isinstance(value, str) else None
     except InvalidInput:
@@ -445,5 +459,5 @@ def read_time(value: object) -> datetime | None:
 
 
 def format_micro_time(when: datetime) -> str:
-    """A `metav1.MicroTime`, as Leases have."""
+    """Format a time as a `metav1.MicroTime`, which Leases use."""
     return when.astimezone(UTC).strftime("%Y-%m-%dT%H:%M:%S.%fZ")

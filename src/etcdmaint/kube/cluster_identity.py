@@ -1,8 +1,8 @@
-"""Whether an etcd is the one behind this very API server.
+"""Proves whether an etcd is the one that this API server stores its objects in.
 
-The proof is the UID of Namespace kube-system: the API's own must be what stands at its key in that etcd.
-Nothing is decrypted for it. Where Namespaces are encrypted, the proof is that this etcd wrote the identity
-Lease of an API server at the very revision that the API gives as its resourceVersion.
+The proof is the UID of Namespace kube-system: the API must give the same one as that Namespace's key in etcd.
+Nothing is decrypted for it. If Namespaces are encrypted, the proof is instead that this etcd wrote an API
+server's identity Lease at exactly the revision that the API gives as its resourceVersion.
 """
 
 from __future__ import annotations
@@ -23,18 +23,18 @@ from etcdmaint.kube.resources import LEASES, NAMESPACES
 
 _NAME = "kube-system"
 # A Namespace has some hundred bytes: a value of this size is not parsed.
-_LARGEST = 1 << 18
+_MAX_PARSED_BYTES = 1 << 18
 
 
 async def unproven_reason(
     cluster: ClusterClient, api: KubeApi, prefix: str, *, timeout: float
 ) -> str:
-    """Why the etcd is not proven to be this API server's own, "" where it is.
+    """Return why the etcd is not proven to be this API server's own, or "" if it is.
 
     `timeout` (seconds) is for each request. Raises EtcdError, and KubeError while the API is away.
     """
     key = Keyspace(prefix.encode()).key(Location("", "namespaces", "", _NAME))
-    stored = await _stored(cluster, key, timeout)
+    stored = await _read_from_any_member(cluster, key, timeout)
     where = key.decode()
     if stored is None:
         return f"that etcd has no key {where}"
@@ -49,7 +49,7 @@ async def unproven_reason(
         namespace = await api.get(NAMESPACES, "", _NAME)
     except Forbidden as error:
         if error.status == HTTPStatus.UNAUTHORIZED:
-            raise  # a token that is renewed a moment later, and no answer
+            raise  # The token may be renewed in a moment, so this decides nothing.
         return f"Namespace {_NAME} may not be read: the Kubernetes API denies it"
     except NotFound:
         return f"this API server has no Namespace {_NAME}"
@@ -61,16 +61,20 @@ async def unproven_reason(
 async def _has_identity_lease(
     cluster: ClusterClient, api: KubeApi, prefix: str, timeout: float
 ) -> bool:
-    """The name of the Lease is a hash of the host's name, and it gets a new revision every ten seconds."""
+    """Whether etcd has the newest identity Lease at the revision that the API reports for it.
+
+    The Lease's name is a hash of its host's name, and it gets a new revision every ten seconds.
+    """
     try:
         leases = [each["metadata"] for each in await identity_leases(api)]
         if not leases:
             return False
         revision, name = max((int(each["resourceVersion"]), each["name"]) for each in leases)
         key = Keyspace(prefix.encode()).key(Location(LEASES.group, LEASES.plural, _NAME, name))
-        # It may have been renewed since; its revision may also be compacted while it is still the newest.
-        for at in (0, revision):
-            read = partial(MemberClient.range, key=key, revision=at, timeout=timeout)
+        # Read the present value first, because its revision may be compacted. If the Lease has been renewed
+        # meanwhile, read it at that revision.
+        for read_revision in (0, revision):
+            read = partial(MemberClient.range, key=key, revision=read_revision, timeout=timeout)
             if any(kv.mod_revision == revision for kv in (await ask_any(cluster, read))[1].kvs):
                 return True
     except (Forbidden, FutureRevision, RevisionCompacted):
@@ -78,27 +82,31 @@ async def _has_identity_lease(
     return False
 
 
-async def _stored(cluster: ClusterClient, key: bytes, timeout: float) -> bytes | None:
-    """From whichever member answers first: a UID never changes, so an old answer will do."""
+async def _read_from_any_member(cluster: ClusterClient, key: bytes, timeout: float) -> bytes | None:
+    """Read a key from the first member that answers. A UID never changes, so an old value will do."""
     fault: EtcdError = MemberUnreachable("no member can be asked")
     for member in cluster.members:
         try:
             client = cluster.client(member.id)
-            found = await client.range(key, limit=1, serializable=True, timeout=timeout)
+            response = await client.range(key, limit=1, serializable=True, timeout=timeout)
         except EtcdError as error:
             fault = error
             continue
-        return found.kvs[0].value if found.kvs else None
+        return response.kvs[0].value if response.kvs else None
     raise fault
 
 
 def stored_uid(value: bytes) -> str:
-    """The UID of Namespace kube-system in a stored value, "" where it is none that can be read."""
+    """Return the UID from the stored value of Namespace kube-system, or "" if it cannot be read."""
     try:
         value = decode(value)
     except FrameError:
         return ""
-    found = identify(value) if len(value) <= _LARGEST else None
-    if found is None or (found.api_version, found.kind, found.name) != ("v1", "Namespace", _NAME):
+    identity = identify(value) if len(value) <= _MAX_PARSED_BYTES else None
+    if identity is None or (identity.api_version, identity.kind, identity.name) != (
+        "v1",
+        "Namespace",
+        _NAME,
+    ):
         return ""
-    return found.uid
+    return identity.uid

@@ -1,4 +1,4 @@
-"""Words the error of a request for which a conversion webhook has failed."""
+"""Extracts the failure of a conversion webhook from the API server's error message."""
 
 from __future__ import annotations
 
@@ -8,5 +8,5 @@ def conversion_failure(error: Exception) -> str:
 
     The API server begins its answer with "corrupt object", although the stored value is intact.
     """
-    _, found, rest = str(error).partition("conversion webhook for ")
-    return f"the {found}{rest}" if found else ""
+    _, marker, rest = str(error).partition("conversion webhook for ")
+    return f"the {marker}{rest}" if marker else ""

@@ -20,16 +20,17 @@ from etcdmaint.kube.api_servers import published_addresses
 from etcdmaint.kube.client import KubeApi
 
 _DUMP: Final = "/debug/api_priority_and_fairness/dump_requests?includeRequestDetails=1"
-# A dump holds a lock that every request needs.
+# Pause between polls, because a dump takes a lock in the API server that every request needs.
 _POLL_SECONDS: Final = 0.05
 _REMEMBERED_SECONDS: Final = 300.0
 # A user is the only candidate with this share of at least so many requests.
-_LEAST_REQUESTS, _LEAST_SHARE = 10, 0.8
-_MOST_REQUESTS: Final = 400
+_MIN_REQUESTS = 10
+_MIN_SHARE = 0.8
+_MAX_REQUESTS: Final = 400
 
 
 class Creators:
-    """The requests that were seen creating objects in one scope."""
+    """Samples the requests that create objects in one brake scope, and ranks the users who send them."""
 
     def __init__(self, scope: BrakeScope, clock: Clock) -> None:
         self.scope = scope
@@ -38,21 +39,22 @@ class Creators:
         """When each request was seen, and its row, by its user and the time of its arrival."""
 
     def _users(self, **cells: str) -> Counter[str]:
+        """Count the recent requests by user. `cells` are column values that a request's row must have."""
         since = self._clock.monotonic() - _REMEMBERED_SECONDS
-        rows = (row for at, row in self._seen.values() if at >= since)
+        rows = (row for seen_at, row in self._seen.values() if seen_at >= since)
         return Counter(row["UserName"] for row in rows if cells.items() <= row.items())
 
     @property
     def user(self) -> str:
         """The user who has sent nearly all recent requests, or "" if there is none or too few were seen."""
         users = self._users()
-        least = _LEAST_SHARE * users.total() if users.total() >= _LEAST_REQUESTS else math.inf
-        return next((user for user, requests in users.items() if requests >= least), "")
+        min_requests = _MIN_SHARE * users.total() if users.total() >= _MIN_REQUESTS else math.inf
+        return next((user for user, requests in users.items() if requests >= min_requests), "")
 
     def note_nothing_stored(self, since: float) -> None:
-        """Mark the requests that were seen from this time on."""
-        for at, row in self._seen.values():
-            if at >= since:
+        """Mark the requests seen since this time as idle: the caller has seen no new objects meanwhile."""
+        for seen_at, row in self._seen.values():
+            if seen_at >= since:
                 row["Idle"] = "yes"
 
     @property
@@ -61,17 +63,22 @@ class Creators:
         return self._users(Idle="yes")
 
     def candidates(self, namespace: str, without: Collection[str]) -> tuple[str, ...]:
-        """Return who was seen twice, and has a quarter of the requests of those that are left; likeliest first.
+        """Return the users who may be the writer, the likeliest first, except those in `without`.
 
-        Most patches create nothing, so they come last. So do other namespaces, which the writer may have left.
+        A candidate has at least two requests, and a quarter of those of the remaining users. Most patches
+        create nothing, so they come last. So do other namespaces, which the writer may have left.
         """
-        found = list[str]()
+        ranked = list[str]()
         for where in ({"Namespace": namespace}, {}) if namespace else ({},):
             for verb in ({"Verb": "create"}, {}):
                 users = self._users(**where, **verb)
-                least = max(2, sum(n for user, n in users.items() if user not in without) / 4)
-                found += (u for u, n in users.most_common() if n >= least and u not in without)
-        return tuple(dict.fromkeys(found))
+                min_requests = max(
+                    2, sum(n for user, n in users.items() if user not in without) / 4
+                )
+                ranked += (
+                    u for u, n in users.most_common() if n >= min_requests and u not in without
+                )
+        return tuple(dict.fromkeys(ranked))
 
     async def observe(self, api: KubeApi, seconds: float) -> None:
         """Poll for at most so many seconds. Raises KubeError.
@@ -86,10 +93,10 @@ class Creators:
                     rows = {row["UserName"]: row for row in _requests_in(dump, self.scope)}
                     for user, row in rows.items():
                         self._seen.setdefault((user, row["ArriveTime"]), (now, row))
-                self._seen = dict(list(self._seen.items())[-_MOST_REQUESTS:])
+                self._seen = dict(list(self._seen.items())[-_MAX_REQUESTS:])
                 if (
                     self.user
-                    and sum(at >= began for at, _ in self._seen.values()) >= _LEAST_REQUESTS
+                    and sum(seen_at >= began for seen_at, _ in self._seen.values()) >= _MIN_REQUESTS
                 ):
                     return
                 await self._clock.sleep(_POLL_SECONDS)
@@ -97,6 +104,7 @@ class Creators:
 
 @asynccontextmanager
 async def _api_servers(api: KubeApi) -> AsyncIterator[list[KubeApi]]:
+    """Yield a client for each API server, or only `api` if at most one address is published."""
     addresses = await published_addresses(api)
     async with AsyncExitStack() as stack:
         servers = [api.at(address) for address in addresses] if len(addresses) > 1 else []
@@ -114,6 +122,7 @@ def creations_in(dump: str, scope: BrakeScope) -> Iterator[tuple[str, str]]:
 
 
 def _requests_in(dump: str, scope: BrakeScope) -> Iterator[dict[str, str]]:
+    """Parse a dump, and yield each create or patch request in the scope, as its cells by column name."""
     header, *rows = ([cell.strip() for cell in line.split(",")] for line in dump.split("\n"))
     for cells in (row for row in rows if len(row) == len(header)):
         request = dict(zip(header, cells, strict=True))

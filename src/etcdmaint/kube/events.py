@@ -1,7 +1,7 @@
-"""Tells people what happens: core/v1 Events, one a transition, best effort.
+"""Logs messages for people, and posts them as core/v1 Events, on a best-effort basis.
 
-Nothing waits for an Event. The truth is in the status; when the API server is away or slow, Events are
-dropped, and the log still has each of them. This module must not know which transitions there are.
+Nothing waits for an Event, because the status is the record. If the API server is down or slow, Events are
+dropped, but the log still has each of them. This module must not know which Events there are.
 """
 
 from __future__ import annotations
@@ -18,9 +18,9 @@ from etcdmaint.kube.resources import EVENTS, FIELD_MANAGER, ObjectRef
 
 log = logging.getLogger("etcdmaint.events")
 
-_WAITING = 256
-_LONGEST = 1000
-"""Characters of a message; the API takes 1024 bytes."""
+_QUEUE_SIZE = 256
+_MAX_MESSAGE_BYTES = 1000
+"""The API accepts 1024 bytes."""
 
 
 class EventSink:
@@ -30,10 +30,10 @@ class EventSink:
         self._api = api
         self._clock = clock
         self._instance = instance
-        self._queue: asyncio.Queue[Json] = asyncio.Queue(_WAITING)
+        self._queue: asyncio.Queue[Json] = asyncio.Queue(_QUEUE_SIZE)
 
     def post(self, ref: ObjectRef, severity: Severity, reason: str, message: str) -> None:
-        """Log it and queue it; returns at once and never raises."""
+        """Log an Event and queue it. Returns at once, and never raises."""
         level = logging.WARNING if severity is Severity.WARNING else logging.INFO
         log.log(level, message, extra={"reason": reason, "object": f"{ref.resource.kind}/{ref}"})
         try:
@@ -42,11 +42,11 @@ class EventSink:
             log.warning("too many events: one is dropped")
 
     async def send(self, ref: ObjectRef, severity: Severity, reason: str, message: str) -> None:
-        """Post it now, for a process that is about to end. Raises KubeError."""
+        """Post an Event now, for a process that is about to end. Raises KubeError."""
         await self._api.create(EVENTS, ref.namespace, self._body(ref, severity, reason, message))
 
     async def run(self) -> None:
-        """Post for ever."""
+        """Post the queued Events until cancelled."""
         while True:
             body = await self._queue.get()
             try:
@@ -92,6 +92,10 @@ class EventSink:
 
 
 def shortened(message: str) -> str:
-    """A message that fits: at most 1000 bytes of UTF-8."""
+    """Cut a message to 1000 bytes of UTF-8 and an ellipsis, if it is longer."""
     data = message.encode()
-    return message if len(data) <= _LONGEST else data[:_LONGEST].decode(errors="ignore") + "…"
+    return (
+        message
+        if len(data) <= _MAX_MESSAGE_BYTES
+        else data[:_MAX_MESSAGE_BYTES].decode(errors="ignore") + "…"
+    )

@@ -1,4 +1,4 @@
-"""Our finalizer: it keeps an EtcdDefrag that was deleted until no member can be in flight any more."""
+"""Adds and removes our finalizer, which keeps a deleted EtcdDefrag while a member may be defragmenting."""
 
 from __future__ import annotations
 
@@ -8,12 +8,12 @@ from etcdmaint.kube.resources import ObjectRef
 
 
 def has_finalizer(obj: Json) -> bool:
-    """Whether it is on the object."""
+    """Whether the object has our finalizer."""
     return FINALIZER in (obj["metadata"].get("finalizers") or ())
 
 
 async def set_finalizer(api: KubeApi, ref: ObjectRef, *, present: bool) -> bool:
-    """Put it on the object, or take it off; False if there was nothing to change, or no object.
+    """Add or remove our finalizer. Return False if there was nothing to change, or no object.
 
     The patch carries the resourceVersion, so that another client's finalizer which comes meanwhile is
     never lost. Raises KubeError.
@@ -24,10 +24,10 @@ async def set_finalizer(api: KubeApi, ref: ObjectRef, *, present: bool) -> bool:
             if has_finalizer(obj) == present:
                 return False
             metadata = obj["metadata"]
-            kept = [each for each in metadata.get("finalizers") or () if each != FINALIZER]
+            others = [each for each in metadata.get("finalizers") or () if each != FINALIZER]
             change = {
                 "resourceVersion": metadata["resourceVersion"],
-                "finalizers": [*kept, FINALIZER] if present else kept,
+                "finalizers": [*others, FINALIZER] if present else others,
             }
             await api.merge(ref, {"metadata": change})
         except NotFound:

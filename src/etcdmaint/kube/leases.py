@@ -1,9 +1,9 @@
-"""Elects the replica that may act, by a Lease as in client-go's leader election.
+"""Elects the operator replica that may act, by a Lease as in client-go's leader election.
 
-A holder is judged by whether its Lease *changes*, measured on this process's own monotonic clock: clocks of
-two machines are never compared. A holder must renew well before others may take the Lease, so `assert_held`
-refuses some time before another replica acts. Between the check and the act a process may still be stopped;
-what then keeps etcd safe is the lock.
+Another replica counts as alive while its Lease *changes*, measured on this process's own monotonic clock. So
+the election never compares the clocks of two machines. A holder stops acting at its renew deadline, well before
+others may take the Lease. A process can still be suspended between `assert_held` and its action. The lock in
+etcd keeps that case safe.
 """
 
 from __future__ import annotations
@@ -36,17 +36,21 @@ log = logging.getLogger(__name__)
 
 _JITTER = 0.2
 _LONGEST_REQUEST = 5.0
-"""Seconds. Of three API servers one may stand still: there is time for 13 attempts to meet another."""
+"""Seconds. If one of three API servers hangs, this leaves time for 13 attempts to reach another."""
 _AFTER_TROUBLE = 5.0
 """Seconds until the next attempt to acquire, which may meet another API server."""
 _RELEASE_ATTEMPTS = 3
 _RELEASE_TIMEOUT = 3.0
-_GIVEN_UP = {"holderIdentity": "", "leaseDurationSeconds": 1}
+_RELEASED_SPEC = {"holderIdentity": "", "leaseDurationSeconds": 1}
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class LeaseTiming:
-    """Seconds. The defaults ride out 78 s without an API server, as Kubernetes' own controllers can."""
+    """The election's times, in seconds. The defaults survive 78 s without an API server.
+
+    The holder renews every `retry_period`, and stops acting `renew_deadline` after its last renewal. Others may
+    take the Lease once it has not changed for `duration`.
+    """
 
     duration: float = 137.0
     renew_deadline: float = 107.0
@@ -62,14 +66,14 @@ class LeaseTiming:
 
 
 def own_identity() -> str:
-    """POD_NAME, so that a restarted container goes on as itself; else unique to this process."""
+    """Return POD_NAME, so that a restarted container keeps its Lease, or else a name for this process."""
     return os.environ.get("POD_NAME") or f"{socket.gethostname()}-{secrets.token_hex(4)}"
 
 
 class Elector:
     """Acquires, renews and releases the Lease. Implements `defrag.run.LeadershipCheck`.
 
-    `changed` is told True when this process begins to lead and False when it ceases to.
+    `changed` is called with True when this process begins to lead, and with False when it stops.
     """
 
     def __init__(
@@ -93,9 +97,10 @@ class Elector:
         self._random = random.Random()  # noqa: S311  # to spread requests, not to keep a secret
         self._token = secrets.token_hex(4)
         self._lease: Json = {}
-        """As this process wrote it last."""
+        """The Lease as this process last wrote it."""
         self._renewed_at: float | None = None
         self._seen: tuple[object, ...] = ()
+        """The UID, holder and renewTime that `_claim` last read. They were first read at `_seen_at`."""
         self._seen_at = 0.0
         self._free_at = 0.0
         """When another replica's Lease may be taken, unless it changes before."""
@@ -113,13 +118,13 @@ class Elector:
 
     @property
     def epoch(self) -> str:
-        """Tells this term of this process from every other (D62)."""
+        """An identifier of this process's present term of leadership, unlike that of any other (D62)."""
         return f"{int(self._lease['spec'].get('leaseTransitions') or 0)}-{self._token}"
 
     @property
     def leading(self) -> bool:
         """Whether this process may act at this instant."""
-        return self._counts(self._renewed_at)
+        return self._is_within_deadline(self._renewed_at)
 
     @property
     def vacant(self) -> bool:
@@ -135,19 +140,19 @@ class Elector:
     def assert_held(self) -> None:
         """Raise LeadershipLost unless this process may act at this instant."""
         if not self.leading:
-            self._lost("is not held any more")
+            self._raise_lost("is not held any more")
 
     async def acquire(self) -> None:
         """Return when this process leads; waits as long as it takes."""
         self._token = secrets.token_hex(4)
-        while not await self._try(self._claim):
+        while not await self._try_write(self._claim):
             self._tried = True
-            await self._clock.sleep(self._pause())
+            await self._clock.sleep(self._seconds_to_next_attempt())
         log.info("leads", extra={"lease": self._name, "holder": self._identity})
         self._changed(True)
 
     async def hold(self) -> None:
-        """Renew for ever. Raises LeadershipLost as soon as others may take over, whether any does or not."""
+        """Renew the Lease until cancelled. Raises LeadershipLost at the renew deadline, or if it is taken."""
         try:
             while True:
                 await self._clock.sleep(self._timing.retry_period)
@@ -157,15 +162,16 @@ class Elector:
             self._changed(False)
 
     async def release(self) -> None:
-        """Let the next one in at once; does nothing unless the Lease is held."""
-        held, self._renewed_at = self.leading, None
-        if not held:
+        """Give up the Lease, so that another replica can take it at once. Does nothing unless it is held."""
+        was_leading = self.leading
+        self._renewed_at = None
+        if not was_leading:
             return
         # Short, so that one API server that stands still does not use up the time that a stop has.
         self._request_timeout = min(self._request_timeout, _RELEASE_TIMEOUT)
         for _ in range(_RELEASE_ATTEMPTS):
             try:
-                released = await self._try(lambda: self._rewrite(_GIVEN_UP))
+                released = await self._try_write(lambda: self._rewrite(_RELEASED_SPEC))
             except LeadershipLost:
                 return
             self._renewed_at = None
@@ -173,26 +179,34 @@ class Elector:
                 log.info("released", extra={"lease": self._name})
                 return
 
-    def _counts(self, renewed_at: float | None) -> bool:
-        """Whether a renewal of that moment still counts."""
+    def _is_within_deadline(self, renewed_at: float | None) -> bool:
+        """Whether a renewal at this time is still younger than the renew deadline."""
         deadline = self._timing.renew_deadline
         return renewed_at is not None and self._clock.monotonic() - renewed_at < deadline
 
-    def _lost(self, how: str) -> NoReturn:
-        self._renewed_at, self._tried = None, True
+    def _raise_lost(self, how: str) -> NoReturn:
+        self._renewed_at = None
+        self._tried = True
         raise LeadershipLost(f"the leader Lease {self._namespace}/{self._name} {how}")
 
     async def _renew(self) -> bool:
-        """Once lost stays lost: work that `assert_held` refused meanwhile has ended for good."""
+        """Try once to renew the Lease, and return whether that worked.
+
+        Raises LeadershipLost if the deadline passed meanwhile, even if the write then succeeded: work that
+        `assert_held` has refused has ended for good.
+        """
         self.assert_held()
         before = self._renewed_at
-        renewed = await self._try(lambda: self._rewrite({}))
-        if not self._counts(before):
-            self._lost("was not renewed in time")
+        renewed = await self._try_write(lambda: self._rewrite({}))
+        if not self._is_within_deadline(before):
+            self._raise_lost("was not renewed in time")
         return renewed
 
-    async def _try(self, write: Callable[[], Awaitable[bool]]) -> bool:
-        """One attempt to write the Lease; whether it was written. No error of the API's escapes."""
+    async def _try_write(self, write: Callable[[], Awaitable[bool]]) -> bool:
+        """Make one attempt to write the Lease, and return whether it was written.
+
+        An error of the API is logged, and not raised. A write updates the time of the last renewal.
+        """
         started = self._clock.monotonic()
         try:
             written = await write()
@@ -201,10 +215,10 @@ class Elector:
         except KubeError as error:
             if not self._trouble:
                 self._trouble_since = started
-            # An API server stands still whenever the member beside it is defragmented.
+            # A brief outage is normal: an API server stalls while the member on its host is defragmented.
             brief = self._clock.monotonic() - self._trouble_since < self._timing.retry_period
             level = logging.INFO if brief and isinstance(error, Unavailable) else logging.WARNING
-            # Said once for each kind of trouble, not at each of many attempts.
+            # Log each kind of failure once, not at every attempt.
             if self._trouble != (error.reason, level):
                 log.log(level, "cannot reach the leader Lease", extra={"error": str(error)})
             self._trouble = error.reason, level
@@ -213,7 +227,7 @@ class Elector:
             log.info("reaches the leader Lease again")
             self._trouble = None
         if written:
-            # From before the request: others count from when it was carried out, which was later.
+            # Count from before the request, so that our deadline starts no later than the others' count.
             self._renewed_at = started
         return written
 
@@ -226,7 +240,7 @@ class Elector:
                 "apiVersion": LEASES.api_version,
                 "kind": LEASES.kind,
                 "metadata": {"name": self._name, "namespace": self._namespace},
-                "spec": self._term(0),
+                "spec": self._new_term_spec(0),
             }
             self._lease = await self._api.create(
                 LEASES, self._namespace, body, timeout=self._request_timeout
@@ -234,35 +248,41 @@ class Elector:
             return True
         spec = lease.get("spec") or {}
         holder = spec.get("holderIdentity") or ""
-        seen = (lease["metadata"].get("uid"), holder, spec.get("renewTime"))
-        other = holder not in ("", self._identity)
-        self._other_renewed = read_time(spec.get("renewTime")) if other else None
-        if seen != self._seen:
-            self._seen, self._seen_at = seen, self._clock.monotonic()
+        state = (lease["metadata"].get("uid"), holder, spec.get("renewTime"))
+        held_by_other = holder not in ("", self._identity)
+        self._other_renewed = read_time(spec.get("renewTime")) if held_by_other else None
+        if state != self._seen:
+            self._seen = state
+            self._seen_at = self._clock.monotonic()
         duration = float(spec.get("leaseDurationSeconds") or self._timing.duration)
         self._free_at = self._seen_at + duration
         if holder == self._identity:
             return await self._write(lease, {})
         if holder and self._free_at > self._clock.monotonic():
             return False
-        return await self._write(lease, self._term(int(spec.get("leaseTransitions") or 0) + 1))
+        return await self._write(
+            lease, self._new_term_spec(int(spec.get("leaseTransitions") or 0) + 1)
+        )
 
     async def _rewrite(self, changes: Json) -> bool:
-        """Write the Lease that is held; a conflict may be with a write whose answer was lost."""
+        """Renew our Lease with these changes to its spec. Raises LeadershipLost if it is no longer ours.
+
+        After a conflict it is read again, because the conflict may be with our own write whose answer was lost.
+        """
         try:
             return await self._write(self._lease, changes)
         except Conflict:
-            # Also the answer for a Lease that is gone: its UID is not that of one to be made.
+            # A deleted Lease also gives a conflict, because the body still has its UID.
             pass
         try:
             lease = await self._read()
         except NotFound:
-            self._lost("was deleted")
+            self._raise_lost("was deleted")
         if (lease.get("spec") or {}).get("holderIdentity") != self._identity:
-            self._lost("was taken by another replica")
+            self._raise_lost("was taken by another replica")
         if lease["metadata"].get("uid") != self._lease["metadata"].get("uid"):
             # Another Lease makes this another holder: the locks in etcd would not be its own any more.
-            self._lost("was replaced")
+            self._raise_lost("was replaced")
         return await self._write(lease, changes)
 
     async def _read(self) -> Json:
@@ -281,8 +301,8 @@ class Elector:
         )
         return True
 
-    def _term(self, transitions: int) -> Json:
-        """A spec by which this process begins to lead."""
+    def _new_term_spec(self, transitions: int) -> Json:
+        """Return the Lease's spec with which this process begins to lead."""
         now = format_micro_time(self._clock.now())
         return {
             "holderIdentity": self._identity,
@@ -292,8 +312,8 @@ class Elector:
             "leaseTransitions": transitions,
         }
 
-    def _pause(self) -> float:
-        """Until the next attempt: jittered, but never later than the moment the Lease is free."""
+    def _seconds_to_next_attempt(self) -> float:
+        """Return the retry period with jitter, but no more than the time until the Lease is free."""
         period = self._timing.retry_period
         if self._trouble:
             period = min(period, _AFTER_TROUBLE)

@@ -1,4 +1,4 @@
-"""Which resources of others are read or written, and how one object is named; ours are in api/."""
+"""Names the resources of Kubernetes and of other operators that we use. Our own are in api/."""
 
 from __future__ import annotations
 
@@ -23,12 +23,12 @@ JOBS = Resource("batch", "v1", "jobs", "Job")
 LEASES = Resource("coordination.k8s.io", "v1", "leases", "Lease")
 
 FIELD_MANAGER = "etcdmaint"
-"""How `managedFields` names us: another writer of a status is not us."""
+"""Our name in `managedFields`, which distinguishes our writes from those of other clients."""
 
 
 @dataclass(frozen=True, slots=True)
 class ObjectRef:
-    """One object, told from an earlier one of the same name by its UID."""
+    """A reference to one object. Its UID, if set, distinguishes it from an earlier one of the same name."""
 
     resource: Resource
     namespace: str
@@ -40,5 +40,5 @@ class ObjectRef:
 
     @property
     def key(self) -> ClusterKey:
-        """As a clusterRef names it, and as the labels of metrics do."""
+        """The namespace, name and kind, as a clusterRef and the labels of metrics identify a cluster."""
         return self.namespace, self.name, self.resource.kind

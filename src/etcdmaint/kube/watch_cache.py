@@ -26,7 +26,7 @@ from etcdmaint.kube.resources import CONFIG_MAPS, DEPLOYMENTS, LEASES, NAMESPACE
 _NODES = Resource("", "v1", "nodes", "Node", namespaced=False)
 _RESOURCES = (LEASES, CONFIG_MAPS, NAMESPACES, _NODES, DEPLOYMENTS, PODS)
 # A list from the cache has no pages. Of more objects than these, only the list's revision is compared.
-_MOST_OBJECTS = 500
+_MAX_OBJECTS = 500
 _METADATA = "application/json;as=PartialObjectMetadataList;g=meta.k8s.io;v=v1"
 # With a namespace, this is one key. An API server whose cache is off or not ready hands the list to etcd.
 _NO_OBJECT = "&fieldSelector=metadata.name%3Detcdmaint-no-such-object"
@@ -41,17 +41,19 @@ async def compare_cache(
     if why := await unproven_reason(cluster, api, prefix, timeout=timeout):
         unchecked = f"the kubeconfig is not proven to belong to this etcd: {why}"
         return Comparison(unchecked=unchecked, identity=identity_of(why))
-    found = await _compare_all(cluster, api, keyspace, timeout)
-    return replace(found, identity=ClusterIdentity.OWN)
+    comparison = await _compare_all(cluster, api, keyspace, timeout)
+    return replace(comparison, identity=ClusterIdentity.OWN)
 
 
 async def _compare_all(
     cluster: ClusterClient, api: KubeApi, keyspace: Keyspace, timeout: float
 ) -> Comparison:
+    """Compare each resource that the user may list, and return the first difference."""
     comparison = Comparison(unchecked="the kubeconfig's user may list none of the resources")
     for resource in _RESOURCES:
         with suppress(Forbidden):
-            fault = await _compare(cluster, api, keyspace, resource, timeout)
+            fault = await _compare_resource(cluster, api, keyspace, resource, timeout)
+            # A difference means nothing if the API server keeps this resource in another etcd.
             if fault and not await _is_stored_here(cluster, api, keyspace, resource, timeout):
                 continue
             if fault:
@@ -69,7 +71,9 @@ async def _read(cluster: ClusterClient, key: bytes, **how: Any) -> RangeResult:
 async def _is_stored_here(
     cluster: ClusterClient, api: KubeApi, keyspace: Keyspace, resource: Resource, timeout: float
 ) -> bool:
-    """Whether a GET, which passes the cache by, has an object at the revision that it has in this etcd.
+    """Whether the API server stores this resource in this etcd.
+
+    It does if a GET, which bypasses the cache, returns an object at the revision that it has here.
 
     --etcd-servers-overrides moves a resource to an etcd with other revisions, and leaves its old keys here.
     """
@@ -91,7 +95,7 @@ async def _is_stored_here(
     return False
 
 
-async def _compare(
+async def _compare_resource(
     cluster: ClusterClient, api: KubeApi, keyspace: Keyspace, resource: Resource, timeout: float
 ) -> str | None:
     """Say how the cache differs: "" if it does not, None if this etcd has no such objects."""
@@ -99,7 +103,7 @@ async def _compare(
     read = partial(_read, cluster, start, range_end=prefix_end(start), timeout=timeout)
     if not (count := (await read(count_only=True)).count):
         return None
-    namespace, selector = ("kube-system", _NO_OBJECT) if count > _MOST_OBJECTS else ("", "")
+    namespace, selector = ("kube-system", _NO_OBJECT) if count > _MAX_OBJECTS else ("", "")
     path = f"{resource.path(namespace)}?resourceVersion=0{selector}"
     cached = await api.document(path, _METADATA)
     revision = int(cached["metadata"]["resourceVersion"])
@@ -113,13 +117,15 @@ async def _compare(
         stored = {each.key: each.mod_revision for each in (await read(revision=revision)).kvs}
         exact = True
     except RevisionCompacted:
-        stored, exact = {each.key: each.mod_revision for each in (await read()).kvs}, False
+        stored = {each.key: each.mod_revision for each in (await read()).kvs}
+        exact = False
     stale = 0
     for each in (item["metadata"] for item in cached.get("items") or ()):
         location = Location(
             resource.group, resource.plural, each.get("namespace", ""), each["name"]
         )
-        written, version = stored.get(keyspace.key(location)), int(each["resourceVersion"])
+        written = stored.get(keyspace.key(location))
+        version = int(each["resourceVersion"])
         # At a later revision, the object may have been changed or deleted.
         stale += written != version if exact else written is not None and written < version
     return (

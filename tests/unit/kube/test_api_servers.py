@@ -30,8 +30,8 @@ ALWAYS, NEVER = itertools.repeat(True), itertools.repeat(False)
 
 @pytest.fixture(autouse=True)
 def _gateways_report_at_once(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(api_servers, "_PASSES_WITHIN", 0.02)
-    monkeypatch.setattr(api_servers, "_LOOK_EVERY", 0.01)
+    monkeypatch.setattr(api_servers, "_COUNT_TIMEOUT_SECONDS", 0.02)
+    monkeypatch.setattr(api_servers, "_POLL_SECONDS", 0.01)
 
 
 @pytest.mark.parametrize(

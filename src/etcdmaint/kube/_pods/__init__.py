@@ -1,1 +1,5 @@
-"""An etcd in a StatefulSet: what its Pods say about it, and tunnels to them."""
+"""Lets commands reach an etcd that runs in a StatefulSet, through port forwarding.
+
+Begin with `statefulset`, which finds the Pods. `pod` reads etcd's settings from one, `credentials` finds its
+certificates and password, and `tunnels` forwards the connections.
+"""

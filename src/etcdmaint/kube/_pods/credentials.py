@@ -40,7 +40,10 @@ class Credential:
 
 @dataclass(slots=True)
 class Credentials:
-    """It begins with what flags have given. Methods raise CredentialsUnavailable and KubeError."""
+    """Collects the credentials for an etcd in a Pod: those from flags, completed from what the Pod mounts.
+
+    `pair` is the client certificate and its key. The methods raise CredentialsUnavailable and KubeError.
+    """
 
     ca: Credential | None = None
     pair: tuple[Credential, Credential] | None = None
@@ -48,7 +51,7 @@ class Credentials:
     user: str = "root"
 
     async def find_login(self, reader: NamespaceReader, pod: EtcdPod) -> Login | None:
-        """Add the password that the Pod sets for root."""
+        """Return the login, or None without a password. Unless one is set, read root's from the Pod."""
         if self.password is None:
             ref = await pod.key_at(reader, pod.variables.get(f"{_PASSWORD}_FILE", ""))
             if ref := ref or pod.origins.get(_PASSWORD):
@@ -64,7 +67,10 @@ class Credentials:
     async def find_tls(
         self, reader: NamespaceReader, pod: EtcdPod, client_secret: str | None
     ) -> Tls:
-        """Add the CA, and a client certificate if etcd asks for one."""
+        """Fill in the CA, and a client certificate if etcd asks for one. Return the validated TLS settings.
+
+        `client_secret` names a Secret to take the client certificate from.
+        """
         if pod.is_on("auto-tls") and not pod.settings.get("cert-file"):
             raise CredentialsUnavailable(
                 "etcd runs with --auto-tls. Each member signs its own certificate, which no CA can verify. "
@@ -76,7 +82,7 @@ class Credentials:
             pod.is_on("client-cert-auth") or pod.settings.get("trusted-ca-file")
         ):
             self.pair = await _mounted_pair(reader, pod)
-        self.ca = self.ca or await _authority(reader, pod, client_secret)
+        self.ca = self.ca or await _find_ca(reader, pod, client_secret)
         parts = dict(zip(("ca", "certificate", "key"), (self.ca, *(self.pair or ())), strict=False))
         certificate, key = (each.value for each in self.pair) if self.pair else (None, None)
         tls = Tls(self.ca.value, certificate, key)
@@ -95,7 +101,7 @@ async def certified_names(reader: NamespaceReader, pod: EtcdPod) -> list[str]:
         return []
     hosts = (each.lower() for each in names.get_values_for_type(x509.DNSName))
     addresses = map(str, names.get_values_for_type(x509.IPAddress))
-    # Only gRPC accepts an address that is entered as a DNS name. The dot tells it from a real entry.
+    # Only gRPC accepts an address that is entered as a DNS name. A final dot marks such an entry.
     return [*(f"{each}." if _ADDRESS.fullmatch(each) else each for each in hosts), *addresses]
 
 
@@ -105,19 +111,24 @@ def name_to_verify(host: str, certified: Sequence[str]) -> str:
     wildcards = set(filter(_WILDCARD.fullmatch, names))
     if not names or host in names or re.sub(r"^[a-z\d-]+", "*", host) in wildcards:
         return host
+    # Prefer a name without a wildcard, then a wildcard that OpenSSL expands, then the longest name.
     best = min(names, key=lambda name: ("*" in name, name not in wildcards, -len(name)))
     return best.replace("*", "etcd") if best in wildcards else best.removesuffix(".")
 
 
-async def _authority(
-    reader: NamespaceReader, pod: EtcdPod, client_secret: str | None
-) -> Credential:
-    """--trusted-ca-file signs the clients. Another CA may have signed the server."""
-    beside = posixpath.join(posixpath.dirname(pod.settings.get("cert-file", "")), "ca.crt")
+async def _find_ca(reader: NamespaceReader, pod: EtcdPod, client_secret: str | None) -> Credential:
+    """Return the first of the Pod's CAs that has issued the server's certificate.
+
+    --trusted-ca-file is the CA of the clients, so another one may have signed the server. If the server's
+    certificate cannot be read, the first CA is taken.
+    """
+    next_to_certificate = posixpath.join(
+        posixpath.dirname(pod.settings.get("cert-file", "")), "ca.crt"
+    )
     paths = (
         pod.settings.get("trusted-ca-file", ""),
         pod.variables.get("ETCDCTL_CACERT", ""),
-        beside,
+        next_to_certificate,
     )
     refs = [await pod.key_at(reader, path) for path in paths]
     refs += [KeyRef(SECRETS, client_secret, "ca.crt")] if client_secret else []
@@ -129,12 +140,15 @@ async def _authority(
         except Forbidden as error:
             fault = str(error)
             continue
-        if value and (not issuers or issuers & {each.subject for each in _chain(value)}):
+        if value and (
+            not issuers or issuers & {each.subject for each in _parse_certificates(value)}
+        ):
             return Credential(ref, value)
     raise CredentialsUnavailable(f"{fault}. Give the CA with --cacert")
 
 
 async def _mounted_pair(reader: NamespaceReader, pod: EtcdPod) -> tuple[Credential, Credential]:
+    """Return a client certificate and key that the Pod mounts: etcdctl's, or else the server's own."""
     fault = f"Pod {pod.name} mounts none from a Secret"
     for paths in (
         [pod.variables.get(each, "") for each in ("ETCDCTL_CERT", "ETCDCTL_KEY")],
@@ -142,28 +156,30 @@ async def _mounted_pair(reader: NamespaceReader, pod: EtcdPod) -> tuple[Credenti
     ):
         certificate, key = [await pod.key_at(reader, path) for path in paths]
         if certificate and key:
-            if not (why := _unfit(pem := await reader.value(certificate))):
+            if not (why := _why_no_client_certificate(pem := await reader.value(certificate))):
                 return Credential(certificate, pem), Credential(key, await reader.value(key))
             fault = f"{certificate} {why}"
     raise CredentialsUnavailable(f"etcd asks for a client certificate, and {fault}. {_GIVE_PAIR}")
 
 
 async def _named_pair(reader: NamespaceReader, name: str) -> tuple[Credential, Credential]:
-    """Take tls.crt and tls.key, or else the Secret's only client certificate and key."""
-    data, names = await reader.data(SECRETS, name), ["tls.crt", "tls.key"]
-    certificates = [key for key, value in data.items() if not _unfit(value)]
+    """Return a Secret's only client certificate and key, or else its tls.crt and tls.key."""
+    data = await reader.data(SECRETS, name)
+    names = ["tls.crt", "tls.key"]
+    certificates = [key for key, value in data.items() if not _why_no_client_certificate(value)]
     keys = [key for key, value in data.items() if b"PRIVATE KEY-----" in value]
     if len(certificates) == len(keys) == 1:
         names = certificates + keys
     refs = [KeyRef(SECRETS, name, each) for each in names]
     certificate, key = [Credential(ref, await reader.value(ref)) for ref in refs]
-    if why := _unfit(certificate.value):
+    if why := _why_no_client_certificate(certificate.value):
         raise CredentialsUnavailable(f"{certificate.source} {why}. {_NAME_PAIR}")
     return certificate, key
 
 
-def _unfit(pem: bytes) -> str:
-    if not (chain := _chain(pem)):
+def _why_no_client_certificate(pem: bytes) -> str:
+    """Return why this PEM cannot serve as a client certificate, or "" if it can."""
+    if not (chain := _parse_certificates(pem)):
         return "holds no PEM certificate"
     if (constraints := _extension(chain[0], x509.BasicConstraints)) and constraints.ca:
         return "is a CA, whose key is not used"
@@ -172,13 +188,14 @@ def _unfit(pem: bytes) -> str:
 
 
 async def _server_chain(reader: NamespaceReader, pod: EtcdPod) -> list[x509.Certificate]:
+    """Return the certificates in etcd's --cert-file, or [] if they cannot be read."""
     with suppress(Forbidden, CredentialsUnavailable):
         if ref := await pod.key_at(reader, pod.settings.get("cert-file", "")):
-            return _chain(await reader.value(ref))
+            return _parse_certificates(await reader.value(ref))
     return []
 
 
-def _chain(pem: bytes) -> list[x509.Certificate]:
+def _parse_certificates(pem: bytes) -> list[x509.Certificate]:
     try:
         return x509.load_pem_x509_certificates(pem)
     except (ValueError, x509.InvalidVersion):

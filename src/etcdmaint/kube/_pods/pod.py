@@ -40,9 +40,11 @@ def etcd_container(pod: Json) -> Json:
 
 @dataclass(slots=True, repr=False)
 class EtcdPod:
-    """`settings` are by the names of etcd's flags. `origins` has the variables that come from an object.
+    """An etcd Pod, with the settings that its environment variables and flags give etcd.
 
-    `unread` says which settings may be missing.
+    `obj` is the Pod itself. `settings` is keyed by etcd's flag names, without the leading dashes. `origins`
+    gives the Secret or ConfigMap key that a variable comes from. `unread` has the reasons why settings may be
+    missing.
     """
 
     obj: Json
@@ -67,6 +69,7 @@ class EtcdPod:
         """Where etcd listens for a forwarded connection; None if not on the loopback address."""
         if urls := self.urls("listen-client-urls"):
             urls.sort(key=lambda each: (not each.is_unspecified, not each.secure))
+            # A host that is empty or has an unexpanded variable may be local, so it is tried too.
             return next((each for each in urls if each.is_local or "$" in (each.host or "$")), None)
         ports = etcd_container(self.obj).get("ports") or ()
         named = (each["containerPort"] for each in ports if "client" in each.get("name", ""))
@@ -74,8 +77,8 @@ class EtcdPod:
 
     def urls(self, setting: str) -> list[Endpoint]:
         """Return the URLs of a setting."""
-        found = _URL.findall(self.settings.get(setting, ""))
-        return [Endpoint(host, int(port), scheme == "https") for scheme, host, port in found]
+        matches = _URL.findall(self.settings.get(setting, ""))
+        return [Endpoint(host, int(port), scheme == "https") for scheme, host, port in matches]
 
     def is_on(self, setting: str) -> bool:
         """Whether a switch is set."""
@@ -100,35 +103,37 @@ class EtcdPod:
     async def key_at(self, reader: NamespaceReader, path: str) -> KeyRef | None:
         """Return the key of a Secret or a ConfigMap that would be mounted at a path."""
         volume, inner = self.mounted(path)
-        found = []
+        refs = []
         for source in part_of(volume, "projected").get("sources") or (volume,):
             for kind, resource in _SOURCES:
-                if it := part_of(source, kind):
-                    keys = {posixpath.normpath(i["path"]): i["key"] for i in it.get("items") or ()}
+                if reference := part_of(source, kind):
+                    keys = {
+                        posixpath.normpath(i["path"]): i["key"]
+                        for i in reference.get("items") or ()
+                    }
                     if key := keys.get(inner) if keys else inner:
-                        found.append(
+                        refs.append(
                             KeyRef(
                                 resource,
-                                it.get("secretName") or it["name"],
+                                reference.get("secretName") or reference["name"],
                                 key,
-                                bool(it.get("optional")),
+                                bool(reference.get("optional")),
                             )
                         )
         # A later source of a projected volume replaces the files of an earlier one.
-        while found[1:] and found[-1].key not in await reader.data(
-            found[-1].resource, found[-1].name
-        ):
-            found.pop()
-        return found[-1] if found else None
+        while refs[1:] and refs[-1].key not in await reader.data(refs[-1].resource, refs[-1].name):
+            refs.pop()
+        return refs[-1] if refs else None
 
     @classmethod
     async def read(cls, reader: NamespaceReader, obj: Json) -> EtcdPod:
-        """Take envFrom, then env, then the flags. Raises KubeError."""
-        pod, container = cls(obj), etcd_container(obj)
+        """Read etcd's settings from envFrom, env and the flags. Later ones win. Raises KubeError."""
+        pod = cls(obj)
+        container = etcd_container(obj)
         pod.variables["HOSTNAME"] = pod.name
         for entry in (*(container.get("envFrom") or ()), *(container.get("env") or ())):
             try:
-                await (pod._add_one if "name" in entry else pod._add_all)(reader, entry)
+                await (pod._add_env if "name" in entry else pod._add_env_from)(reader, entry)
             except Forbidden as error:
                 pod.unread.append(str(error))
         for name, value in pod.variables.items():
@@ -142,7 +147,8 @@ class EtcdPod:
             pod.unread.append("etcd has a configuration file")
         return pod
 
-    async def _add_all(self, reader: NamespaceReader, entry: Json) -> None:
+    async def _add_env_from(self, reader: NamespaceReader, entry: Json) -> None:
+        """Add a variable for each key of the Secret or ConfigMap in one `envFrom` entry."""
         for kind, resource in _SOURCES:
             if source := part_of(entry, f"{kind}Ref").get("name"):
                 for key, value in (await reader.data(resource, source)).items():
@@ -150,8 +156,10 @@ class EtcdPod:
                     self.variables[name] = value.decode(errors="replace")
                     self.origins[name] = KeyRef(resource, source, key)
 
-    async def _add_one(self, reader: NamespaceReader, entry: Json) -> None:
-        name, source = entry["name"], part_of(entry, "valueFrom")
+    async def _add_env(self, reader: NamespaceReader, entry: Json) -> None:
+        """Add the variable of one `env` entry, which replaces an earlier one of its name."""
+        name = entry["name"]
+        source = part_of(entry, "valueFrom")
         value = None if source else self._expand(entry.get("value") or "")
         self.origins.pop(name, None)
         self.variables.pop(name, None)
@@ -170,5 +178,6 @@ class EtcdPod:
             self.variables[name] = value
 
     def _expand(self, text: str, form: re.Pattern[str] = _KUBELETS_VARIABLE) -> str:
-        known = {**self.variables, "$": "$"}
-        return form.sub(lambda found: known.get(found[1] or found[2], found[0]), text)
+        """Replace the references to known variables in a text, and leave the others as they are."""
+        values = {**self.variables, "$": "$"}
+        return form.sub(lambda match: values.get(match[1] or match[2], match[0]), text)

@@ -21,14 +21,19 @@ from etcdmaint.kube.client import Forbidden
 from etcdmaint.kube.resources import PODS
 
 _PROTOCOL = "v4.channel.k8s.io"
-_DATA, _ERROR = b"\0", b"\1"
+_DATA = b"\0"
+_ERROR = b"\1"
 _OPENING_SECONDS = 60.0
 # The runtime has reached the port, and the program there has hung up.
 _HUNG_UP = re.compile("reset by peer|broken pipe")
 
 
 class PortForward:
-    """`opened_at` and `failed_at` are of the last connections that did so, by `time.monotonic`."""
+    """A local TCP listener that forwards each connection to one port of a Pod.
+
+    `opened_at` and `failed_at` are the `time.monotonic` at which a tunnel last opened and last failed.
+    `failure` is the message of that failure.
+    """
 
     def __init__(self, access: ApiAccess, namespace: str, pod: str, port: int) -> None:
         self._url = f"{access.server}{PODS.path(namespace, pod, 'portforward')}?ports={port}"
@@ -39,10 +44,10 @@ class PortForward:
         self.opened_at = self.failed_at = -math.inf
         self.failure = ""
         self.of_pod = False
-        """Whether the failure concerns the Pod, and not the way to its node."""
+        """Whether the failure concerns the Pod, and not the network path to its node."""
 
     async def listen(self) -> int:
-        """Return the port on 127.0.0.1."""
+        """Start listening on 127.0.0.1, unless that has been done, and return the port."""
         async with self._listening:
             self._server = self._server or await asyncio.start_server(self._serve, "127.0.0.1", 0)
         return int(self._server.sockets[0].getsockname()[1])
@@ -68,7 +73,10 @@ class PortForward:
     async def _explain_refusal(
         self, request: aiohttp.ClientRequest, handler: aiohttp.ClientHandlerType
     ) -> aiohttp.ClientResponse:
-        """Aiohttp would drop the body, which has the reason."""
+        """Raise a KubeError with the API server's reason if it refuses the WebSocket.
+
+        This is a middleware, because aiohttp would drop the body that has the reason.
+        """
         response = await handler(request)
         if (status := response.status) == HTTPStatus.SWITCHING_PROTOCOLS:
             return response
@@ -85,6 +93,7 @@ class PortForward:
         raise Forbidden(f"{text}. Forwarding needs the verbs get and create", status=status)
 
     async def _serve(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+        """Copy one local connection to and from a new tunnel, until either side closes."""
         try:
             async with await self.open() as socket, asyncio.TaskGroup() as group:
                 self.opened_at = time.monotonic()
@@ -111,19 +120,22 @@ class PortForward:
     ) -> None:
         with suppress(OSError):
             while data := await reader.read(1 << 16):
-                # What the node has said before it hung up must still be read.
+                # Go on after a failed send, so that `_receive` still reads what the node has sent.
                 with suppress(OSError, aiohttp.ClientError):
                     await socket.send_bytes(_DATA + data)
 
     async def _receive(
         self, socket: aiohttp.ClientWebSocketResponse, writer: asyncio.StreamWriter
     ) -> None:
-        begun, answered = set(), False
+        """Copy the Pod's data to the local connection. Record a failure that comes before etcd's answer."""
+        started_channels = set()
+        answered = False
         with suppress(OSError):
             while (message := await socket.receive()).type is aiohttp.WSMsgType.BINARY:
                 channel = message.data[:1]
-                data = message.data[1 if channel in begun else 3 :]
-                begun.add(channel)
+                # Skip the channel byte, and in a channel's first message also the two bytes of the port.
+                data = message.data[1 if channel in started_channels else 3 :]
+                started_channels.add(channel)
                 if data and channel == _DATA:
                     answered = True
                     writer.write(data)
@@ -132,8 +144,10 @@ class PortForward:
                     if not (answered or _HUNG_UP.search(text := data.decode(errors="replace"))):
                         self._fail(text[-500:], of_pod=True)
                     return
-            if not answered and not (begun and message.type is aiohttp.WSMsgType.CLOSE):
+            if not answered and not (started_channels and message.type is aiohttp.WSMsgType.CLOSE):
                 self._fail("the tunnel broke before etcd answered")
 
     def _fail(self, text: str, *, of_pod: bool = False) -> None:
-        self.failed_at, self.failure, self.of_pod = time.monotonic(), text, of_pod
+        self.failed_at = time.monotonic()
+        self.failure = text
+        self.of_pod = of_pod

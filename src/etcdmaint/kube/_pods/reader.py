@@ -1,4 +1,4 @@
-"""Reads the objects of one namespace for a person, and names a right that is missing."""
+"""Reads the objects of one namespace with the user's own rights, and names a right that is missing."""
 
 from __future__ import annotations
 
@@ -30,7 +30,7 @@ class KeyRef:
 
 @contextmanager
 def naming_missing_right(verb: str, what: str, namespace: str) -> Iterator[None]:
-    """Reword the API server's refusal of a request."""
+    """Turn a 403 inside the block into an error that says which right the user lacks."""
     try:
         yield
     except Forbidden as error:
@@ -41,10 +41,11 @@ def naming_missing_right(verb: str, what: str, namespace: str) -> Iterator[None]
 
 
 class NamespaceReader:
-    """Asks for each object once. Its methods raise KubeError."""
+    """Reads objects of one namespace, and caches each. Its methods raise KubeError."""
 
     def __init__(self, api: KubeApi, namespace: str) -> None:
-        self.api, self.namespace = api, namespace
+        self.api = api
+        self.namespace = namespace
         self._objects: dict[tuple[Resource, str], Json] = {}
 
     async def get(self, resource: Resource, name: str) -> Json:

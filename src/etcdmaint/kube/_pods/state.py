@@ -1,4 +1,4 @@
-"""What the kubelet says of etcd's container, and what its probes do to it. Pure."""
+"""Describes the state of etcd's container from its Pod's status, and reads its probes. It makes no request."""
 
 from __future__ import annotations
 
@@ -19,7 +19,11 @@ _NEW = timedelta(minutes=1)
 
 @dataclass(frozen=True, slots=True)
 class PodState:
-    """`text` follows the Pod's name. `restarting`: it is about to start, or has just started."""
+    """The state of an etcd Pod. `text` completes a sentence that begins with the Pod's name.
+
+    `stopped` means that the container does not run. `restarting` means that it is about to start, or has just
+    started.
+    """
 
     text: str
     stopped: bool = False
@@ -39,25 +43,32 @@ def state_of(pod: Json, now: datetime) -> PodState:
     """Describe a Pod; an empty one does not exist."""
     if not pod:
         return PodState("does not exist", stopped=True, restarting=True)
-    status, name = part_of(pod, "status"), etcd_container(pod).get("name")
-    own: Json = next((c for c in status.get("containerStatuses") or () if c["name"] == name), {})
-    running, ended = (part_of(own, "state", each) for each in ("running", "terminated"))
+    status = part_of(pod, "status")
+    name = etcd_container(pod).get("name")
+    container: Json = next(
+        (c for c in status.get("containerStatuses") or () if c["name"] == name), {}
+    )
+    running, ended = (part_of(container, "state", each) for each in ("running", "terminated"))
     if pod["metadata"].get("deletionTimestamp"):
         return PodState("is Terminating", stopped=not running, restarting=True)
-    past = ""
-    if last := ended or part_of(own, "lastState", "terminated"):
-        why = "OOMKilled" if last.get("reason") == "OOMKilled" else f"code {last.get('exitCode')}"
-        past = f" (restarts: {own.get('restartCount', 0)}, last exit: {why})"
+    exit_note = ""
+    if last_exit := ended or part_of(container, "lastState", "terminated"):
+        why = (
+            "OOMKilled"
+            if last_exit.get("reason") == "OOMKilled"
+            else f"code {last_exit.get('exitCode')}"
+        )
+        exit_note = f" (restarts: {container.get('restartCount', 0)}, last exit: {why})"
     if running:
-        recent = _age(running.get("startedAt"), now) < (_STABLE if last else _NEW)
+        recent = _age(running.get("startedAt"), now) < (_STABLE if last_exit else _NEW)
         conditions = {each["type"]: each["status"] for each in status.get("conditions") or ()}
         ready = conditions.get("Ready") == "True"
-        text = f"is Running{'' if ready else ' and not Ready'}{past}"
+        text = f"is Running{'' if ready else ' and not Ready'}{exit_note}"
         return PodState(text, restarting=recent, ready=ready)
     if ended:
-        return PodState(f"has exited{past}", stopped=True, restarting=True, backs_off=True)
-    reason = part_of(own, "state", "waiting").get("reason")
-    text = f"is in {reason}{past}" if reason else f"is {status.get('phase', 'Pending')}"
+        return PodState(f"has exited{exit_note}", stopped=True, restarting=True, backs_off=True)
+    reason = part_of(container, "state", "waiting").get("reason")
+    text = f"is in {reason}{exit_note}" if reason else f"is {status.get('phase', 'Pending')}"
     is_new = not reason and _age(pod["metadata"].get("creationTimestamp"), now) < _NEW
     starts = is_new or reason in _STARTING
     return PodState(text, stopped=True, restarting=starts, backs_off=reason == "CrashLoopBackOff")
@@ -73,15 +84,16 @@ def probes_of(pod: Json) -> Probes:
 
 
 def uptime_when_full(pod: Json) -> float | None:
-    """Return the seconds for which a full etcd runs, if a probe may fail under NOSPACE; else None.
+    """Return how many seconds etcd runs under NOSPACE before a probe may kill it, or else None.
 
-    /health fails then, and so does `etcdctl endpoint health`, which a script may run. The liveness probe
-    begins only when the startup probe has passed.
+    /health fails under NOSPACE, and so does `etcdctl endpoint health`, which an exec probe may run. The startup
+    probe is checked first, because the liveness probe begins only after it has passed.
     """
     for kind in ("startupProbe", "livenessProbe"):
         probe = part_of(etcd_container(pod), kind)
         path, _, query = part_of(probe, "httpGet").get("path", "").partition("?")
         if "exec" in probe or (path.strip("/") == "health" and "exclude=NOSPACE" not in query):
+            # With the defaults, three failures 10 s apart take 20 s, so the result is 21 s.
             failing = (probe.get("failureThreshold", 3) - 1) * probe.get("periodSeconds", 10)
             return float(probe.get("initialDelaySeconds", 0) + failing + 1)
     return None

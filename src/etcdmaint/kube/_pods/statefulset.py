@@ -17,26 +17,26 @@ from etcdmaint.kube.client import Json
 from etcdmaint.kube.resources import PODS
 
 STATEFUL_SETS = Resource("apps", "v1", "statefulsets", "StatefulSet")
-_LISTED = 10
+_MAX_LISTED = 10
 
 
 @dataclass(frozen=True, slots=True)
 class StatefulSet:
-    """It has at least one Pod."""
+    """A StatefulSet that runs etcd, with at least one Pod. A missing Pod is built from the template."""
 
     namespace: str
     name: str
     pods: tuple[EtcdPod, ...]
     revision: str | None
-    """That of the template, which new Pods get."""
+    """The revision of the present template, which new Pods get."""
 
     def __str__(self) -> str:
         return f"{self.namespace}/{self.name}"
 
     def pods_of(self, member: Member, members: Sequence[Member]) -> list[EtcdPod]:
-        """Return the Pod that has a member's name, else those that have no member's."""
-        own = [pod for pod in self.pods if _is_named(pod, member)]
-        return own or [p for p in self.pods if not any(_is_named(p, each) for each in members)]
+        """Return the Pods that may run a member: the one with its name, or else those that match no member."""
+        named = [pod for pod in self.pods if _is_named(pod, member)]
+        return named or [p for p in self.pods if not any(_is_named(p, each) for each in members)]
 
 
 def _is_named(pod: EtcdPod, member: Member) -> bool:
@@ -46,10 +46,11 @@ def _is_named(pod: EtcdPod, member: Member) -> bool:
 
 async def read_statefulset(reader: NamespaceReader, name: str) -> StatefulSet:
     """Read a StatefulSet and its Pods. Raises ClusterNotFound, ClusterNotReady and KubeError."""
-    obj, what = await reader.get(STATEFUL_SETS, name), f"StatefulSet {reader.namespace}/{name}"
+    obj = await reader.get(STATEFUL_SETS, name)
+    what = f"StatefulSet {reader.namespace}/{name}"
     if not _runs_etcd(obj):
         fault = "has no container that looks like etcd" if obj else "does not exist"
-        raise ClusterNotFound(f"{what} {fault}. {await _others(reader)}")
+        raise ClusterNotFound(f"{what} {fault}. {await _describe_candidates(reader)}")
     spec = obj["spec"]
     first = part_of(spec, "ordinals").get("start", 0)
     names = (f"{name}-{first + index}" for index in range(spec.get("replicas", 1)))
@@ -73,29 +74,33 @@ def _runs_etcd(obj: Json) -> bool:
 
 
 def _from_template(obj: Json, name: str) -> Json:
-    """The Pod that the controller will create."""
-    spec, template = obj["spec"], obj["spec"]["template"]
+    """Return the Pod of this name as the StatefulSet controller would create it."""
+    spec = obj["spec"]
+    template = obj["spec"]["template"]
     volumes = list(template["spec"].get("volumes") or ())
     for each in spec.get("volumeClaimTemplates") or ():
         claim = each["metadata"]["name"]
         volumes.append({"name": claim, "persistentVolumeClaim": {"claimName": f"{claim}-{name}"}})
-    own = {"name": name, "namespace": obj["metadata"]["namespace"]}
+    identity = {"name": name, "namespace": obj["metadata"]["namespace"]}
     return {
-        "metadata": {**part_of(template, "metadata"), **own},
+        "metadata": {**part_of(template, "metadata"), **identity},
         "spec": {**template["spec"], "volumes": volumes, "subdomain": spec.get("serviceName")},
     }
 
 
-async def _others(reader: NamespaceReader) -> str:
+async def _describe_candidates(reader: NamespaceReader) -> str:
+    """Return a sentence that names the StatefulSets that look like etcd, in all namespaces if allowed."""
     for namespace in ("", reader.namespace):
         with suppress(KubeError):
             listed = reader.api.iterate(STATEFUL_SETS, namespace)
-            found = [each["metadata"] async for each in listed if _runs_etcd(each)]
-            found.sort(key=lambda each: each["namespace"] != reader.namespace)
-            names = ", ".join(f"{each['namespace']}/{each['name']}" for each in found[:_LISTED])
-            more = f", and {len(found) - _LISTED} more" if found[_LISTED:] else ""
+            candidates = [each["metadata"] async for each in listed if _runs_etcd(each)]
+            candidates.sort(key=lambda each: each["namespace"] != reader.namespace)
+            names = ", ".join(
+                f"{each['namespace']}/{each['name']}" for each in candidates[:_MAX_LISTED]
+            )
+            more = f", and {len(candidates) - _MAX_LISTED} more" if candidates[_MAX_LISTED:] else ""
             where = f"in namespace {namespace}" if namespace else f"at {reader.api.address}"
-            if not found:
+            if not candidates:
                 return f"No StatefulSet {where} looks like etcd"
             return f"These look like etcd: {names}{more}"
     return "To see the others, you need the right to list statefulsets"

@@ -1,6 +1,7 @@
-"""The tunnels to a StatefulSet's Pods, and why one leads nowhere. A Pod's endpoint has its name as the host.
+"""Keeps the port-forward tunnels to a StatefulSet's Pods, and explains why a connection through one fails.
 
-They have a thread of their own, because a command runs several event loops and blocks them for a question.
+A Pod's endpoint has the Pod's name as its host. The tunnels run in their own thread, because a command runs
+several event loops, and blocks them while it asks the user a question.
 """
 
 from __future__ import annotations
@@ -36,10 +37,13 @@ class PodTunnels:
     ) -> None:
         self.delay = 0.0
         self.endpoints = {each.host: each for each in names}
-        self._access, self._statefulset, self._names = access, statefulset, names
+        self._access = access
+        self._statefulset = statefulset
+        self._names = names
         self._api = KubeApi(access, timeout=_API_SECONDS)
         self._forwards: dict[str, PortForward] = {}
-        self._loop, self._closing = asyncio.new_event_loop(), asyncio.Event()
+        self._loop = asyncio.new_event_loop()
+        self._closing = asyncio.Event()
         self._thread = threading.Thread(target=self._run, name="tunnels", daemon=True)
         self._thread.start()
 
@@ -49,7 +53,7 @@ class PodTunnels:
         self._thread.join(_API_SECONDS)
 
     async def check(self) -> None:
-        """Raise Forbidden if the user may not forward, and measure `delay`."""
+        """Open a test tunnel, and set `delay` to twice its time, at most 3 s. Raises Forbidden if denied."""
 
         async def attempt() -> None:
             try:
@@ -67,7 +71,11 @@ class PodTunnels:
     def broken(self) -> set[str]:
         """The Pods whose last tunnel has failed on the way to their node."""
         last = {name: self._forwards.get(each.target) for name, each in self.endpoints.items()}
-        return {n for n, it in last.items() if it and it.failed_at > it.opened_at and not it.of_pod}
+        return {
+            n
+            for n, forward in last.items()
+            if forward and forward.failed_at > forward.opened_at and not forward.of_pod
+        }
 
     def endpoints_of(self, member: Member, members: Sequence[Member]) -> list[Endpoint]:
         """Return the endpoints of the Pods that may run a member."""
@@ -86,7 +94,10 @@ class PodTunnels:
         return local, self._names[self.endpoints[endpoint.host]]
 
     async def fault(self, endpoint: Endpoint, since: float) -> EtcdError | None:
-        """Call a member stopped only if its node says so. Behind a broken tunnel, it may be at work."""
+        """Return why the tunnel has failed since the time `since`, or None if it has opened without failure.
+
+        A member is called stopped only if its node says so. Behind a broken tunnel it may still be running.
+        """
         forward = self._forwards[endpoint.target]
         failed = forward.failed_at >= since
         if not failed and forward.opened_at >= since:

@@ -1,4 +1,4 @@
-"""Finds the size of the members' volumes, where a claim's size is that of a disk."""
+"""Finds the size of the members' data volumes, if their claims stand for disks of that size."""
 
 from __future__ import annotations
 

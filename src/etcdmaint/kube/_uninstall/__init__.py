@@ -1,1 +1,1 @@
-"""The uninstall: when its Job may act, and what it corrects once the operator has stopped."""
+"""Implements the chart's uninstall Job: `hook` decides whether it may act, and `leftovers` cleans up."""

@@ -25,8 +25,10 @@ _IGNORE_HOOKS = ("kubectl", "kustomize-controller")
 class UninstallHook:
     """What the Job's own object says about it.
 
-    Helm keeps the state of a release in Secrets, which this Job must not be able to read. Its field manager
-    is the name of the program that embeds it, and Helm 4 applies hooks just as kubectl does.
+    `by_argo` means that Argo CD has created the Job, and `applied_as_manifest` that a tool which ignores hooks
+    has. The Job does not show whether Helm has. Helm keeps a release's state in Secrets, which this Job must
+    not be able to read. Its field manager is the name of the program that embeds it, and Helm 4 applies hooks
+    just as kubectl does.
     """
 
     job: ObjectRef
@@ -81,6 +83,7 @@ class UninstallHook:
         return None
 
     def _is_hook(self, operator: Json | None) -> bool:
+        """Whether Argo CD or a Helm release runs the Job as a hook. `operator` is the Deployment's metadata."""
         if self.by_argo:
             return True  # it runs hooks, and makes no release
         released = operator is None or _RELEASE in part_of(operator, "annotations")

@@ -1,4 +1,4 @@
-"""Corrects what a stopped operator leaves behind: its hold on the Lease, and the status of its connections.
+"""Corrects what a stopped operator leaves behind: the Lease that it held, and the status of its connections.
 
 An uninstall deletes the operator's rights together with its Pods, so it can do neither by itself.
 """
@@ -65,7 +65,10 @@ async def _mark(api: KubeApi, connection: Json) -> None:
 
 
 def _status_patch(status: Mapping[str, Any], now: datetime) -> Json:
-    """The members, sizes and incidents stay, because the next install goes on from them."""
+    """Return the patch that marks a connection's status as unknown, or {} if it is marked already.
+
+    The members, sizes and incidents stay, because the next install continues from them.
+    """
     before = status.get("conditions") or []
     wanted = {kind: _STOPPED for kind in _MEASURED if find_condition(before, kind)}
     after = set_conditions(before, wanted, status.get("observedGeneration", 0), now)

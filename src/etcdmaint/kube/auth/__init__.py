@@ -1,1 +1,4 @@
-"""Finds the API server and logs in: kubeconfig files, credential plugins, proxies and TLS."""
+"""Finds the API server and logs in: kubeconfig files, credential plugins, proxies and TLS.
+
+Begin with `access.load_access`.
+"""

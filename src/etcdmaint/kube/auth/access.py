@@ -1,7 +1,7 @@
-"""How this process reaches the Kubernetes API: a kubeconfig, or the Pod's own service account.
+"""Loads the address and credentials of the Kubernetes API, from a kubeconfig or the Pod's service account.
 
-The same answer serves the operator's own requests and kopf's, so that both always talk to the same
-API server as the same user. Tokens and keys stay inside; nothing here is ever logged.
+Our own requests and kopf's use the same `ApiAccess`, so both always reach the same API server as the same user.
+Tokens and keys are never logged.
 """
 
 from __future__ import annotations
@@ -24,15 +24,18 @@ from etcdmaint.kube.auth.tls import TlsContextCache
 log = logging.getLogger(__name__)
 
 AT_ONCE = 16
-"""Requests of ours under way together. A connection holds a third of a MiB, and a thousand EtcdDefrags that
-wait would open as many as they may; more of them make none faster."""
+"""The limit on our concurrent requests. A connection takes a third of a MiB, and a thousand waiting
+EtcdDefrags would open as many as they may. More connections make no request faster."""
 
 _NAMESPACE_FILE = Path("/var/run/secrets/kubernetes.io/serviceaccount/namespace")
 
 
 @dataclass(frozen=True, slots=True, repr=False)
 class ApiAccess:
-    """An API server and who we are there; certificates are files, since Python's ssl wants files."""
+    """An API server and our credentials for it. Certificates are files, because Python's ssl needs files.
+
+    `url` overrides the configuration's server. `login` is None for a Pod's service account.
+    """
 
     configuration: Configuration
     namespace: str
@@ -42,11 +45,11 @@ class ApiAccess:
 
     @property
     def server(self) -> str:
-        """Its URL."""
+        """The API server's URL."""
         return self.url or str(self.configuration.host)
 
     def at(self, url: str) -> ApiAccess:
-        """The same user at another API server; at this one where the URL is empty."""
+        """Return the same credentials for another API server, or for this one if `url` is empty."""
         # Not in a copy of the configuration: in a Pod, reading the token sets its host back to the Service.
         return replace(self, url=url.rstrip("/") or self.url)
 
@@ -56,29 +59,28 @@ class ApiAccess:
         return not self.configuration.verify_ssl
 
     def ssl_context(self) -> ssl.SSLContext:
-        """The TLS context with the present certificates."""
+        """Return the TLS context with the present certificates."""
         return self.tls.get(self.configuration)
 
     async def authorization(self) -> str:
-        """The header's value, read again from the token's file when it is a minute old; or ""."""
+        """Return the Authorization header, or "". A token that is a minute old is read again first."""
         if self.login:
             await self.login.refresh()
         try:
             value = await self.configuration.get_api_key_with_prefix("BearerToken")
         except (ConfigException, OSError) as error:
-            # The file is replaced at this moment, or is away: the last token is good for a while yet, and
-            # once it is not, the API server says so.
+            # The file is being replaced, or is missing. Use the last token: it stays valid for a while, and
+            # after that the API server refuses it.
             log.debug("cannot read the token again", extra={"error": type(error).__name__})
             value = self.configuration.api_key.get("BearerToken")
         return str(value) if value else ""
 
 
 async def load_access(kubeconfig: str = "", context: str = "", *, otherwise: str = "") -> ApiAccess:
-    """From that kubeconfig, else from $KUBECONFIG, else in-cluster, else from `otherwise`.
+    """Load the access from `kubeconfig`, else $KUBECONFIG, else the service account, else `otherwise`.
 
-    Where that is empty it is ~/.kube/config. `context` is one of the kubeconfig's; else its current one.
-
-    Raises InvalidInput with a sentence that says what is missing.
+    `otherwise` defaults to ~/.kube/config. `context` defaults to the kubeconfig's current one. Raises
+    InvalidInput with a sentence that says what is missing.
     """
     chosen = kubeconfig or os.environ.get("KUBECONFIG", "")
     configuration = Configuration()
@@ -102,7 +104,7 @@ async def load_access(kubeconfig: str = "", context: str = "", *, otherwise: str
 
 
 def _existing(path: str, source: str) -> list[Path]:
-    """The files of a list, as $KUBECONFIG may be one, that exist."""
+    """Return the existing files of a path list such as $KUBECONFIG. Raises InvalidInput if there is none."""
     named = [Path(part).expanduser() for part in path.split(os.pathsep) if part]
     try:
         files = [file for file in named if file.is_file() or file.is_fifo()]

@@ -103,6 +103,7 @@ def _parse(output: bytes, version: str, name: str) -> ExecCredential:
 
 
 def _cluster_info(cluster: ClusterEntry) -> dict[str, Any]:
+    """Return `spec.cluster` of the ExecCredential request, for a plugin with provideClusterInfo."""
     info = cluster.model_dump(
         by_alias=True, exclude_defaults=True, exclude={"certificate_authority", "extensions"}
     )

@@ -30,6 +30,7 @@ from etcdmaint.yaml_reader import YamlLimitExceeded, load
 
 
 def _resolve_file(path: str, info: ValidationInfo) -> str:
+    """Resolve a relative path against the kubeconfig's folder, which is the validation context."""
     return path and str(Path(info.context or "", path))
 
 
@@ -194,17 +195,18 @@ def _read(file: Path) -> dict[str, Any]:
 
 
 def _entry(documents: _Documents, kind: str, name: str, model: type[_Entry]) -> _Entry:
+    """Return the context, cluster or user of this name, from the first file that has it."""
     for file, document in documents.items():
         entries = document.get(f"{kind}s") or []
         if not isinstance(entries, list) or not all(isinstance(each, dict) for each in entries):
             raise InvalidInput("", f"{kind}s in {file} must be a list of named entries")
-        found = [each for each in entries if each.get("name") == name]
-        if not found:
+        matching = [each for each in entries if each.get("name") == name]
+        if not matching:
             continue
         where = f"{kind} {name!r} in {file}"
-        if len(found) > 1:
+        if len(matching) > 1:
             raise InvalidInput("", f"{where} is defined more than once")
-        if not isinstance(fields := found[0].get(kind, ""), dict | None):
+        if not isinstance(fields := matching[0].get(kind, ""), dict | None):
             raise InvalidInput("", f"{where} needs a mapping in its field {kind}")
         try:
             return model.model_validate(fields or {}, context=file.absolute().parent)
@@ -216,6 +218,7 @@ def _entry(documents: _Documents, kind: str, name: str, model: type[_Entry]) -> 
 
 
 def _check(cluster: ClusterEntry, user: UserEntry) -> None:
+    """Raise InvalidInput for an invalid URL, or for settings that exclude or need each other."""
     parse_url(cluster.server, "server", ("https", "http"))
     if cluster.proxy_url:
         parse_url(cluster.proxy_url, "proxy-url", PROXY_SCHEMES)

@@ -55,7 +55,8 @@ class KubeconfigLogin:
 
     def reject(self) -> None:
         """Note that the API server has refused the present credentials."""
-        self._issued, self._due = None, 0.0
+        self._issued = None
+        self._due = 0.0
 
     async def refresh(self) -> None:
         """Renew the credentials if that is due. If it fails, the last ones stay."""
@@ -68,7 +69,9 @@ class KubeconfigLogin:
 
     async def load(self) -> None:
         """Put the credentials into the configuration. Raises InvalidInput."""
-        cluster, user, target = self.context.cluster, self.context.user, self._configuration
+        cluster = self.context.cluster
+        user = self.context.user
+        target = self._configuration
         if user.plugin and (self._issued is None or self._issued.expired):
             self._issued = None
             self._issued = await run_plugin(user.plugin, cluster)
@@ -79,9 +82,11 @@ class KubeconfigLogin:
         target.api_key = {"BearerToken": header} if header else {}
         if cluster.server.startswith("http:"):
             return
-        certificate, key = user.client_certificate_data, user.client_key_data
+        certificate = user.client_certificate_data
+        key = user.client_key_data
         if issued and issued.certificate and issued.key:
-            certificate, key = _base64(issued.certificate), _base64(issued.key)
+            certificate = _base64(issued.certificate)
+            key = _base64(issued.key)
         target.cert_file, target.key_file = (
             _as_file("client-certificate", user.client_certificate, certificate),
             _as_file("client-key", user.client_key, key),
@@ -101,6 +106,7 @@ class KubeconfigLogin:
         self._due = monotonic() + _REREAD_SECONDS
 
     def _reread(self) -> None:
+        """Read the kubeconfig again, and adopt its context unless the server or the headers have changed."""
         old = self.context
         if not all(file.is_file() for file in self._files):  # a pipe can be read only once
             return
@@ -113,7 +119,8 @@ class KubeconfigLogin:
             log.warning("the kubeconfig's server or impersonation has changed: restart to use it")
             return
         if new.user != old.user:
-            self._issued, self._provider = None, copy.deepcopy(new.user.auth_provider)
+            self._issued = None
+            self._provider = copy.deepcopy(new.user.auth_provider)
         self.context = new
 
     def _token(self) -> str:
@@ -140,6 +147,7 @@ class KubeconfigLogin:
 
 
 async def _ask_provider(provider: dict[str, Any]) -> str:
+    """Get the Authorization header from a legacy `auth-provider`, through the official client's loader."""
     name = provider.get("name")
     if name not in ("oidc", "gcp"):
         raise InvalidInput("", f"auth-provider {name!r} is not supported: use an exec plugin")
@@ -172,8 +180,10 @@ def _base64(text: str) -> str:
 
 
 def _as_file(field: str, path: str, data: str) -> str | None:
+    """Return the path of a certificate or key. Inline base64 `data` is written to a temporary file."""
     if not data:
         if path:
+            # Read the file only to raise a clear error if it is unreadable.
             read_whole(Path(path), field=field, name=path)
         return path or None
     try:

@@ -30,7 +30,8 @@ def proxy_for(server: str, configured: str | None = None) -> SplitResult | None:
     if configured:
         return parse_url(configured, "proxy-url", PROXY_SCHEMES)
     url = parse_url(server, "server", ("https", "http"))
-    host, port = url.hostname or "", url.port or (443 if url.scheme == "https" else 80)
+    host = url.hostname or ""
+    port = url.port or (443 if url.scheme == "https" else 80)
     name = f"{url.scheme.upper()}_PROXY"
     proxy = _variable(name)
     exceptions = ["127.0.0.0/8", "::1", *_variable("NO_PROXY").lower().split(",")]
@@ -48,6 +49,7 @@ def _variable(name: str) -> str:
 
 
 def _matches(entry: str, host: str, port: int) -> bool:
+    """Whether an entry of NO_PROXY matches: `*`, a domain, an address or a CIDR, with an optional port."""
     if entry in ("", "*"):
         return entry == "*"
     if entry.count(":") == 1 or "]:" in entry:

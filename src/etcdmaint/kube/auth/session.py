@@ -62,7 +62,7 @@ def open_session(
 
 
 def retry_after(response: aiohttp.ClientResponse) -> int | None:
-    """Seconds after which the request may be sent again, or None.
+    """Return the seconds after which the request may be sent again, or None if it may not.
 
     A write that was answered with 5xx may have been carried out, so only its caller can repeat it.
     """
@@ -75,7 +75,8 @@ async def _authenticate(
     access: ApiAccess, request: aiohttp.ClientRequest, handler: aiohttp.ClientHandlerType
 ) -> aiohttp.ClientResponse:
     """Send the credentials. After a 401, send the request once more if there are newer ones."""
-    url, server = request.url, URL(access.server)
+    url = request.url
+    server = URL(access.server)
     if (url.scheme, url.host, url.port) != (server.scheme, server.host, server.port):
         raise aiohttp.ClientConnectionError(f"a redirect to {url.origin()} is not followed")
 

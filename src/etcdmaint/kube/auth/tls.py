@@ -38,9 +38,10 @@ class TlsContextCache:
                 (each.st_ino, each.st_ctime_ns, each.st_size) for each in stats
             ]
             if self._context is None or versions != self._versions:
-                self._context, self._versions = _build(configuration), versions
+                self._context = _build(configuration)
+                self._versions = versions
         except (OSError, InvalidInput) as error:
-            # A certificate and its key are not replaced at the same instant.
+            # Keep the old context, because a certificate and its key are not replaced at the same instant.
             if self._context is None:
                 raise InvalidInput("", str(error)) from None
         return self._context
@@ -53,7 +54,8 @@ def _build(configuration: Configuration) -> ssl.SSLContext:
     # As in Go, an intermediate CA can be the one that is trusted.
     context.verify_flags |= ssl.VERIFY_X509_PARTIAL_CHAIN
     if not configuration.verify_ssl:
-        context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
+        context.check_hostname = False
+        context.verify_mode = ssl.CERT_NONE
     elif configuration.ssl_ca_cert or configuration.ca_cert_data:
         try:
             context.load_verify_locations(

@@ -1,1 +1,1 @@
-"""Reads from Kubernetes objects how to reach an etcd."""
+"""Reads from Kubernetes objects how to reach an etcd. Begin with `clusters`, which builds a `Target`."""

@@ -17,12 +17,12 @@ from etcdmaint.clock import Clock, SystemClock
 from etcdmaint.kube.client import KubeApi, KubeError, NotFound, Unavailable
 from etcdmaint.kube.resources import ETCD_CLUSTERS
 
-_SERVED_KEEPS: Final = 15.0
-"""Seconds. Less than a run waits for a cluster that is missing."""
+_CACHE_SERVED_SECONDS: Final = 15.0
+"""How long the answer "EtcdCluster is served" is reused. A run waits longer for a missing cluster."""
 
 
 class ClusterResolver:
-    """Remembers the last discovery. Without an API, every clusterRef means what it says."""
+    """Decides which kind a clusterRef means, by the last API discovery. Without `api`, it is as written."""
 
     def __init__(self, api: KubeApi | None = None, clock: Clock | None = None) -> None:
         self._api = api
@@ -40,25 +40,28 @@ class ClusterResolver:
         return namespace, name, kind
 
     def reference(self, obj: Mapping[str, Any]) -> ClusterRef:
-        """Return the same as a clusterRef, for an object whose spec is valid."""
+        """Return the result of `key` as a ClusterRef. The object's spec must be valid."""
         _, name, kind = self.key(obj)
         return ClusterRef(name=name, kind=ClusterKind(kind))
 
     async def resolve(self, obj: Mapping[str, Any], *, max_age: float = 0.0) -> ClusterKey:
         """Return the object's cluster by a discovery of at most so many seconds ago. Raises Unavailable."""
         now = self._clock.monotonic()
-        keeps = max(max_age, _SERVED_KEEPS if self._served else 0.0)
-        if self._api and _depends_on_discovery(obj) and now - self._read_at >= keeps:
-            self._served, self._read_at = await _serves_etcd_clusters(self._api, obj), now
+        cache_seconds = max(max_age, _CACHE_SERVED_SECONDS if self._served else 0.0)
+        if self._api and _depends_on_discovery(obj) and now - self._read_at >= cache_seconds:
+            self._served = await _serves_etcd_clusters(self._api, obj)
+            self._read_at = now
         return self.key(obj)
 
 
 def _depends_on_discovery(obj: Mapping[str, Any]) -> bool:
+    """Whether the fallback can apply: the clusterRef's kind is EtcdCluster, and no run has begun."""
     phase = part_of(obj, "status").get("phase") or Phase.PENDING
     return phase == Phase.PENDING and cluster_of(obj)[-1] == ClusterKind.ETCD_CLUSTER
 
 
 async def _serves_etcd_clusters(api: KubeApi, obj: Mapping[str, Any]) -> bool:
+    """Whether the API server serves the kind EtcdCluster. Raises Unavailable if that is unknown."""
     try:
         # A group without resources is not served at all, so an empty list is no answer.
         if served := (await api.document(f"/apis/{ETCD_CLUSTERS.api_version}")).get("resources"):
@@ -68,6 +71,7 @@ async def _serves_etcd_clusters(api: KubeApi, obj: Mapping[str, Any]) -> bool:
         if isinstance(error, NotFound) and await _serves_only_own_group(api, obj):
             return False
         why = str(error)
+    # The discovery has failed. If the named EtcdCluster exists, its kind is served all the same.
     try:
         await api.get(ETCD_CLUSTERS, *cluster_of(obj)[:2])
     except KubeError:

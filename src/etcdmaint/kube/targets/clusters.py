@@ -1,7 +1,8 @@
-"""From a clusterRef to a cluster that can be dialled, read afresh each time it is asked for.
+"""Builds the `Target` for a clusterRef: the addresses and credentials with which its etcd is dialled.
 
-Two kinds lead there: our own EtcdConnection, and another operator's EtcdCluster. Only the members last seen are
-kept from one call to the next, so a rotated Secret or a replaced member is seen the next time.
+A clusterRef names our own EtcdConnection, or another operator's EtcdCluster. Each call reads the objects and
+Secrets again, so it picks up a rotated Secret or a replaced member. Only observations of the etcd, such as the
+members last seen, are shared between calls.
 """
 
 from __future__ import annotations
@@ -73,7 +74,7 @@ class Clusters:
     )
 
     async def find(self, namespace: str, ref: ClusterRef) -> Target:
-        """What a clusterRef of an object in that namespace leads to."""
+        """Return the Target for the clusterRef of an object in this namespace."""
         if ref.kind is ClusterKind.ETCD_CONNECTION:
             return await self._connection(namespace, ref.name)
         return await self._cluster(namespace, ref.name)
@@ -107,7 +108,8 @@ class Clusters:
                 if ref.password_key
                 else make_login(secret)
             )
-        storage, plane = spec.kubernetes_storage, spec.control_plane
+        storage = spec.kubernetes_storage
+        plane = spec.control_plane
         access = Access(
             tls=tls,
             login=login,
@@ -132,18 +134,22 @@ class Clusters:
         )
 
     def _last_seen(self, obj: Json, seeds: tuple[Endpoint, ...]) -> LastSeen:
-        """What the status and this process know of the members. A full etcd takes no status."""
-        seen = self._seen.setdefault((obj["metadata"]["uid"], seeds), LastSeen(seeds))
+        """Return the members last seen, from this process and from the connection's status.
+
+        The status alone would not do, because it cannot be written while Kubernetes' own etcd is full.
+        """
+        last_seen = self._seen.setdefault((obj["metadata"]["uid"], seeds), LastSeen(seeds))
         status = EtcdConnectionStatus.model_validate({**part_of(obj, "status"), "sizes": []})
         if status.cluster_id and status.is_of(obj["spec"]["endpoints"], generation_of(obj)):
             members = (Member(m.member_id, "", (), (m.endpoint or "",)) for m in status.members)
             outdated = find_condition(status.conditions, ConnectionCondition.ENDPOINTS_OUTDATED)
-            seen.load(status.cluster_id, addresses_of(members), outdated=bool(outdated))
-        return seen
+            last_seen.load(status.cluster_id, addresses_of(members), outdated=bool(outdated))
+        return last_seen
 
     def _restricted(self, access: Access, resource: Resource, obj: Json) -> Access:
         """Add the check for this cluster's own etcd, unless the object's namespace may use that."""
-        metadata, allowed = obj["metadata"], self.control_plane_namespaces
+        metadata = obj["metadata"]
+        allowed = self.control_plane_namespaces
         if allowed is None or metadata["namespace"] in allowed:
             return access
         ref = ObjectRef(resource, metadata["namespace"], metadata["name"], metadata["uid"])
@@ -171,7 +177,7 @@ class Clusters:
             for each in pair:
                 identity.require(each)
         except CredentialsUnavailable:
-            make_tls(authority, key)  # what is wrong with the CA is told first
+            make_tls(authority, key)  # report a fault of the CA first
             raise
         return make_tls(authority, key, identity=identity, server_name=spec.server_name, pair=pair)
 
@@ -225,6 +231,7 @@ class Clusters:
             return []
 
     async def _restarts(self, namespace: str, member: str) -> int:
+        """Return how often the etcd container of a member's Pod has restarted, or 0 without a Pod."""
         try:
             return cozystack.restart_count(await self.api.get(PODS, namespace, member))
         except NotFound:

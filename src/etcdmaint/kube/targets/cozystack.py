@@ -1,8 +1,8 @@
-"""What an EtcdCluster and its EtcdMembers say, as one judgement: can it be dialled, and how.
+"""Reads from an EtcdCluster and its EtcdMembers whether the cluster can be dialled, and how.
 
-A pure reading of objects that another operator owns. Its conditions are not consulted: they freeze
-while everything is down, and all turn false under NOSPACE, which is when we are needed. Only what says
-that the other operator is at work on the members right now makes this cluster wait.
+Cozystack's etcd operator owns these objects. This module makes no request. It ignores their conditions: those
+freeze while everything is down, and all turn false under NOSPACE, which is when maintenance is needed. Only a
+sign that the other operator is changing the members makes maintenance wait.
 """
 
 from __future__ import annotations
@@ -24,7 +24,7 @@ METRICS_PORT = 2381
 DEFAULT_QUOTA = 2 << 30
 _HEADLESS = "etcd-operator.cozystack.io/headless-service-name"
 _CONTAINER = "etcd"
-_OVER = ("Complete", "Failed")
+_FINAL_PHASES = ("Complete", "Failed")
 _FIELDS = Fields(
     # Neither an EtcdCluster nor a policy has such a field.
     max_turn="spec.maxTurn of a new EtcdDefrag",
@@ -37,26 +37,29 @@ Json = Mapping[str, Any]
 
 
 def read_cluster(cluster: Json, members: Sequence[Json], snapshots: Sequence[Json]) -> Target:
-    """How to reach the cluster, but for its credentials and its members' restarts.
+    """Return the cluster's Target, without its credentials and its members' restart counts.
 
     Raises ClusterNotReady with a reason for each state in which to wait (D6).
     """
-    name, namespace = cluster["metadata"]["name"], cluster["metadata"]["namespace"]
+    name = cluster["metadata"]["name"]
+    namespace = cluster["metadata"]["namespace"]
     if cluster["metadata"].get("deletionTimestamp"):
         raise ClusterNotReady("ClusterDeleting", f"EtcdCluster {name} is being deleted")
     observed = part_of(cluster, "status", "observed")
     if not observed or not part_of(cluster, "status").get("clusterToken"):
         message = f"the etcd operator has not reconciled EtcdCluster {name} yet"
         raise ClusterNotReady("ClusterNotObserved", message)
-    own = _own_members(cluster, members)
-    _judge_members(name, observed, own, clustered=bool(part_of(cluster, "status").get("clusterID")))
+    own_members = _own_members(cluster, members)
+    _require_stable_members(
+        name, observed, own_members, clustered=bool(part_of(cluster, "status").get("clusterID"))
+    )
     if part_of(cluster, "spec", "auth").get("enabled") and not part_of(cluster, "status").get(
         "authEnabled"
     ):
         message = f"the etcd operator has not enabled auth in EtcdCluster {name} yet"
         raise ClusterNotReady("AuthNotLatched", message)
     for snapshot in snapshots:
-        if part_of(snapshot, "spec", "clusterRef").get("name") == name and _under_way(snapshot):
+        if part_of(snapshot, "spec", "clusterRef").get("name") == name and _is_running(snapshot):
             raise ClusterNotReady(
                 "SnapshotInProgress", f"EtcdSnapshot {snapshot['metadata']['name']} is being taken"
             )
@@ -67,11 +70,13 @@ def read_cluster(cluster: Json, members: Sequence[Json], snapshots: Sequence[Jso
             member_id=_member_id(member),
             quota_bytes=_quota(part_of(member, "spec", "options")),
         )
-        for member in own
+        for member in own_members
     )
     return Target(
         # Each member by its own name below its own headless Service, never a Service in front.
-        seeds=tuple(Endpoint(_host(member, namespace), 2379, secure=secure) for member in own),
+        seeds=tuple(
+            Endpoint(_host(member, namespace), 2379, secure=secure) for member in own_members
+        ),
         metrics_port=METRICS_PORT,
         volume_size=_size(part_of(observed, "storage").get("size"))
         or _size(part_of(cluster, "spec", "storage").get("size")),
@@ -84,9 +89,10 @@ def read_cluster(cluster: Json, members: Sequence[Json], snapshots: Sequence[Jso
 
 
 def tls_secrets(cluster: Json) -> tuple[str, str] | None:
-    """The Secrets with the CA and with the client's identity, "" for none; None for plaintext.
+    """Return the names of the Secrets with the CA and the client certificate, or None without TLS.
 
-    The table of the contract, 1.2: it depends on who issues them.
+    The second is "" if there is no client certificate. The spec names the Secrets, unless cert-manager issues
+    them under fixed names.
     """
     client = part_of(cluster, "spec", "tls", "client")
     if not client:
@@ -99,13 +105,13 @@ def tls_secrets(cluster: Json) -> tuple[str, str] | None:
 
 
 def root_secret(cluster: Json) -> str:
-    """The Secret with the password of root, "" where auth is off."""
+    """Return the name of the Secret with root's password, or "" if auth is off."""
     auth = part_of(cluster, "spec", "auth")
     return (auth.get("enabled") and part_of(auth, "rootCredentialsSecretRef").get("name")) or ""
 
 
 def paused_by(kind: str, obj: Json) -> str | None:
-    """The sentence that says that this object's annotation stops runs, or None (D9)."""
+    """Return a sentence that says that this object's pause annotation stops runs, or None (D9)."""
     metadata = obj["metadata"]
     if not is_paused(metadata.get("annotations")):
         return None
@@ -113,24 +119,29 @@ def paused_by(kind: str, obj: Json) -> str | None:
 
 
 def restart_count(pod: Json) -> int:
-    """How often the Pod's etcd container was restarted (D18)."""
+    """Return how often the Pod's etcd container has restarted (D18)."""
     statuses = part_of(pod, "status").get("containerStatuses") or ()
     counts = [s.get("restartCount") or 0 for s in statuses if s.get("name") == _CONTAINER]
     return max(counts, default=0)
 
 
 def _own_members(cluster: Json, members: Sequence[Json]) -> tuple[Json, ...]:
-    name, uid = cluster["metadata"]["name"], cluster["metadata"].get("uid")
-    own = []
+    """Return the EtcdMembers that name this cluster and have no other controller, sorted by name."""
+    name = cluster["metadata"]["name"]
+    uid = cluster["metadata"].get("uid")
+    own_members = []
     for member in members:
         owners = [o for o in member["metadata"].get("ownerReferences") or () if o.get("controller")]
-        strange = owners and owners[0].get("uid") != uid
-        if part_of(member, "spec").get("clusterName") == name and not strange:
-            own.append(member)
-    return tuple(sorted(own, key=lambda member: str(member["metadata"]["name"])))
+        has_other_owner = owners and owners[0].get("uid") != uid
+        if part_of(member, "spec").get("clusterName") == name and not has_other_owner:
+            own_members.append(member)
+    return tuple(sorted(own_members, key=lambda member: str(member["metadata"]["name"])))
 
 
-def _judge_members(name: str, observed: Json, members: Sequence[Json], *, clustered: bool) -> None:
+def _require_stable_members(
+    name: str, observed: Json, members: Sequence[Json], *, clustered: bool
+) -> None:
+    """Raise ClusterNotReady while a member is deleted, or the cluster bootstraps, scales or is empty."""
     replicas = observed.get("replicas") or 0
     running = [m for m in members if not part_of(m, "spec").get("dormant")]
     leaving = [m for m in members if m["metadata"].get("deletionTimestamp")]
@@ -152,11 +163,11 @@ def _judge_members(name: str, observed: Json, members: Sequence[Json], *, cluste
         )
 
 
-def _under_way(snapshot: Json) -> bool:
-    # Pending ones read nothing yet, and may be Pending for as long as their operator is away; once one
-    # streams, the members' own metrics say so too.
+def _is_running(snapshot: Json) -> bool:
+    # A Pending snapshot reads nothing yet, and stays Pending while its operator is down. Once it streams,
+    # the members' own metrics show that too.
     phase = part_of(snapshot, "status").get("phase") or ""
-    return phase not in ("", "Pending", *_OVER)
+    return phase not in ("", "Pending", *_FINAL_PHASES)
 
 
 def _host(member: Json, namespace: str) -> str:

@@ -26,18 +26,18 @@ class SecretData:
     data: dict[str, bytes]
 
     def fault(self, key: str, what: str) -> CredentialsUnavailable:
-        """The error that names this Secret and key."""
+        """Return an error that names this Secret and key."""
         return CredentialsUnavailable(f"Secret {self.namespace}/{self.name}, key {key}: {what}")
 
     def require(self, key: str) -> bytes:
-        """What is under a key, which must not be empty."""
+        """Return the value of a key. Raises CredentialsUnavailable if it is missing or empty."""
         value = self.data.get(key)
         if not value:
             raise self.fault(key, "is missing" if value is None else "is empty")
         return value
 
     def text(self, key: str) -> str:
-        """A user name or password: UTF-8 without the line end that `echo` leaves."""
+        """Return a key's value as UTF-8 text, without the line end that `echo` leaves."""
         try:
             text = self.require(key).decode().rstrip("\r\n")
         except UnicodeDecodeError:
@@ -60,9 +60,9 @@ async def read_secret(
         raise CredentialsUnavailable(f"Secret {namespace}/{name} does not exist") from None
     except Forbidden as error:
         if error.status == 401:
-            # Our own credentials, for the moment: nothing is wrong with the Secret.
+            # Our own credentials were refused, so nothing is known to be wrong with the Secret.
             raise
-        # The client's own words for the request come first.
+        # Drop the verb and path that KubeApi puts before the API server's message.
         refusal = str(error).split(": ", 1)[-1].rstrip(".")
         raise CredentialsUnavailable(
             f"Secret {namespace}/{name} may not be read: {refusal}{if_denied and '. '}{if_denied}"
@@ -84,9 +84,10 @@ def make_tls(
     server_name: str | None = None,
     pair: tuple[str, str] = ("tls.crt", "tls.key"),
 ) -> Tls:
-    """The CA under its key, and the identity's certificate and key under `pair`. It may have neither.
+    """Build the TLS settings from the CA's Secret, and the client's Secret `identity` if there is one.
 
-    Raises CredentialsUnavailable naming the Secret and the key that is missing or holds rubbish.
+    `pair` names the keys of the certificate and the private key. `identity` may lack both, but not one. Raises
+    CredentialsUnavailable, which names the Secret and the key that is missing or invalid.
     """
     ca = authority.require(authority_key)
     certificate = key = None
@@ -104,7 +105,7 @@ def make_tls(
 
 
 def make_login(secret: SecretData, *, user: str | None = None) -> Login:
-    """`username` (root where it is absent, or the one given) and `password`."""
+    """Build a login from the Secret's `password`. The user is `user`, else its `username`, else root."""
     if user is None:
         user = secret.text("username") if "username" in secret.data else "root"
     return Login(user, secret.text("password"))

@@ -1,4 +1,4 @@
-"""Keeps a tenant's object from this cluster's own etcd, where that answers without credentials.
+"""Stops a tenant's object from using this Kubernetes cluster's own etcd, if that needs no credentials.
 
 An etcd is this cluster's own if it stores the very object that leads to it. The API server assigns that
 object's UID and revision, and the storage prefix is read from etcd, so the object's spec decides nothing.
@@ -45,12 +45,13 @@ class OwnEtcdCheck:
             )
 
     async def _stores_object(self, member: MemberClient) -> bool:
+        """Whether the member stores the object itself, below /registry or any other prefix that it has."""
         usual = Keyspace()
-        found = await member.range(self._key(usual), serializable=True)
-        if any(map(self._is_object, found.kvs)):
+        response = await member.range(self._key(usual), serializable=True)
+        if any(map(self._is_object, response.kvs)):
             return True
-        if found.header.revision < self.revision:
-            return False  # spares most other etcds the search for prefixes
+        if response.header.revision < self.revision:
+            return False  # This etcd has not reached the object's revision, so skip the search for prefixes.
         detected = await detect(member, usual)
         others = [each for each in (detected, *detected.tenants) if each.root != usual.root]
         for keyspace in others:
@@ -62,8 +63,8 @@ class OwnEtcdCheck:
         return False
 
     async def _is_stored_in(self, member: MemberClient, keyspace: Keyspace) -> bool:
-        found = await member.range(self._key(keyspace), serializable=True)
-        return any(map(self._is_object, found.kvs))
+        response = await member.range(self._key(keyspace), serializable=True)
+        return any(map(self._is_object, response.kvs))
 
     def _key(self, keyspace: Keyspace) -> bytes:
         ref = self.ref
@@ -72,6 +73,7 @@ class OwnEtcdCheck:
         )
 
     def _is_object(self, stored: KeyValue) -> bool:
+        """Whether a stored value is the object: by its UID in JSON, and otherwise by its revisions."""
         if stored.value.startswith(b"{"):
             return self.ref.uid.encode() in stored.value
         # Encrypted or compressed, and perhaps written again since it was read.

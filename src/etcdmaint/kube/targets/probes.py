@@ -1,7 +1,8 @@
-"""The liveness probes of etcd and of the API server beside it, read from their Pods (D25).
+"""Reads the liveness probes of an etcd member, and of the API server on its node, from their Pods (D25).
 
-The API server's Pods and the static manifests on a control-plane host are read alike: by the operator, by
-a command line that was given an EtcdConnection, and by one on such a host, which needs no Kubernetes client.
+A failing probe restarts its container, so the probes limit how long a member may defragment. The operator uses
+this, and so does a command that was given an EtcdConnection. `host/static_pods.py` reads the same from a host's
+manifests.
 """
 
 from __future__ import annotations
@@ -46,23 +47,23 @@ async def read_member_probes(
     watched: Collection[str] = (),
     timeout: float,
 ) -> Probes:
-    """The probes of the member's Pod and of the control plane on its node, as far as they may be read.
+    """Return the probes of the member's Pod and of the control plane on its node, as far as RBAC allows.
 
     `namespace` is the EtcdConnection's. Only `watched` namespaces are asked, if there are any.
     """
-    found = Probes()
+    probes = Probes()
     if not watched or CONTROL_PLANE_NAMESPACE in watched:
         with _if_readable():
-            found = await read_control_plane_probes(api, target, cluster, member, timeout=timeout)
+            probes = await read_control_plane_probes(api, target, cluster, member, timeout=timeout)
     # With the probes of both etcd and the API server, there is no other to find.
-    if len(found.found or ()) > 1 or not (pod := await find_pod(api, member, namespace, watched)):
-        return found
+    if len(probes.found or ()) > 1 or not (pod := await find_pod(api, member, namespace, watched)):
+        return probes
     labels = part_of(pod, "metadata", "labels")
-    kubeadms = (labels.get("tier"), labels.get("component")) == ("control-plane", "etcd")
-    if kubeadms and pod["metadata"].get("namespace") == CONTROL_PLANE_NAMESPACE:
-        return found  # it counts only for the etcd that is proven to be this cluster's own
-    own = pod_probes(pod).found or ()
-    return replace(found, found=tuple(dict.fromkeys((*own, *(found.found or ())))))
+    is_kubeadm_pod = (labels.get("tier"), labels.get("component")) == ("control-plane", "etcd")
+    if is_kubeadm_pod and pod["metadata"].get("namespace") == CONTROL_PLANE_NAMESPACE:
+        return probes  # it counts only for the etcd that is proven to be this cluster's own
+    etcd_probes = pod_probes(pod).found or ()
+    return replace(probes, found=tuple(dict.fromkeys((*etcd_probes, *(probes.found or ())))))
 
 
 async def find_pod(
@@ -86,6 +87,7 @@ async def find_pod(
 
 
 def _pod_names(member: Member, hosts: list[str], namespace: str) -> Iterator[tuple[str, str]]:
+    """Yield the namespaces and names that the member's Pod may have, by its DNS names and its own name."""
     for host in hosts:
         match [] if _IP_ADDRESS.fullmatch(host) else host.split("."):
             case [name, where, "svc", *_] | [name, _, where, "svc", *_] | [name, _, where]:
@@ -100,6 +102,7 @@ def _pod_names(member: Member, hosts: list[str], namespace: str) -> Iterator[tup
 
 @contextlib.contextmanager
 def _if_readable() -> Iterator[None]:
+    """Suppress NotFound and Forbidden, except for HTTP 401, which concerns our own credentials."""
     from etcdmaint.kube.client import Forbidden, NotFound
 
     try:
@@ -112,16 +115,16 @@ def _if_readable() -> Iterator[None]:
 async def read_control_plane_probes(
     api: KubeApi, target: Target, cluster: ClusterClient, member: Member, *, timeout: float
 ) -> Probes:
-    """The probes on the member's node; unknown on any other node, and for another API server's etcd.
+    """Return the probes of the control plane on the member's node, if this is the API server's own etcd.
 
     `timeout` (seconds) is for each request to etcd. Raises KubeError and EtcdError.
     """
     from etcdmaint.kube.cluster_identity import unproven_reason
 
     pods = await api.list(PODS, CONTROL_PLANE_NAMESPACE, labels=_CONTROL_PLANE_PODS, cached=True)
-    found = control_plane_probes(pods, member.client_urls)
-    if found.found is None:
-        return found
+    probes = control_plane_probes(pods, member.client_urls)
+    if probes.found is None:
+        return probes
     # Another Kubernetes cluster's etcd may have the same address.
     unproven = await unproven_reason(cluster, api, target.kubernetes_prefix, timeout=timeout)
-    return Probes() if unproven else found
+    return Probes() if unproven else probes

@@ -69,7 +69,7 @@ async def test_a_refused_probe_hides_no_old_server_that_the_next_resource_shows(
         await get(self, resource, *rest)
 
     monkeypatch.setattr(One, "get", refusing)
-    monkeypatch.setattr("etcdmaint.kube.api_servers._PASSES_WITHIN", 0.05)
+    monkeypatch.setattr("etcdmaint.kube.api_servers._COUNT_TIMEOUT_SECONDS", 0.05)
     monkeypatch.setattr(_readers, "read_records", AsyncMock(return_value=[]))
     monkeypatch.setattr(routes, "count_probes", AsyncMock(return_value=0))
     monkeypatch.setattr(routes, "reporting_fault", AsyncMock(return_value=""))
@@ -84,7 +84,7 @@ async def test_under_an_alarm_only_the_first_resource_is_probed(monkeypatch, hos
     """Each probe takes seconds, and `diagnose` of a full etcd would run out of time."""
     servers = ApiServers({"a": itertools.repeat(False)}, hosts, hosts)
     count = AsyncMock(return_value=0)
-    monkeypatch.setattr("etcdmaint.kube.api_servers._PASSES_WITHIN", 0.05)
+    monkeypatch.setattr("etcdmaint.kube.api_servers._COUNT_TIMEOUT_SECONDS", 0.05)
     monkeypatch.setattr(_readers, "read_records", AsyncMock(return_value=[]))
     monkeypatch.setattr(routes, "count_probes", count)
     monkeypatch.setattr(routes, "reporting_fault", AsyncMock(return_value="NOSPACE"))
