@@ -1,4 +1,4 @@
-"""The event loops that etcdmaint starts itself, in which gRPC's results do not back up.
+"""Creates etcdmaint's event loops, with a workaround that keeps gRPC's results from backing up.
 
 grpc.aio has a thread that writes one byte to a socket for each result. Its callback in the loop takes all
 results, but reads only one byte, and the loop calls it once in each pass. So bytes pile up whenever a pass
@@ -20,7 +20,7 @@ from typing import Any, Final, TypeVar
 T = TypeVar("T")
 
 # More than the socket holds. It keeps a writer that never pauses from taking the whole loop.
-_MOST_READS: Final = 1024
+_MAX_READS_PER_PASS: Final = 1024
 
 
 def new_runner() -> asyncio.Runner:
@@ -30,7 +30,7 @@ def new_runner() -> asyncio.Runner:
     add_reader = loop.add_reader
 
     def add_eager_reader(source: Any, callback: Callable[..., object], *arguments: object) -> None:
-        # asyncio's own transports do not come here, and other readers give a number.
+        # asyncio's own transports do not come here, and other readers pass a file descriptor.
         if isinstance(source, socket.socket):
             add_reader(source, _read_all, source, callback, *arguments)
         else:
@@ -41,13 +41,14 @@ def new_runner() -> asyncio.Runner:
 
 
 def run_in_new_loop(work: Coroutine[Any, Any, T]) -> T:
-    """As `asyncio.run`."""
+    """Run a coroutine like `asyncio.run`, in a loop with the workaround."""
     with new_runner() as runner:
         return runner.run(work)
 
 
 def _read_all(source: socket.socket, callback: Callable[..., object], *arguments: object) -> None:
-    for _ in range(_MOST_READS):
+    """Call a socket's reader again and again, until the socket has no more data."""
+    for _ in range(_MAX_READS_PER_PASS):
         callback(*arguments)
         try:
             if not source.recv(1, socket.MSG_PEEK | socket.MSG_DONTWAIT):

@@ -1,4 +1,4 @@
-"""Answers the ways in which other operators are started: `kopf run` and `python -m etcdmaint.operator`.
+"""Handles two commands that people know from other operators: `kopf run` and `python -m etcdmaint.operator`.
 
 The operator starts kopf itself, with a registry of its own. Under `kopf run`, kopf would find no handler, log
 in and do nothing.
@@ -49,4 +49,4 @@ def _is_ours(path: str) -> bool:
     """Whether the file is in this package, or in a copy such as a checkout beside the installed one."""
     here = Path(__file__)
     folders = Path(path).resolve().parents
-    return any(each.name == "etcdmaint" and (each / here.name).is_file() for each in folders)
+    return any(folder.name == "etcdmaint" and (folder / here.name).is_file() for folder in folders)

@@ -17,14 +17,15 @@ from etcdmaint.etcd.types import KeyValue, prefix_end
 if TYPE_CHECKING:
     from etcdmaint.etcd.client import MemberClient
 
-_DEEPEST = 4
-_KEYS_A_FOLDER = 8
+_MAX_PREFIX_DEPTH = 4
+_MAX_MISSES_PER_FOLDER = 8
 """So many subfolders of a top-level folder are tried before it is taken to be another application's."""
 # etcd counts every key that a request could return, and writes nothing meanwhile.
-MAX_REQUESTS, MAX_COUNTED_KEYS = 500, 3_000_000
-_ENOUGH_OF_A_FILE = 5_000
+MAX_REQUESTS = 500
+MAX_COUNTED_KEYS = 3_000_000
+_MIN_FILE_ENTRIES = 5_000
 _API_VERSION = re.compile(rb'"apiVersion": ?"(?:([^"/]+)/)?v\d')
-_OF_EVERY_CLUSTER = (b"masterleases/", b"namespaces/", b"leases/")
+_FOLDERS_OF_EVERY_CLUSTER = (b"masterleases/", b"namespaces/", b"leases/")
 _BINARY = {Content.PROTOBUF, Content.CBOR, Content.ENCRYPTED, *FRAMED}
 
 OPENSHIFT_ROOTS = (b"/kubernetes.io/", b"/openshift.io/")
@@ -37,83 +38,95 @@ def prefix_of(entry: KeyValue) -> bytes | None:
     declared = _API_VERSION.search(entry.value) if content is Content.JSON else None
     if declared is None and content not in _BINARY:
         return None
-    found = []
-    for root in (b"/", *folders(entry.key, _DEEPEST)):
-        at = Keyspace(root).locate(entry.key)
-        if at is None or (declared and at.group != (declared[1] or b"").decode("latin-1")):
+    candidates = []
+    # Try each folder of the key as the prefix. A JSON object's apiVersion must agree with the key's group.
+    for root in (b"/", *folders(entry.key, _MAX_PREFIX_DEPTH)):
+        location = Keyspace(root).locate(entry.key)
+        if location is None or (
+            declared and location.group != (declared[1] or b"").decode("latin-1")
+        ):
             continue
         # /kubernetes.io/pods/a/b could also be a custom resource of the group kubernetes.io.
-        if BUILT_IN.get(at.resource) == (at.group, at.resource):
+        if BUILT_IN.get(location.resource) == (location.group, location.resource):
             return root
         if root != b"/" or not entry.key.startswith(OPENSHIFT_ROOTS):
-            found.append(root)
-    return found[-1] if found else None
+            candidates.append(root)
+    return candidates[-1] if candidates else None
 
 
 async def detect(client: MemberClient, expected: Keyspace) -> Keyspace:
     """Return the keyspace that this member really has. Needs no quorum. Raises EtcdError.
 
-    It takes two requests, which count no key, where all keys are below the expected prefix.
+    It reads one key at a time outside the expected prefix, and skips the rest of that key's folder. If all
+    keys are below the expected prefix, that takes two requests, which count no key.
     """
-    found: set[bytes] = set()
+    roots: set[bytes] = set()
     requests = counted = misses = 0
-    top = b""
+    top_folder = b""
     for position, end in ((b"/", expected.root), (prefix_end(expected.root), prefix_end(b"/"))):
         while position < end and requests < MAX_REQUESTS and counted < MAX_COUNTED_KEYS:
             answer = await client.range(position, end, limit=1, serializable=True)
-            requests, counted = requests + 1, counted + answer.count
+            requests = requests + 1
+            counted = counted + answer.count
             if not answer.kvs:
                 break
             (entry,) = answer.kvs
-            above = folders(entry.key, 2) or [entry.key]
-            misses, top = misses + 1 if above[0] == top else 1, above[0]
+            parents = folders(entry.key, 2) or [entry.key]
+            # Count the consecutive keys of one top-level folder that are not Kubernetes objects.
+            misses = misses + 1 if parents[0] == top_folder else 1
+            top_folder = parents[0]
             if root := prefix_of(entry):
-                found.add(root)
-                position, misses = prefix_end(root), 0
-            elif misses >= _KEYS_A_FOLDER:
-                position = prefix_end(top)
+                roots.add(root)
+                position = prefix_end(root)
+                misses = 0
+            elif misses >= _MAX_MISSES_PER_FOLDER:
+                position = prefix_end(top_folder)
             else:
-                position = prefix_end(above[1]) if len(above) > 1 else entry.key + b"\0"
-    for start in (expected.prefix("", "namespaces"), expected.root) if found else ():
+                position = prefix_end(parents[1]) if len(parents) > 1 else entry.key + b"\0"
+    # Other prefixes exist, so check whether the expected one is in use too.
+    for start in (expected.prefix("", "namespaces"), expected.root) if roots else ():
         if (await client.range(start, prefix_end(start), count_only=True, serializable=True)).count:
-            found.add(expected.root)
+            roots.add(expected.root)
             break
-    return _chosen(found, expected)
+    return _choose_keyspace(roots, expected)
 
 
 def detect_in(entries: Iterable[KeyValue], expected: Keyspace) -> Keyspace:
     """Return the keyspace of a file's entries. All are read unless some have the expected prefix."""
-    found: tuple[bytes, ...] = ()
+    roots: tuple[bytes, ...] = ()
     for number, entry in enumerate(entries):
-        if number > _ENOUGH_OF_A_FILE and expected.root in found:
+        if number > _MIN_FILE_ENTRIES and expected.root in roots:
             break
-        if entry.key.startswith(b"/") and not entry.key.startswith(found):
+        if entry.key.startswith(b"/") and not entry.key.startswith(roots):
             root = expected.root if entry.key.startswith(expected.root) else prefix_of(entry)
-            found += (root,) if root else ()
-    return _chosen(found, expected)
+            roots += (root,) if root else ()
+    return _choose_keyspace(roots, expected)
 
 
-def _chosen(found: Collection[bytes], expected: Keyspace) -> Keyspace:
-    """A single prefix replaces the expected one. Among several, only the user can choose."""
-    if len(found) == 1:
-        return Keyspace(next(iter(found)))
-    return Keyspace(expected.root, tenants=sorted(set(found) - {expected.root}))
+def _choose_keyspace(roots: Collection[bytes], expected: Keyspace) -> Keyspace:
+    """Return the keyspace of the only prefix found, or else the expected one with the others as tenants.
+
+    Among several prefixes, only the user can choose.
+    """
+    if len(roots) == 1:
+        return Keyspace(next(iter(roots)))
+    return Keyspace(expected.root, tenants=sorted(set(roots) - {expected.root}))
 
 
 async def has_control_plane(client: MemberClient, expected: Keyspace) -> bool:
     """Whether a Kubernetes cluster keeps more than its Events here, below any prefix. Raises EtcdError."""
 
-    async def is_below(keyspace: Keyspace) -> bool:
-        for folder in _OF_EVERY_CLUSTER:
+    async def has_cluster_keys(keyspace: Keyspace) -> bool:
+        for folder in _FOLDERS_OF_EVERY_CLUSTER:
             start = keyspace.root + folder
             if (await client.range(start, prefix_end(start), limit=1, serializable=True)).kvs:
                 return True
         return False
 
-    if await is_below(expected):
+    if await has_cluster_keys(expected):
         return True
-    found = await detect(client, expected)
-    for keyspace in (found, *found.tenants):
-        if keyspace.root != expected.root and await is_below(keyspace):
+    detected = await detect(client, expected)
+    for keyspace in (detected, *detected.tenants):
+        if keyspace.root != expected.root and await has_cluster_keys(keyspace):
             return True
     return False

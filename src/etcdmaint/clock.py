@@ -1,7 +1,7 @@
-"""Time, as something that is handed in.
+"""Defines the `Clock` through which code reads the time and sleeps.
 
-Deadlines, settling and five-minute intervals are tested in milliseconds because every room asks a
-`Clock` and never the operating system. This module must not know what the time is used for.
+Code gets a clock as an argument, and never asks the operating system. So tests can pass a fake clock, and check
+deadlines and five-minute intervals in milliseconds. This module must not know what the time is used for.
 """
 
 from __future__ import annotations
@@ -17,7 +17,7 @@ _T = TypeVar("_T")
 
 
 class Clock(Protocol):
-    """What the domain may ask about time."""
+    """A source of time: the system's, or a fake one in tests."""
 
     def monotonic(self) -> float:
         """Seconds since an arbitrary start; never goes back. For durations and deadlines."""
@@ -26,7 +26,7 @@ class Clock(Protocol):
         """The wall clock, in UTC. For records that people read, never for durations."""
 
     async def sleep(self, seconds: float) -> None:
-        """Return after so many seconds; at once, but after other tasks have run, for zero."""
+        """Return after `seconds`. For zero, return as soon as other tasks have had a chance to run."""
 
 
 class SystemClock:
@@ -46,9 +46,10 @@ class SystemClock:
 
 
 async def wait_for_event(clock: Clock, seconds: float, event: asyncio.Event) -> bool:
-    """Wait for the event, but no longer than so many seconds; whether it came."""
-    # A fleet waits here a thousand times at once. The loop's own timer takes half the CPU and memory of two
-    # tasks. For an event that is set, it would not let other tasks run.
+    """Wait for the event, at most for `seconds`. Return whether it is set."""
+    # An operator with many clusters has a thousand of these waits at once. The loop's own timer takes half
+    # the CPU and memory of the two tasks below. But if the event is already set, it would not let other
+    # tasks run.
     if type(clock) is SystemClock and not event.is_set():
         with suppress(TimeoutError):
             async with asyncio.timeout(seconds):

@@ -11,9 +11,9 @@ from typing import ClassVar
 
 
 class EtcdmaintError(Exception):
-    """The root: never raised itself.
+    """The base class of etcdmaint's errors. It is never raised itself.
 
-    `reason` is the name of the class, unless the class says another word.
+    `reason` is the name of the subclass, unless that sets another.
     """
 
     reason: ClassVar[str] = "Error"
@@ -26,7 +26,7 @@ class EtcdmaintError(Exception):
             cls.retryable = retryable
 
     def __reduce__(self) -> tuple[object, ...]:
-        """Pickle and copy without the constructor, whose parameters are seldom the `args` that it leaves."""
+        """Pickle and copy without calling the constructor, whose parameters often differ from `args`."""
         return _restored, (type(self), self.args), vars(self)
 
 
@@ -70,7 +70,7 @@ class CredentialsUnavailable(EtcdmaintError, retryable=True):
 
 
 class ClusterNotHealthy(EtcdmaintError, retryable=True):
-    """The gate says not now: `reason` names the check."""
+    """A health check has failed, so the work must wait. `reason` names the check."""
 
     def __init__(self, reason: str, message: str) -> None:
         super().__init__(message)
@@ -117,10 +117,10 @@ class StopRequested(EtcdmaintError, retryable=True):
 
 
 class EtcdError(EtcdmaintError):
-    """An RPC failed.
+    """An RPC to etcd failed.
 
-    `code` is gRPC's status code name (`UNAVAILABLE`), `details` etcd's own text without anything that
-    a peer which is not etcd may have sent, `endpoint` who was asked. `observed` is what the connection
+    `code` is the name of the gRPC status, such as `UNAVAILABLE`. `details` is etcd's own text, and never text
+    from a peer that is not etcd. `endpoint` is the address that was called. `observed` is what the connection
     showed, if the class does not say it: `etcd.reachability.why_unreachable` reads it.
     """
 
@@ -151,11 +151,11 @@ class TLSFailed(MemberUnreachable):
 
 
 class ConnectionLost(EtcdError, retryable=True):
-    """The connection broke in mid-call: the server may have carried it out, or still be at it."""
+    """The connection broke during the call. The server may have carried it out, or still be running it."""
 
 
 class RPCTimeout(EtcdError, retryable=True):
-    """No answer within the deadline: the server may have carried it out, or still be at it."""
+    """The call exceeded its deadline. The server may have carried it out, or still be running it."""
 
 
 class WrongMember(EtcdError):
@@ -175,7 +175,7 @@ class NoLeader(EtcdError, retryable=True):
 
 
 class NotLeader(EtcdError, retryable=True):
-    """Only the leader answers this, and the member asked is not it."""
+    """Only the leader serves this RPC, and the member that was called is not the leader."""
 
 
 class BadTransferee(EtcdError):
@@ -187,7 +187,7 @@ class ProposalDropped(EtcdError, retryable=True):
 
 
 class TooManyRequests(EtcdError, retryable=True):
-    """The member is too far behind to take more."""
+    """The member has too many entries left to apply, and refuses further requests."""
 
 
 class LearnerRefused(EtcdError):
@@ -213,9 +213,9 @@ class ClusterCorrupt(EtcdError):
 
 
 class RevisionCompacted(EtcdError):
-    """The revision asked for has been compacted away.
+    """The requested revision has been compacted.
 
-    `compact_revision` is the oldest that is left, 0 where etcd did not say (only a watch is told).
+    `compact_revision` is the oldest remaining revision, or 0 if it is unknown. etcd reports it only to a watch.
     """
 
     def __init__(self, message: str, *, compact_revision: int = 0, **asked: str) -> None:
@@ -224,7 +224,7 @@ class RevisionCompacted(EtcdError):
 
 
 class FutureRevision(EtcdError):
-    """The revision asked for is yet to come: this etcd is younger than the one who asks remembers."""
+    """The requested revision is higher than etcd's current one."""
 
 
 class LeaseNotFound(EtcdError):
@@ -286,7 +286,7 @@ class EncryptionKeyMissing(EncryptionError):
 
 
 class KmsRefused(EncryptionKeyMissing):
-    """The KMS plugin answers, but does not open this value's data key: gone, or disabled."""
+    """The KMS plugin answers, but refuses to decrypt the data key. Its key may be deleted or disabled."""
 
 
 class EncryptionUnsupported(EncryptionKeyMissing):
@@ -294,17 +294,17 @@ class EncryptionUnsupported(EncryptionKeyMissing):
 
 
 class DecryptionFailed(EncryptionError):
-    """A key that is meant for this value does not open it.
+    """The key that the value's prefix names does not decrypt it.
 
-    The value is damaged, or was encrypted with another key of that name, or (where the etcd key is
-    authenticated) lies under another etcd key than it was written to. Nothing can tell these apart.
+    The value is damaged, was encrypted with another key of that name, or was moved to another etcd key, if the
+    cipher authenticates that. These cases cannot be distinguished.
     """
 
     corrupt = True
 
 
 class KmsUnavailable(EncryptionError, retryable=True):
-    """The KMS plugin cannot be reached, answers too late, or answers what it must not."""
+    """The KMS plugin cannot be reached, answers too late, or gives an invalid answer."""
 
 
 class FrameError(EtcdmaintError):
@@ -328,7 +328,7 @@ class MalformedFrame(FrameError):
 
 
 class ObjectDamaged(EtcdmaintError):
-    """A value at the key of a Kubernetes object is not one."""
+    """The value at the key of a Kubernetes object is not a valid object."""
 
 
 class SchemaUnknown(EtcdmaintError):
@@ -336,4 +336,4 @@ class SchemaUnknown(EtcdmaintError):
 
 
 class PlaintextTooLarge(ValueError):
-    """More bytes than a frame may hold (KEP-6264: the ceiling)."""
+    """A value is larger than a compression frame may contain (KEP-6264: the ceiling)."""

@@ -1,4 +1,4 @@
-"""How many files and connections a process may have open."""
+"""Raises the limit on open files and connections, for the operator and the gateway."""
 
 from __future__ import annotations
 
@@ -7,11 +7,11 @@ from contextlib import suppress
 
 
 def raise_file_limit() -> None:
-    """Allow this process as many open files as it may have.
+    """Raise the soft limit on this process's open files to the hard limit.
 
     Containers often start with a soft limit of 1024. An operator has three connections to each cluster of three
     members, and a gateway two for each resource of an API server and member. Programs in Go do the same.
     """
     _, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
-    with suppress(OSError, ValueError):  # some systems call unlimited what they do not allow
+    with suppress(OSError, ValueError):  # some systems report "unlimited", but refuse it
         resource.setrlimit(resource.RLIMIT_NOFILE, (hard, hard))

@@ -1,7 +1,7 @@
-"""A file that a person names, read whole: but a device has no end, and memory has.
+"""Reads a file that the user names into memory, up to a size limit.
 
-What must not be read without a bound is read here, so that no file or pipe that was named by mistake
-takes the machine with it. This module must not know what a file means.
+A device or a pipe that was named by mistake may never end, and would use up the machine's memory. This module
+must not know what a file means.
 """
 
 from __future__ import annotations
@@ -15,11 +15,11 @@ from typing import BinaryIO
 from etcdmaint.errors import InvalidInput
 
 MOST_OF_A_FILE = 4 << 20
-"""Bytes: a configuration, certificates, a map of addresses. Kubernetes' own objects have 1.5 MiB."""
+"""The size limit of a configuration, certificates or an address map. A Kubernetes object's is 1.5 MiB."""
 MOST_UNPACKED = 16 << 30
-"""Bytes: twice the largest quota that etcd recommends."""
+"""The size limit of an unpacked database: twice the largest quota that etcd recommends."""
 MOST_OF_A_VALUE = 16 << 20
-"""Bytes: etcd takes 1.5 MiB in a request, and advises against a limit of more than 10."""
+"""The size limit of one value. etcd accepts 1.5 MiB by default, and advises against more than 10 MiB."""
 
 
 def as_utf8(text: bytes) -> bytes:
@@ -42,11 +42,11 @@ def naming(path: Path) -> Iterator[None]:
 def read_whole(
     source: Path | BinaryIO, *, field: str, most: int = MOST_OF_A_FILE, name: str = ""
 ) -> bytes:
-    """All of a file, or of a stream such as standard input; `most` in bytes.
+    """Read all of a file, or of a stream such as standard input, if it has at most `most` bytes.
 
-    Raises InvalidInput where it cannot be read or has more. `field` or `name` is to tell which it is.
+    Raises InvalidInput if it is larger or cannot be read. `field` or `name` identifies the file in that error.
     """
-    told = f"{name} " if name else ""
+    subject = f"{name} " if name else ""
     try:
         if isinstance(source, Path):
             with source.open("rb") as file:
@@ -54,12 +54,12 @@ def read_whole(
         else:
             data = source.read(most + 1)
     except OSError as error:
-        raise InvalidInput(field, f"{told}cannot be read: {error.strerror}") from error
+        raise InvalidInput(field, f"{subject}cannot be read: {error.strerror}") from error
     except ValueError:
         # No path holds a NUL.
-        raise InvalidInput(field, f"{told}cannot be read: it is no name of a file") from None
+        raise InvalidInput(field, f"{subject}cannot be read: it is no name of a file") from None
     if len(data) > most:
         raise InvalidInput(
-            field, f"{told}is larger than {most >> 20} MiB, and not read any further"
+            field, f"{subject}is larger than {most >> 20} MiB, and not read any further"
         )
     return data

@@ -231,7 +231,9 @@ class _MovedMethod:
     """Imports a method or property when it is asked for."""
 
     def __init__(self, module: str, owner: str, name: str) -> None:
-        self._module, self._owner, self._name = module, owner, name
+        self._module = module
+        self._owner = owner
+        self._name = name
 
     def __get__(self, instance: object, owner: type) -> object:
         subclass = getattr(import_module(self._module), self._owner)
@@ -262,7 +264,7 @@ class MovedModules:
     """Finds and loads the old paths, as an entry of `sys.meta_path`."""
 
     def find_spec(self, name: str, path: object = None, target: object = None) -> ModuleSpec | None:
-        """Claim an old path, and no other."""
+        """Return a spec for an old path, and None for any other."""
         if name not in MODULES:
             return None
         return ModuleSpec(name, self)  # type: ignore[arg-type]  # importlib.abc is slow to import

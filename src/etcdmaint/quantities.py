@@ -1,9 +1,9 @@
-"""Sizes, shares and durations as people write them: `200Mi`, `80%`, `1h30m`.
+"""Parses and formats sizes, percentages and durations, such as `200Mi`, `80%` and `1h30m`.
 
-Each parser takes exactly what the original takes (Kubernetes' `resource.ParseQuantity`, Go's
-`time.ParseDuration`), without rounding errors, and refuses everything else with the field and the
-fault: a threshold that means one thing here and another to the API server defragments the wrong
-member. This module must not know which fields exist, nor their limits.
+Each parser accepts exactly what its original accepts (Kubernetes' `resource.ParseQuantity`, Go's
+`time.ParseDuration`), without rounding errors. A threshold that meant one thing here and another to the API
+server could defragment the wrong member. Other input raises InvalidInput, which names `field`. This module must
+not know which fields exist, nor their limits.
 """
 
 from __future__ import annotations
@@ -17,7 +17,7 @@ from fractions import Fraction
 from etcdmaint.errors import InvalidInput
 
 MAX_BYTES = 2**63 - 1
-"""Of a 64-bit number, as both originals have them; also of nanoseconds."""
+"""The largest int64. It limits sizes in bytes and durations in nanoseconds, as in Kubernetes and Go."""
 
 _QUANTITY = re.compile(
     r"([+-]?(?:[0-9]+(?:\.[0-9]*)?|\.[0-9]+))([KMGTPE]i|[numkMGTPE]|[eE][+-]?[0-9]+)?", re.ASCII
@@ -50,7 +50,7 @@ _DURATION = re.compile(rf"[+-]?(?:0|(?:{_TERM})+)")
 
 
 def parse_quantity(value: str | int, field: str = "") -> Decimal:
-    """The exact value of a Kubernetes quantity: `200Mi`, `1e3`, `0.5`, or a bare JSON integer.
+    """Parse a Kubernetes quantity exactly: `200Mi`, `1e3`, `0.5`, or a bare JSON integer.
 
     As in Kubernetes, what is finer than a billionth is rounded away from zero. Raises InvalidInput.
     Source: k8s.io/apimachinery/pkg/api/resource, ParseQuantity.
@@ -66,7 +66,8 @@ def parse_quantity(value: str | int, field: str = "") -> Decimal:
         raise InvalidInput(
             field, f"{quoted(value)} is not a quantity such as 200Mi, 1.5Gi or 1000000"
         )
-    number, suffix = match[1], match[2] or ""
+    number = match[1]
+    suffix = match[2] or ""
     if suffix in _BINARY:
         exact = _EXACT.multiply(Decimal(number), Decimal(_BINARY[suffix]))
     else:
@@ -79,7 +80,7 @@ def parse_quantity(value: str | int, field: str = "") -> Decimal:
 
 
 def parse_bytes(value: str | int, field: str = "") -> int:
-    """A quantity as whole bytes, parts of a byte rounded up; may be zero or negative.
+    """Parse a quantity, and round it up to whole bytes. The result may be zero or negative.
 
     Raises InvalidInput, also for what no 64-bit size can hold.
     """
@@ -101,9 +102,9 @@ def mistaken_unit(value: object) -> str:
 
 
 def format_bytes(size: int) -> str:
-    """A short quantity for a field or a flag: `1.2Gi`, `-3.5Ki`, `512`. Off by 5 % at most.
+    """Format a size as a short quantity for a field or a flag: `1.2Gi`, `-3.5Ki`, `512`.
 
-    A sentence takes `format_size`.
+    Rounding changes it by 5 % at most. In a sentence, use `format_size`.
     """
     sign, amount = ("-", -size) if size < 0 else ("", size)
     if amount < 1024:
@@ -119,12 +120,12 @@ def format_bytes(size: int) -> str:
 
 
 def format_size(size: int) -> str:
-    """A size in a sentence: as `format_bytes`, but `512B`, which cannot be taken for a count."""
+    """Format a size for a sentence: like `format_bytes`, but `512B`, which cannot be taken for a count."""
     return f"{size}B" if abs(size) < 1024 else format_bytes(size)
 
 
 def format_list(names: Iterable[str], most: int = 5) -> str:
-    """Names in a sentence: `a, b, c and 97 more`. One more than `most` is still named."""
+    """Join up to `most` names: `a, b, c and 97 more`. A single further name is listed, and not counted."""
     listed = list(names)
     if len(listed) <= most + 1:
         return ", ".join(listed)
@@ -132,17 +133,17 @@ def format_list(names: Iterable[str], most: int = 5) -> str:
 
 
 def format_count(number: int, singular: str, plural: str = "") -> str:
-    """A number with the words that agree with it. The default plural adds an s."""
+    """Format a number with its noun: `1 member`, `3 members`. The default plural adds an s."""
     return f"{number} {singular if number == 1 else plural or singular + 's'}"
 
 
 def format_part(part: int, whole: int, noun: str, singular: str = "", plural: str = "") -> str:
-    """`1 of 3 members answers`: the noun agrees with the whole, and the verb with the part."""
+    """Format `1 of 3 members answers`. The noun agrees with the whole, and the verb with the part."""
     return f"{part} of {format_count(whole, noun)} {singular if part == 1 else plural}".rstrip()
 
 
 def parse_percent(value: str, field: str = "") -> Fraction:
-    """A whole percentage from `1%` to `99%` as a fraction. Raises InvalidInput."""
+    """Parse a whole percentage from `1%` to `99%` as a fraction. Raises InvalidInput."""
     if not isinstance(value, str):
         raise InvalidInput(field, f"must be a percentage such as 80%, not {kind(value)}")
     if value == "100%":
@@ -154,7 +155,7 @@ def parse_percent(value: str, field: str = "") -> Fraction:
 
 
 def parse_duration(text: str, field: str = "") -> float:
-    """A Go duration in seconds: `5m`, `1h30m`, `1.5h`, `100ms`, `0`; may be negative.
+    """Parse a Go duration to seconds: `5m`, `1h30m`, `1.5h`, `100ms`, `0`; may be negative.
 
     Raises InvalidInput. Source: Go's time.ParseDuration, to the nanosecond.
     """
@@ -172,7 +173,7 @@ def parse_duration(text: str, field: str = "") -> float:
 
 
 def format_duration(seconds: float) -> str:
-    """A Go duration for people: `1h30m`, `45m15s`, `1.5s`, `250ms`, `0s`; to the millisecond."""
+    """Format seconds as a Go duration: `1h30m`, `45m15s`, `1.5s`, `250ms`, `0s`; to the millisecond."""
     milliseconds = round(abs(seconds) * 1000)
     if milliseconds == 0:
         return "0s"
@@ -188,14 +189,14 @@ def format_duration(seconds: float) -> str:
 
 
 def rough_duration(seconds: float) -> str:
-    """A duration for people, to two digits or to the second."""
+    """Format a duration with less precision: `0.25s`, `2.5s`, and whole seconds from 10 s on."""
     if seconds >= 10:
         return format_duration(round(seconds))
     return format_duration(round(seconds, 1 if seconds >= 1 else 2))
 
 
 def quoted(value: object) -> str:
-    """A value for an error message: short, on one line, plain ASCII, whatever it holds."""
+    """Format any value for an error message: short, on one line and in plain ASCII."""
     if isinstance(value, str):
         return ascii(value) if len(value) <= 48 else f"{value[:44]!a} and so on"
     if isinstance(value, int) and not isinstance(value, bool) and abs(value) < 10**20:
@@ -204,7 +205,7 @@ def quoted(value: object) -> str:
 
 
 def kind(value: object) -> str:
-    """What a JSON value is, in JSON's words, for an error message."""
+    """Name the JSON type of a value for an error message, such as "a number"."""
     if value is None:
         return "null"
     if isinstance(value, bool):

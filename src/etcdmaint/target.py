@@ -19,7 +19,10 @@ RENEW_DEADLINE = 10.0
 
 @dataclass(frozen=True, slots=True)
 class Controllers:
-    """Controllers run beside the members, and exit after so many seconds. `enforce` makes that a limit."""
+    """Says that Kubernetes controllers on the members' hosts exit if they cannot renew their Lease.
+
+    They exit after `renew_deadline` seconds. With `enforce`, that limits how long a member may defragment.
+    """
 
     renew_deadline: float = RENEW_DEADLINE
     enforce: bool = False
@@ -44,12 +47,15 @@ class Fields:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Target:
-    """How to reach the cluster, and what is known about it beside etcd itself.
+    """The addresses and credentials of one etcd cluster, and the facts about it that etcd does not report.
 
-    `desired` None: nobody manages the members, etcd's own list is the truth. `paused`: the sentence that
-    says who stopped it, or None (D9). `member_names`: what a member is called where people look for it,
-    by member ID; else etcd's own name for it is used. `kubernetes_prefix`: below which keys a Kubernetes
-    API server would have its objects. `max_turn`: as in `RunRequest`, which goes before it.
+    `seeds` are the endpoints to dial first. `desired` lists the members that should exist. If it is None,
+    nothing manages the members, and etcd's own list counts. `paused` is a sentence that says who paused the
+    cluster, or None (D9).
+
+    `member_names` gives the names that people know the members by, by member ID. Other members go by etcd's
+    name for them. `kubernetes_prefix` is the prefix of a Kubernetes API server's keys. `max_turn` limits the
+    seconds of one member's defragmentation, unless the `RunRequest` has its own limit.
     """
 
     seeds: tuple[Endpoint, ...]

@@ -15,10 +15,10 @@ import yaml
 from etcdmaint.files import MOST_OF_A_FILE
 
 # A configuration of a thousand entries has a tenth of these.
-_MOST_VALUES: Final = 100_000
-_MOST_DEPTH: Final = 256
-# A longer file may have a value for so many bytes. A kubeconfig with thousands of contexts has fewer.
-_BYTES_A_VALUE: Final = 8
+_MAX_VALUES: Final = 100_000
+_MAX_DEPTH: Final = 256
+# A larger file may have one value per 8 bytes. A kubeconfig with thousands of contexts has fewer.
+_BYTES_PER_VALUE: Final = 8
 
 # libyaml is what Go's parser was ported from. Python's own refuses a tab at the end of a line.
 _LOADER: Final[Any] = getattr(yaml, "CSafeLoader", yaml.SafeLoader)
@@ -35,7 +35,7 @@ class YamlLimitExceeded(yaml.YAMLError):
 
 @dataclass(slots=True)
 class _Extent:
-    """What a node consists of when its aliases are followed."""
+    """The size and depth of a node, with its aliases expanded."""
 
     values: int = 0
     characters: int = 0
@@ -73,11 +73,16 @@ def compose_all(data: bytes) -> list[yaml.Node]:
 
 
 def _check_documents(data: bytes | str, loader: Any, *, stored: bool) -> Iterator[None]:
-    """Yield at the end of each document. Raises YamlLimitExceeded where a limit is passed."""
+    """Count the parser's events, and yield at the end of each document. Raises YamlLimitExceeded.
+
+    `anchors` has the extent of each anchored node, and `parents` that of each collection that is still open.
+    `aliased` sums up what all aliases expand to.
+    """
     if len(data) > MOST_OF_A_FILE and not stored:
         raise YamlLimitExceeded(f"is larger than {MOST_OF_A_FILE >> 20} MiB")
-    values, aliased = 0, _Extent()
-    most_values = max(_MOST_VALUES, len(data) // _BYTES_A_VALUE)
+    values = 0
+    aliased = _Extent()
+    max_values = max(_MAX_VALUES, len(data) // _BYTES_PER_VALUE)
     anchors: dict[str | None, _Extent] = {}
     parents: list[tuple[str | None, _Extent]] = [(None, _Extent())]
     for event in yaml.parse(data, Loader=loader):
@@ -87,8 +92,8 @@ def _check_documents(data: bytes | str, loader: Any, *, stored: bool) -> Iterato
         if isinstance(event, yaml.DocumentEndEvent):
             yield
         elif isinstance(event, yaml.CollectionStartEvent):
-            # An alias to a node from inside it has no end.
-            anchors[event.anchor] = _Extent(values=_MOST_VALUES + 1)
+            # Until the node is closed, an alias to it is a cycle. So it counts as over the limit.
+            anchors[event.anchor] = _Extent(values=_MAX_VALUES + 1)
             parents.append((event.anchor, _Extent(values=1)))
         elif isinstance(event, yaml.CollectionEndEvent):
             anchor, extent = parents.pop()
@@ -103,9 +108,9 @@ def _check_documents(data: bytes | str, loader: Any, *, stored: bool) -> Iterato
             parents[-1][1].add(extent)
             aliased.add(extent)
             depth += extent.depth
-        if depth > _MOST_DEPTH:
+        if depth > _MAX_DEPTH:
             raise YamlLimitExceeded("is nested too deeply", line)
-        if values > most_values and not stored:
+        if values > max_values and not stored:
             raise YamlLimitExceeded("has too many values", line)
-        if aliased.values > _MOST_VALUES or aliased.characters > MOST_OF_A_FILE:
+        if aliased.values > _MAX_VALUES or aliased.characters > MOST_OF_A_FILE:
             raise YamlLimitExceeded("has too many values behind its aliases")
