@@ -115,8 +115,8 @@ spec:
                       pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$
                     kind:
                       description: >-
-                        The kind of the cluster: an EtcdCluster, which the etcd operator manages, or an
-                        EtcdConnection, which says how to reach any other etcd.
+                        The kind of the cluster. Where Cozystack's kind EtcdCluster is not installed, the name
+                        means an EtcdConnection.
                       type: string
                       enum: [EtcdCluster, EtcdConnection]
                       default: EtcdCluster
