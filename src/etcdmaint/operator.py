@@ -1,13 +1,17 @@
-"""Composes the operator: what gets what, what starts before what, and what ends the process.
+"""Builds and runs the operator process: its controllers, kopf's watches, the leader election and the shutdown.
 
-Probes, watches, compaction and quota protection run in every replica. The other controllers run while it holds
-the Lease, and are built anew for each such term. What they do is in handlers/.
+`etcdmaint operator` calls `run_operator`, which calls `Operator.run`. That starts kopf (`_run_kopf`), whose
+events go to the controllers in `handlers/`.
+
+Every replica serves probes and metrics, watches objects, and runs compaction and quota protection. The other
+controllers run only in the replica that holds the leader Lease (`_lead`). They are built anew for each *term*,
+one period of holding the Lease, in `_Term`.
 """
 
 from __future__ import annotations
 
 if __name__ == "__main__":
-    # Before the imports: the command prepares the process for them.
+    # This comes before the imports, because the command prepares the process for them.
     from etcdmaint._other_starts import run_operator_command
 
     run_operator_command()
@@ -80,16 +84,16 @@ from etcdmaint.observability.observers import (
 
 log = logging.getLogger(__name__)
 
-_KOPF_EXIT = 15.0
-_FLUSH = 2.0
-_YOUNG_OBJECTS = 10_000
+_KOPF_EXIT_SECONDS = 15.0
+_EVENT_FLUSH_SECONDS = 2.0
+_GC_THRESHOLD = 10_000
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class OperatorOptions:
-    """Every flag of `etcdmaint operator`; durations in seconds.
+    """Holds every flag of `etcdmaint operator`. Durations are in seconds.
 
-    `timing` and the four after it have no flag: tests shrink what runs, measuring and listing wait for.
+    `timing` and the four fields after it have no flag. Tests use them to shorten waits.
     """
 
     kubeconfig: str = ""
@@ -119,7 +123,7 @@ class OperatorOptions:
 
 
 async def run_operator(options: OperatorOptions) -> int:
-    """Work until SIGTERM or SIGINT; the exit code: 0 for a clean stop, 1 when a part has failed.
+    """Run the operator until SIGTERM or SIGINT. Return 0 after a clean stop, and 1 if a part has failed.
 
     Raises InvalidInput for an option that cannot be used.
     """
@@ -129,9 +133,10 @@ async def run_operator(options: OperatorOptions) -> int:
         log.warning(warning)
     raise_file_limit()
     limit_buffers()
-    # Each full collection would visit all imported code. A batch of RPCs should end before it counts as old.
+    # Keep all imported code out of the garbage collector's full collections.
     gc.freeze()
-    gc.set_threshold(_YOUNG_OBJECTS)
+    # Collect less often, so that the objects of a group of RPCs are freed before they count as old.
+    gc.set_threshold(_GC_THRESHOLD)
     lease_timing = LeaseTiming(
         duration=options.lease_duration,
         renew_deadline=options.renew_deadline,
@@ -151,7 +156,10 @@ async def run_operator(options: OperatorOptions) -> int:
 
 
 class _Term:
-    """The controllers that need the Lease, for as long as this replica holds it."""
+    """Builds and connects the controllers that need the leader Lease, for one period of holding it.
+
+    `begun` is False while the replica still waits for the Lease.
+    """
 
     def __init__(
         self,
@@ -161,17 +169,22 @@ class _Term:
         compactors: Compactors,
     ) -> None:
         deps = replace(deps, queue=RunQueue(options.max_concurrent_runs))
+        # EtcdDefrags.
         self.defrags = DefragController(deps)
         self.defrags.holds_burst = lambda key: any(each.holds_burst(key) for each in protections)
+        # Policies create EtcdDefrags, by the measurements of EtcdConnections and EtcdClusters.
         policies = PolicyController(deps, self.defrags)
-        measured = (deps, compactors, policies, options.connection_intervals)
-        connections, clusters = ConnectionController(*measured), ClusterController(*measured)
+        cluster_args = (deps, compactors, policies, options.connection_intervals)
+        connections = ConnectionController(*cluster_args)
+        clusters = ClusterController(*cluster_args)
         policies.know_clusters(connections, clusters)
         policies.after_run += (connections.note_run, clusters.note_run)
         self.defrags.clusters = protections
+        # While the process lacks CPU time, the rescue of a full etcd goes before routine work.
         outages = Outages(protections, (connections, clusters), policies)
         deps.precedence.is_rescuing = outages.is_rescuing
         deps.precedence.is_urgent = outages.is_urgent
+        # Quota protection and the flood watch supply the condition Protected of an EtcdConnection.
         floods = ConnectionFloods(deps, protections[0])
         connections.protection = floods
         protections[0].on_condition = floods.on_condition = connections.wake
@@ -195,7 +208,7 @@ class _Term:
 
 
 class Operator:
-    """One replica, from its first attempt to lead to its end."""
+    """Runs one replica of the operator. `live` and `ready` answer its liveness and readiness probes."""
 
     def __init__(
         self,
@@ -209,7 +222,9 @@ class Operator:
         self._clock = SystemClock()
         self._identity = own_identity()
         self._stop = asyncio.Event()
-        self._hurry = asyncio.Event()
+        """Set by the first signal, or when a part fails."""
+        self._skip_drain = asyncio.Event()
+        """Set by a signal during the shutdown, or after a drain: do not wait for defragmentations any more."""
         self._stop_kopf = asyncio.Event()
         self._failed = False
         metrics.BUILD_INFO.labels(
@@ -220,7 +235,7 @@ class Operator:
         ).set(1)
         metrics.MAX_CONCURRENT_RUNS.set(options.max_concurrent_runs)
         self._api = KubeApi(access, observe=observe_request, clock=self._clock)
-        # Connections of its own: a hundred requests that hang must not cost us the Lease.
+        # The Lease gets connections of its own, so that a hundred hanging requests cannot cost it.
         self._lease_api = KubeApi(access, observe=observe_request, clock=self._clock)
         self._elector = Elector(
             self._lease_api,
@@ -235,10 +250,13 @@ class Operator:
         self._build(address_map, lease_timing)
         self._heartbeat = Heartbeat(self._clock, self._note_lag)
         self.live: Checks = {"loop": self._heartbeat}
-        self.ready: Checks = {"kubernetes": self._unreachable}
+        self.ready: Checks = {"kubernetes": self._api_problem}
 
     def _build(self, address_map: AddressMap, lease_timing: LeaseTiming) -> None:
-        options, api, clock = self._options, self._api, self._clock
+        """Build the dependencies, the controllers that every replica runs, and the first term."""
+        options = self._options
+        api = self._api
+        clock = self._clock
         self._events = EventSink(api, clock, instance=self._identity)
         resolver = ClusterResolver(api, clock)
         self._deps = Dependencies(
@@ -271,28 +289,32 @@ class Operator:
             ClusterProtection(self._deps, options.connection_intervals),
         )
         self._compactors = Compactors(clock, count_round)
-        contending = (self._deps, self._compactors, options.connection_intervals)
-        self._contenders = ConnectionContenders(*contending), ClusterContenders(*contending)
+        contender_args = (self._deps, self._compactors, options.connection_intervals)
+        self._contenders = ConnectionContenders(*contender_args), ClusterContenders(*contender_args)
         self._term = _Term(self._deps, options, self._protections, self._compactors)
         metrics.StateCollector(self._show_state)
 
     def _note_lag(self, seconds: float) -> None:
+        """Record by how many seconds a heartbeat of the event loop was late."""
         metrics.EVENT_LOOP_LAG.observe(seconds)
         self._deps.precedence.record_heartbeat(seconds)
 
     def _controllers(self) -> tuple[Controller[Any], ...]:
+        """Return the controllers that run now, and so get kopf's events."""
         leading = self._term.controllers if self._term.begun else ()
         return (*self._protections, *self._contenders, *leading)
 
     def _show_state(self) -> None:
+        """Have all controllers set their gauges. This is called at each scrape."""
         standing_by = () if self._term.begun else self._contenders
         for controller in (*self._protections, *standing_by, *self._term.controllers):
             controller.show_metrics()
         show_compactors(self._compactors)
         export_failures((each.failing, len(tuple(each))) for each in self._controllers())
 
-    def _unreachable(self) -> str | None:
-        # Leader and standby ask for the Lease all the time, and for nothing else whatever happens.
+    def _api_problem(self) -> str | None:
+        """Return why the readiness probe fails, or None."""
+        # The Lease is the only request that both leader and standby send regularly, whatever happens.
         if self._lease_api.reachable:
             return None
         return "the Kubernetes API does not answer"
@@ -304,7 +326,11 @@ class Operator:
         await self._lease_api.close()
 
     async def run(self) -> int:
-        """Stand by and lead in turns, until asked to stop or until a part fails."""
+        """Start all parts, and lead whenever the Lease is won, until asked to stop or until a part fails.
+
+        Return the exit code. A clean stop waits for members that are being defragmented, and releases the
+        Lease.
+        """
         self._handle_signals()
         parts = [
             self._start("heartbeat", self._heartbeat.run()),
@@ -323,25 +349,26 @@ class Operator:
                 log.info("waiting for the leader Lease", extra={"identity": self._identity})
                 if await self._unless_stopped(self._elector.acquire()):
                     await self._lead()
-            if not self._hurry.is_set():
+            if not self._skip_drain.is_set():
                 await self._drain()
             await _cancel(*protecting)
-            await self._events.flush(_FLUSH)
+            await self._events.flush(_EVENT_FLUSH_SECONDS)
             await self._elector.release()
             self._stop_kopf.set()
-            await asyncio.wait([watching], timeout=_KOPF_EXIT)
+            await asyncio.wait([watching], timeout=_KOPF_EXIT_SECONDS)
             return int(self._failed)
         finally:
             await _cancel(*parts, *protecting, watching)
 
     async def _follow_vacancy(self) -> None:
+        """Each second, notify quota protection whether no replica leads. It then exports etcd's sizes."""
         while True:
             for each in self._protections:
                 each.set_leaderless(self._elector.vacant and not self._term.begun)
             await self._clock.sleep(1.0)
 
     async def _unless_stopped(self, work: Coroutine[Any, Any, None]) -> bool:
-        """Whether the work was done before the process was asked to stop."""
+        """Run the work until it ends or the process is asked to stop. Return False in the second case."""
         async with asyncio.TaskGroup() as group:
             tasks = {group.create_task(work), group.create_task(self._stop.wait())}
             await asyncio.wait(tasks, return_when=asyncio.FIRST_COMPLETED)
@@ -350,7 +377,10 @@ class Operator:
         return not self._stop.is_set()
 
     async def _lead(self) -> None:
-        """Do what needs the Lease, until it is lost or the process is to end."""
+        """Start `Controller.run` of each of the term's controllers, and renew the Lease.
+
+        Return when the Lease is lost or the process is to end. The next term then gets new controllers.
+        """
         term = self._term
         term.begun = True
         for protection in self._protections:
@@ -361,8 +391,8 @@ class Operator:
         stopping = asyncio.create_task(self._stop.wait(), name="stop")
         try:
             await asyncio.wait([holding, stopping], return_when=asyncio.FIRST_COMPLETED)
-            # Also where a part has failed: this process knows best what becomes of a member in flight, and
-            # the other replica need not wait for the Lease.
+            # Drain while the Lease is held, even after a part has failed. This process knows best how a
+            # member's defragmentation ends, and a released Lease spares the other replica a wait.
             if not holding.done():
                 await self._drain(holding)
         finally:
@@ -370,7 +400,10 @@ class Operator:
             self._term = _Term(self._deps, self._options, self._protections, self._compactors)
 
     def _start(self, name: str, work: Coroutine[Any, Any, None]) -> asyncio.Task[None]:
-        """A part of the operator, which never ends by itself: if it does, the process ends."""
+        """Start a part of the operator as a task. A part never ends by itself, so its end stops the process.
+
+        The loss of the Lease is the exception. It only makes this replica a standby.
+        """
 
         def report(task: asyncio.Task[None]) -> None:
             if task.cancelled() or self._stop_kopf.is_set():
@@ -388,7 +421,10 @@ class Operator:
         return task
 
     async def _drain(self, *holding: asyncio.Task[None]) -> None:
-        """Let the members in flight finish, unless asked to stop again, or the Lease is lost."""
+        """Ask all runs and rescues to stop, and wait for the members that are being defragmented.
+
+        The wait ends after `--drain`, at another signal, or when the task that is `holding` the Lease ends.
+        """
         seconds = self._options.drain
         log.info("waiting for members in flight", extra={"drain_seconds": seconds})
 
@@ -396,14 +432,16 @@ class Operator:
             rescues = (each.drain(seconds) for each in self._protections)
             return all(await asyncio.gather(self._term.defrags.drain(seconds), *rescues))
 
-        draining, hurrying = asyncio.create_task(drained()), asyncio.create_task(self._hurry.wait())
+        draining = asyncio.create_task(drained())
+        hurrying = asyncio.create_task(self._skip_drain.wait())
         await asyncio.wait([draining, hurrying, *holding], return_when=asyncio.FIRST_COMPLETED)
         if not (draining.done() and draining.result()):
             log.warning("a member is still in flight: the next leader waits for it")
-        self._hurry.set()
+        self._skip_drain.set()
         await _cancel(draining, hurrying)
 
     async def _run_kopf(self) -> None:
+        """Register a handler for each kind (`watch_kind`), and keep kopf running until the shutdown."""
         options = self._options
         registry = kopf.OperatorRegistry()
         guard = WatchGuard(self._api, self._access.server, self._list_again)
@@ -418,17 +456,18 @@ class Operator:
                 clusterwide=not options.namespaces,
                 namespaces=options.namespaces,
                 standalone=True,
-                # Without one kopf asks for the user's name, which a container's user does not have.
+                # Without an identity, kopf asks for the user's name, which a container's user lacks.
                 identity=self._identity,  # type: ignore[arg-type]  # a NewType that kopf keeps to itself
                 stop_flag=self._stop_kopf,
             )
-            # kopf has just put its own handlers in place, which would not wait for anything.
+            # kopf has just installed its own signal handlers, which would not drain. Replace them.
             self._handle_signals()
             return tasks
 
         await keep_kopf_running(spawn, self._stop_kopf, self._clock, self._list_again)
 
     def _list_again(self, plural: str | None = None) -> None:
+        """Have the controllers of one kind, or with None of all kinds, list their objects at once."""
         for controller in self._controllers():
             if plural in (None, controller.resource.plural):
                 controller.list_now()
@@ -439,12 +478,14 @@ class Operator:
             loop.add_signal_handler(number, self._asked_to_stop)
 
     def _asked_to_stop(self) -> None:
+        """Handle a signal: the first begins the shutdown, and the second ends the drain."""
         if self._stop.is_set():
-            self._hurry.set()
+            self._skip_drain.set()
         self._stop.set()
 
 
 def _control_plane_namespaces(options: OperatorOptions) -> frozenset[str]:
+    """Return the trusted namespaces: kube-system, that of the Lease, and those that the options name."""
     return frozenset(
         (CONTROL_PLANE_NAMESPACE, options.lease_namespace, *options.control_plane_namespaces)
     )

@@ -1,1 +1,1 @@
-"""The loop that all kinds share, and what a reconcile depends on."""
+"""Has the reconcile loop that all kinds share, and what a reconcile needs. Begin with `controller`."""

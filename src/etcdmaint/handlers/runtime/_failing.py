@@ -1,6 +1,7 @@
-"""Exports what the controllers fail to do, so that an operator that can do nothing is not silent.
+"""Exports the controllers' own failures as metrics, so that an operator that can do nothing raises an alert.
 
-A fault of an object or of its etcd is left out: its conditions say so, and have alerts of their own.
+`Controller` records the result of each list and reconcile here. A fault of an object or of its etcd is left
+out: the object's conditions report it, and have alerts of their own.
 """
 
 from __future__ import annotations
@@ -16,23 +17,30 @@ from etcdmaint.observability import metrics
 
 NAMESPACE_FORBIDDEN: Final = "NamespaceForbidden"
 """The kind can be listed in only some of the watched namespaces."""
-_LASTS: Final = 90.0
-"""Seconds. What fails is repeated within 30, but the attempt that succeeds may be a run of an hour."""
+_FAILURE_EXPIRY_SECONDS: Final = 90.0
+"""How long a failed reconcile counts.
+
+A failure is retried within 30 s. It must expire, because the attempt that succeeds may be a run of an hour.
+"""
 
 
 def _own_failure(error: Exception) -> str:
-    """Return the reason of an error that whoever runs the operator has to mend, or ""."""
+    """Return the error's reason if the operator's administrator must fix it, and "" for any other error."""
     if not isinstance(error, EtcdmaintError):
         return "InternalError"
     if not isinstance(error, KubeError) or isinstance(error, Conflict):
         return ""
-    # The API server checks a user's fields at each write, except at one of the status.
-    invalid = error.cause.startswith("FieldValue") and "/status: " not in str(error)
-    return "" if invalid or error.cause == "NamespaceTerminating" else error.reason
+    # An invalid field is the fault of the object's author: the API server validates the user's fields at each
+    # write. A write of the status is the exception, so there the fault is the operator's.
+    is_users_fault = error.cause.startswith("FieldValue") and "/status: " not in str(error)
+    return "" if is_users_fault or error.cause == "NamespaceTerminating" else error.reason
 
 
 class ControllerFailures:
-    """What one controller fails at. `installed` is None until the API has said whether it serves the kind."""
+    """Records what one controller currently fails at.
+
+    `installed` is whether the API server serves the kind, or None until that is known.
+    """
 
     def __init__(self, kind: str, deps: Dependencies) -> None:
         self.kind = kind
@@ -42,29 +50,32 @@ class ControllerFailures:
         self._objects: dict[str, tuple[str, float]] = {}
 
     def note_list(self, reason: str = "") -> None:
-        """Keep why a list has failed, or that it has not."""
+        """Record why the last list has failed, or with "" that it has succeeded."""
         self._list_reason = reason
         if reason:
             metrics.CONTROLLER_ERRORS.labels(self.kind, "list", reason).inc()
 
     def note_attempt(self, uid: str, error: Exception | None = None) -> None:
-        """Keep why the work for an object has failed, or that it has not."""
+        """Record the error of an object's last reconcile, or with None that there was none."""
         self._objects.pop(uid, None)
         if error is not None and (reason := _own_failure(error)):
             self._objects[uid] = reason, self._deps.clock.monotonic()
             metrics.CONTROLLER_ERRORS.labels(self.kind, "reconcile", reason).inc()
 
     def present(self) -> Iterable[tuple[str, str, str]]:
-        """Yield the operation, the reason and the object's UID of each failure that lasts."""
+        """Yield the operation, the reason and the object's UID of each current failure."""
         if self._list_reason:
             yield "list", self._list_reason, ""
-        for uid, (reason, at) in self._objects.items():
-            if self._deps.clock.monotonic() - at < _LASTS:
+        for uid, (reason, failed_at) in self._objects.items():
+            if self._deps.clock.monotonic() - failed_at < _FAILURE_EXPIRY_SECONDS:
                 yield "reconcile", reason, uid
 
 
 def export_failures(controllers: Iterable[tuple[ControllerFailures, int]]) -> None:
-    """Show each kind once, however many controllers it has. Each comes with its number of objects."""
+    """Set the gauges of failures, kinds and objects. Each item has a controller's number of objects.
+
+    Several controllers can serve one kind. An object for which they fail with the same reason counts once.
+    """
     failures: set[tuple[str, ...]] = set()
     kinds: dict[str, tuple[bool, int]] = {}
     for each, objects in controllers:

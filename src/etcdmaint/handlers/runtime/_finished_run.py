@@ -1,6 +1,7 @@
-"""Corrects the status of a finished EtcdDefrag where it would mislead kstatus or `kubectl get`.
+"""Corrects the status of a finished EtcdDefrag where it would mislead `kubectl get`, Helm or Flux.
 
-An earlier release may have ended the run, or another client. The record of the run is not changed.
+Helm and Flux judge a status by the library kstatus. An earlier release or another client may have ended the run
+without the fields that it needs. The run's results are not changed. `DefragController` writes the correction.
 """
 
 from __future__ import annotations
@@ -16,8 +17,9 @@ from etcdmaint.kube.client import Json
 
 
 def corrected_status(obj: Json, now: datetime) -> Json | None:
-    """Return the whole status. None if it is right, or if only another controller has worked on the run."""
-    status, generation = EtcdDefragStatus.of(obj), generation_of(obj)
+    """Return the whole corrected status, or None if it is right or only another controller has worked on it."""
+    status = EtcdDefragStatus.of(obj)
+    generation = generation_of(obj)
     if not (status.phase and status.phase.terminal) or obj["metadata"].get("deletionTimestamp"):
         return None
     changes: Json = {}
@@ -25,10 +27,11 @@ def corrected_status(obj: Json, now: datetime) -> Json | None:
     if status.observed_generation not in (None, generation):
         changes["observedGeneration"] = generation
     elif not find_condition(status.conditions, DefragCondition.PROGRESSING):
+        # This operator always writes that condition, so the status is another controller's.
         return None
-    end = find_condition(status.conditions, status.phase) or {}
-    reason = str(end.get("reason") or status.phase)
-    message = str(end.get("message") or f"The run is {status.phase}.")
+    final_condition = find_condition(status.conditions, status.phase) or {}
+    reason = str(final_condition.get("reason") or status.phase)
+    message = str(final_condition.get("message") or f"The run is {status.phase}.")
     if stored_text.is_dry_run(message) and not status.dry_run:
         changes["dryRun"] = True
     result = DefragCondition.STALLED if status.phase is Phase.FAILED else DefragCondition.READY

@@ -1,7 +1,8 @@
-"""Keeps kopf running, and confines its failures to its own tasks.
+"""Restarts kopf when it fails, and confines a failure to kopf's own tasks. `operator.py` calls it.
 
-`kopf.run_tasks` is not used: when one of kopf's tasks ends, it cancels every task of the process that began
-after kopf, a rescue among them. A rescue can cause that itself, by compacting between two pages of a list.
+`kopf.run_tasks` is not used. When one of kopf's tasks ends, it cancels every task of the process that began
+after kopf, including the rescue of a full etcd. A rescue can cause that itself, by compacting between two pages
+of a list.
 """
 
 from __future__ import annotations
@@ -19,9 +20,9 @@ log = logging.getLogger(__name__)
 
 _Tasks = Collection[asyncio.Task[Any]]
 
-# Seconds.
-_STABLE_AFTER = 300.0
-_EXIT = 5.0
+# If kopf has run for this long, the back-off of its restarts begins anew.
+_STABLE_SECONDS = 300.0
+_CANCEL_TIMEOUT_SECONDS = 5.0
 
 
 async def keep_kopf_running(
@@ -30,10 +31,14 @@ async def keep_kopf_running(
     clock: Clock,
     on_restart: Callable[[], None],
 ) -> None:
-    """Start kopf again whenever it ends, until `stop` is set. `spawn` returns its root tasks."""
+    """Start kopf again whenever it ends, until `stop` is set.
+
+    `spawn` starts kopf and returns its root tasks. `on_restart` is called before each new start.
+    """
     pauses = iter(EndlessBackoff())
     while not stop.is_set():
-        began, roots = clock.monotonic(), await spawn()
+        began = clock.monotonic()
+        roots = await spawn()
         try:
             ended, _ = await asyncio.wait(roots, return_when=asyncio.FIRST_COMPLETED)
         finally:
@@ -44,7 +49,7 @@ async def keep_kopf_running(
         # kopf has logged the error, with its traceback.
         names = ", ".join(sorted(task.get_name() for task in ended))
         log.warning("the watches have failed, and start again", extra={"part": names})
-        if clock.monotonic() - began > _STABLE_AFTER:
+        if clock.monotonic() - began > _STABLE_SECONDS:
             pauses = iter(EndlessBackoff())
         if not await wait_for_event(clock, next(pauses), stop):
             on_restart()
@@ -52,14 +57,17 @@ async def keep_kopf_running(
 
 async def _stop_kopf(roots: _Tasks) -> None:
     """End all tasks of kopf. When one watcher fails, kopf leaves the others running."""
-    # A watcher ends its own helpers, and would wait for ever for those that were cancelled with it.
+    # Cancel the watchers first. Each ends its own helper tasks, and would wait for ever for cancelled ones.
     watchers = (task for task in _tasks_of_kopf() if task.get_name().startswith("watcher for "))
     await _cancel({*roots, *watchers})
     await _cancel(_tasks_of_kopf())
 
 
 def _tasks_of_kopf() -> _Tasks:
-    """Find them by their code. A task that a handler has started has kopf's context, but is ours."""
+    """Return the tasks that run kopf's code.
+
+    They are found by their module, because a task that one of our handlers has started also has kopf's context.
+    """
     frames = {task: getattr(task.get_coro(), "cr_frame", None) for task in asyncio.all_tasks()}
     return [
         task
@@ -72,4 +80,6 @@ async def _cancel(tasks: _Tasks) -> None:
     for task in tasks:
         task.cancel()
     if tasks:
-        await asyncio.wait([asyncio.gather(*tasks, return_exceptions=True)], timeout=_EXIT)
+        await asyncio.wait(
+            [asyncio.gather(*tasks, return_exceptions=True)], timeout=_CANCEL_TIMEOUT_SECONDS
+        )

@@ -1,9 +1,9 @@
-"""Keeps the passes of the event loop short while the process lacks CPU time.
+"""Keeps the passes of the event loop short while the process lacks CPU time. `Controller` uses it.
 
-A pass runs every task that is ready, and an answer needs several passes to reach its caller. If the routine
-work of hundreds of objects begins at once, a pass takes seconds. Calls to healthy members then time out, and a
-run, which makes hundreds of calls in a row, does not end. So such work begins one at a time, as quickly as the
-loop turns. Without enough CPU time, it then comes later. Nobody waits here for another's answer.
+A pass runs every task that is ready, and a response needs several passes to reach its caller. If hundreds of
+reconciles begin at once, a pass takes seconds. Calls to healthy members then time out, and a defragmentation
+run, which makes hundreds of calls in a row, does not end. So routine reconciles begin one at a time, as quickly
+as the loop goes round. Only the beginning is delayed: no reconcile waits for another to finish.
 """
 
 from __future__ import annotations
@@ -12,12 +12,13 @@ import asyncio
 
 
 class LoopThrottle:
-    """A line of callers, of which one goes on in every second pass."""
+    """Lets one waiting caller go on in every second pass of the event loop."""
 
     def __init__(self) -> None:
         self._lock = asyncio.Lock()
 
     async def wait(self) -> None:
-        """Return once it is the caller's turn: at once, if nobody else has just asked."""
+        """Wait until the earlier callers have gone on. Return at once if there is none."""
         await self._lock.acquire()
+        # Release the lock in the next pass. The next caller then wakes up in the pass after that.
         asyncio.get_running_loop().call_soon(self._lock.release)

@@ -1,7 +1,7 @@
-"""Keeps the operator's resident memory near what it uses. This changes the whole process.
+"""Keeps the operator's resident memory near what it uses. `operator.py` applies this to the whole process.
 
-A burst of connections leaves free memory between the channels that stay. glibc by itself returns only what is
-free at the end of a heap, and gives each of gRPC's threads a heap of its own.
+A burst of connections leaves free memory between the channels that stay open. By itself, glibc returns only
+what is free at the end of a heap, and gives each of gRPC's threads a heap of its own.
 """
 
 from __future__ import annotations
@@ -14,7 +14,7 @@ from etcdmaint.clock import Clock
 
 _M_ARENA_MAX = -8  # as in malloc.h
 _RELEASE_INTERVAL = 30.0
-# Two TLS records. asyncio gives each connection 256 KiB, and a hundred read /metrics at once.
+# Enough for two TLS records. asyncio's default is 256 KiB, and a hundred connections read /metrics at once.
 _TLS_BUFFER_BYTES = 32 << 10
 
 _LIBC = ctypes.CDLL(None)
@@ -29,10 +29,10 @@ def limit_buffers() -> None:
 
 
 async def release_free_memory(clock: Clock) -> None:
-    """Collect garbage, and return the heap's free pages to the system, from time to time and for ever."""
+    """Every 30 seconds, collect garbage and return the heap's free pages to the system. Never returns."""
     while True:
         await clock.sleep(_RELEASE_INTERVAL)
-        # Python counts objects, and does not see the buffers that a closed connection still holds.
+        # Python triggers a collection by counting objects, and misses the buffers of closed connections.
         gc.collect()
         if _IS_GLIBC:
             _LIBC.malloc_trim(ctypes.c_size_t(0))

@@ -1,6 +1,7 @@
-"""Lets the controllers hold one copy of an object between them, and all objects one copy of a string.
+"""Saves memory by sharing objects between controllers, and equal strings between objects.
 
-Four controllers know each EtcdConnection, and each policy leaves twenty finished runs that are much alike.
+Several controllers track each EtcdConnection, and each policy leaves twenty finished runs that are much alike.
+`Controller.on_update` passes every object through `shared_copy`.
 """
 
 from __future__ import annotations
@@ -11,13 +12,13 @@ from weakref import WeakValueDictionary
 
 from etcdmaint.kube.client import Json
 
-# Another controller's kind may nest without limit. What lies deeper is kept as it came.
-_DEEPEST = 8
-_LONGEST_SHARED = 256
+# Another operator's kind may nest without limit. What lies deeper than this is kept as it came.
+_MAX_DEPTH = 8
+_MAX_SHARED_LENGTH = 256
 
 
 class _Cached(dict[str, Any]):
-    """An object that a weak reference can point to."""
+    """A dictionary that a weak reference can point to, which a plain `dict` does not allow."""
 
 
 # The latest version of each object by its UID, for as long as a controller holds it.
@@ -29,13 +30,13 @@ def shared_copy(obj: Json) -> Json:
     uid = obj["metadata"]["uid"]
     cached = _LATEST.get(uid)
     if cached is None or cached != obj:
-        cached = _Cached(_with_shared_strings(obj, _DEEPEST))
+        cached = _Cached(_with_shared_strings(obj, _MAX_DEPTH))
         _LATEST[uid] = cached
     return cached
 
 
 def _with_shared_strings(value: Any, depth: int) -> Any:
-    if isinstance(value, str) and len(value) <= _LONGEST_SHARED:
+    if isinstance(value, str) and len(value) <= _MAX_SHARED_LENGTH:
         return _shared(value)
     if depth and isinstance(value, list):
         return [_with_shared_strings(each, depth - 1) for each in value]
@@ -46,5 +47,5 @@ def _with_shared_strings(value: Any, depth: int) -> Any:
 
 @lru_cache(maxsize=2048)
 def _shared(text: str) -> str:
-    """Return an equal string that was seen lately. Python 3.12 never frees those of `sys.intern`."""
+    """Return the cached copy of an equal string. Python 3.12 would never free those of `sys.intern`."""
     return text

@@ -1,7 +1,10 @@
-"""Lets a rescue go before routine work while the process lacks CPU time.
+"""Delays routine work in favour of a rescue while the process lacks CPU time.
 
-All tasks share the event loop evenly. A rescue makes hundreds of calls in a row, so beside the work for a
-fleet it takes minutes, in which its etcd refuses all writes. Work that has begun is never interrupted.
+A *rescue* frees space in a full etcd, which refuses all writes until then. It makes hundreds of calls in a row,
+and shares the event loop evenly with all other tasks. During the work for a whole fleet, it takes minutes.
+
+So `Controller` and each EtcdDefrag's run ask a `RoutineJob` before they begin. Work that has begun is never
+interrupted. The lack of CPU time shows in the operator's heartbeat, a timer whose delay is measured.
 """
 
 from __future__ import annotations
@@ -18,24 +21,24 @@ LONGEST_WAIT: Final = 60.0
 """Seconds after which a job runs in any case."""
 # A process that has used its CPU quota stands still for up to 0.1 s. With spare CPU, a beat is 1 ms late.
 _LATE_SECONDS: Final = 0.02
-# So many of the latest beats must be late. One is also made late by a scrape or a garbage collection.
+# 3 of the last 10 beats must be late, because a scrape or a garbage collection can delay a single one.
 _LATE_BEATS: Final = 3
 _BEATS: Final = 10
 
 
 class Precedence:
-    """Knows whether routine work has to wait, as of the latest heartbeat."""
+    """Decides whether routine work has to wait, as of the last heartbeat. The operator sets both callbacks."""
 
     def __init__(self) -> None:
         self.is_rescuing: Callable[[], bool] = lambda: False
-        """Whether any rescue of this process is at work."""
+        """Returns whether this process is running a rescue."""
         self.is_urgent: Callable[[ClusterKey], bool] = lambda cluster: False
-        """Whether no work for this cluster may wait."""
+        """Returns whether the work for a cluster must never wait."""
         self._lags = deque[float](maxlen=_BEATS)
         self._applies = False
 
     def record_heartbeat(self, lag: float) -> None:
-        """Take the seconds by which a heartbeat was late."""
+        """Record by how many seconds a heartbeat was late, and decide anew whether routine work waits."""
         self._lags.append(lag)
         late_beats = sum(each > _LATE_SECONDS for each in self._lags)
         self._applies = late_beats >= _LATE_BEATS and self.is_rescuing()
@@ -46,7 +49,7 @@ class Precedence:
 
 
 class RoutineJob:
-    """One piece of routine work, such as a measurement or the start of a run."""
+    """Limits the delay of one piece of routine work, such as a measurement or the start of a run."""
 
     def __init__(self, precedence: Precedence, clock: Clock) -> None:
         self._precedence = precedence
@@ -54,7 +57,7 @@ class RoutineJob:
         self._runs_at = math.inf
 
     def delay(self, cluster: ClusterKey) -> float:
-        """Return the most seconds that the job still waits, or 0 if it may run now."""
+        """Return how many more seconds the job may have to wait, or 0 if it may run now."""
         if not self._precedence.should_delay(cluster):
             return 0.0
         now = self._clock.monotonic()

@@ -1,7 +1,8 @@
-"""Names the object that a person changes to follow the advice of a run.
+"""Words a run's advice so that it names an object that a person can change.
 
 The spec of an EtcdDefrag is immutable. So advice names the run's policy, its EtcdConnection, or a new
-EtcdDefrag. A migration's run has no policy, so its advice is that of a run which a person has created.
+EtcdDefrag. The run that ends a compression migration has no policy, and is treated like one that a person has
+created.
 """
 
 from __future__ import annotations
@@ -17,7 +18,7 @@ IMMUTABLE = "The spec of a run is immutable"
 
 
 def fields_of_run(run: Json, of_cluster: Fields) -> Fields:
-    """Return the names of the cluster's settings, together with those of this EtcdDefrag."""
+    """Return how messages name each setting: as in `of_cluster`, but with those of this EtcdDefrag added."""
     source = _policy_of(run) or "a new EtcdDefrag"
     fields = replace(
         of_cluster,
@@ -26,7 +27,7 @@ def fields_of_run(run: Json, of_cluster: Fields) -> Fields:
         request_max_turn="spec.maxTurn of this EtcdDefrag",
     )
     if "maxTurn" in part_of(run, "spec"):
-        # It overrides that of the EtcdConnection, so a change there would not help a copy of this run.
+        # The run's maxTurn overrides the EtcdConnection's, so a change there would not help a copy of this run.
         return replace(fields, max_turn="spec.maxTurn of a new EtcdDefrag")
     return fields
 

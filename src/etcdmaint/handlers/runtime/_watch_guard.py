@@ -1,7 +1,7 @@
-"""Keeps kopf from resuming a watch in a history that a restore of etcd has replaced.
+"""Keeps kopf from resuming a watch after a restore of etcd has taken the cluster back to an earlier revision.
 
 An API server does not refuse a watch from a revision that it has not reached. It waits for that revision, and
-tells of no change before it.
+reports no change until then. So `WatchGuard` makes such a watch expire, and kopf lists all objects again.
 """
 
 from __future__ import annotations
@@ -22,9 +22,10 @@ _EXPIRED = "1"
 
 
 class WatchGuard:
-    """A middleware for kopf's session. `on_gap` is given the plural of each kind that kopf lists again.
+    """Inspects each request of kopf's HTTP session, as an aiohttp middleware.
 
-    It is also given each kind whose permissions or CRD are taken away, or given back.
+    It calls `on_gap` with a kind's plural whenever events may have been missed: when kopf lists the kind again,
+    and when the kind's permissions or CRD are taken away or given back.
     """
 
     def __init__(self, api: KubeApi, server: str, on_gap: Callable[[str], None]) -> None:
@@ -32,21 +33,24 @@ class WatchGuard:
         self._prefix = URL(server).path.rstrip("/")
         self._on_gap = on_gap
         self._refused: set[str] = set()
+        """The paths whose last request was forbidden, or found no CRD."""
         self._resumable: dict[str, bool] = {}
         """For each path that was watched since its last list: whether the API has answered all along."""
 
     async def __call__(
         self, request: aiohttp.ClientRequest, handler: aiohttp.ClientHandlerType
     ) -> aiohttp.ClientResponse:
-        """Send the request; a watch that may have missed something is sent so that it expires."""
-        response, path = await self._send(request, handler), request.url.path
+        """Send the request, and report when access to its kind is lost or comes back."""
+        response = await self._send(request, handler)
+        path = request.url.path
         # Lists and watches have a query. Discovery has none, and expects a 404.
         is_gone = response.status == HTTPStatus.NOT_FOUND and bool(request.url.query)
         if (is_gone or response.status == HTTPStatus.FORBIDDEN) != (path in self._refused):
+            # The path has just become refused, or is allowed again.
             self._refused ^= {path}
             self._on_gap(path.rpartition("/")[2])
         if is_gone:
-            # A 404 ends kopf. After this error, it asks again until the CRD is back or it sees the deletion.
+            # A 404 would end kopf. It retries this error until the CRD is back or it sees the deletion.
             response.close()
             self._resumable[path] = False
             raise aiohttp.ClientConnectionError("the CRD of this kind is not installed")
@@ -55,14 +59,17 @@ class WatchGuard:
     async def _send(
         self, request: aiohttp.ClientRequest, handler: aiohttp.ClientHandlerType
     ) -> aiohttp.ClientResponse:
-        path, query = request.url.path, request.url.query
+        """Send the request. A watch that may have missed events is changed so that it expires at once."""
+        path = request.url.path
+        query = request.url.query
         if query.get("watch") != "true":
             response = await handler(request)
             if response.ok and self._resumable.pop(path, None) is not None:
                 self._on_gap(path.rpartition("/")[2])
             return response
         resumable = self._resumable.get(path)
-        # After an outage, a restored etcd may have passed the revision already.
+        # If this request fails, the next watch must expire. During an outage etcd may be restored, and then
+        # pass the watch's revision again, which no comparison would show.
         self._resumable[path] = False
         if resumable is False or (resumable and await self._is_behind(request)):
             request.url = request.url.update_query(resourceVersion=_EXPIRED)
@@ -72,16 +79,22 @@ class WatchGuard:
         return response
 
     async def _is_behind(self, watch: aiohttp.ClientRequest) -> bool:
-        """Whether the API server has not reached the revision of the watch, or does not say."""
+        """Return whether the API server has not reached the watch's revision, or is unavailable."""
         path = watch.url.path.removeprefix(self._prefix)
         try:
             page = await self._api.document(f"{path}?limit=1")
         except KubeError as error:
             return isinstance(error, Unavailable)
-        since = watch.url.query.get("resourceVersion", "")
-        present = str(page.get("metadata", {}).get("resourceVersion", ""))
-        behind = since.isdecimal() and present.isdecimal() and int(present) < int(since)
+        watch_revision = watch.url.query.get("resourceVersion", "")
+        server_revision = str(page.get("metadata", {}).get("resourceVersion", ""))
+        behind = (
+            watch_revision.isdecimal()
+            and server_revision.isdecimal()
+            and int(server_revision) < int(watch_revision)
+        )
         if behind:
-            about = {"path": path, "from": since, "to": present}
-            log.warning("the API server has gone back, as after a restore of etcd", extra=about)
+            log_fields = {"path": path, "from": watch_revision, "to": server_revision}
+            log.warning(
+                "the API server has gone back, as after a restore of etcd", extra=log_fields
+            )
         return behind

@@ -1,8 +1,12 @@
-"""Whether this operator may act on an EtcdDefrag or an EtcdDefragPolicy at all.
+"""Decides whether this operator may act on an EtcdDefrag or an EtcdDefragPolicy at all.
 
-Another operator may serve the same kind. Its older CRD lets the API server drop our additions without a word,
-so that a `dryRun` would become a real run; and it knows nothing of the lock, so both would defragment. Any
-namespace's admin can create its Lease, so that alone stops nothing.
+Another operator, Cozystack's etcd-operator, may serve the same kinds. The controllers of both kinds ask
+`Authority` about two dangers:
+
+- Its *older CRD* lacks our fields, and the API server drops them silently. A `dryRun` would become a real run.
+- It does not know our lock in etcd, so both operators could defragment at once. An object is therefore left to
+  a controller that has written its status. That operator's Lease alone only causes a short wait, because the
+  admin of any namespace can create such a Lease.
 """
 
 from __future__ import annotations
@@ -32,16 +36,17 @@ from etcdmaint.kube.resources import LEASES
 from etcdmaint.kube.targets._resolver import ClusterResolver
 from etcdmaint.quantities import format_duration
 
-_KEEP = 15.0
-"""Seconds for which an answer counts for all runs."""
-_CREATION_ROUNDS = 2.0
-"""Seconds by which an age may be too large: timestamps of objects, and of answers, are whole seconds."""
-_OLDER = "OlderCRD"
-_SILENCE = timedelta(minutes=5)
+_CACHE_SECONDS = 15.0
+"""How long a schema or a list of Leases is reused, for all objects."""
+_AGE_ERROR_SECONDS = 2.0
+"""By how much an object's age may be too large. It comes from two timestamps in whole seconds."""
+_OLDER_CRD = "OlderCRD"
+_STATUS_GRACE = timedelta(minutes=5)
 """How long another controller may take to write a status that is due."""
-_LONGEST_SILENCE = timedelta(hours=1)
-"""How long a Lease vouches for a run whose status does not change."""
+_MAX_STATUS_AGE = timedelta(hours=1)
+"""After this long without a status change, another controller's run is abandoned even if it has its Lease."""
 
+# The fields that our CRDs have and the older ones lack.
 _ADDITIONS = {
     ETCD_DEFRAGS.kind: (
         ("spec", "dryRun"),
@@ -72,14 +77,20 @@ class _Schema:
 
 @dataclass(frozen=True, slots=True)
 class Deferral:
-    """Why an object is left alone. `seconds` is for how long at most, or None if another controller has it."""
+    """Says why an object is left alone.
+
+    `seconds` is the longest that this lasts, or None if the object belongs to another controller.
+    """
 
     message: str
     seconds: float | None = None
 
 
 class Authority:
-    """Knows the served schemas and the other operator's Lease; asks again after some seconds."""
+    """Checks the served CRDs and the other operator's Lease. It caches both for 15 seconds.
+
+    `take_over`, `accept_older_crd` and `other_controller_wait` are the operator's options of those names.
+    """
 
     def __init__(
         self,
@@ -100,34 +111,34 @@ class Authority:
         self._other_controller_wait = other_controller_wait
         self._resolver = resolver or ClusterResolver()
         self._schemas: dict[str, _Schema] = {}
-        # Many objects ask at the same moment.
-        self._asking = asyncio.Lock()
+        # Many objects ask at the same moment, and should share one read.
+        self._read_lock = asyncio.Lock()
         self._leases: list[Json] = []
         self._leases_read_at: float | None = None
 
     async def check(self, defrag: EtcdDefrag, obj: Json) -> None:
-        """Raise ClusterNotReady while the object is not ours to carry out; raises KubeError."""
+        """Raise ClusterNotReady while this operator may not execute the EtcdDefrag. Also raises KubeError."""
         if deferral := self.yields(obj, status_writer(obj)):
             raise ClusterNotReady(OTHER_CONTROLLER, deferral.message)
         if not self._accept_older_crd:
             await self._check_schema(obj)
 
     async def check_policy(self, obj: Json, age: float) -> None:
-        """Raise ClusterNotReady while the CRD may have dropped fields of an EtcdDefragPolicy (P33).
+        """Raise ClusterNotReady if an older CRD may have dropped fields of an EtcdDefragPolicy (P33).
 
-        `age`: for how many seconds its present spec has been known. Raises Unavailable while the schema may
-        just be changing: a refusal counts until the spec is another one.
+        `age` is for how many seconds the current spec has been known. Such a refusal lasts until the spec is
+        edited. So for a new spec, Unavailable is raised first, because the CRD may just be being replaced.
         """
         if not self._accept_older_crd:
-            async with self._asking:
+            async with self._read_lock:
                 missing = await self._missing_fields(DEFRAG_POLICIES, age)
-            if missing and age < _KEEP:
+            if missing and age < _CACHE_SECONDS:
                 raise Unavailable("the schema of EtcdDefragPolicy lacks fields: it is read again")
             active = (
                 find_condition(EtcdDefragPolicyStatus.of(obj).conditions, PolicyCondition.ACTIVE)
                 or {}
             )
-            refused = active.get("reason") == _OLDER
+            refused = active.get("reason") == _OLDER_CRD
             if missing or (refused and active.get("observedGeneration") == generation_of(obj)):
                 lacks = (
                     f"lacks {', '.join(missing)}"
@@ -135,14 +146,17 @@ class Authority:
                     else "lacked fields when it was written"
                 )
                 raise ClusterNotReady(
-                    _OLDER,
+                    _OLDER_CRD,
                     f"No runs are made: the CRD of EtcdDefragPolicy {lacks}, and may have dropped what was "
                     "asked for. Install the CRD of this operator, check the spec, and set suspend: true, then "
                     "false.",
                 )
 
     def yields(self, obj: Json, writer: str) -> Deferral | None:
-        """Leave an object for an EtcdCluster to the field manager `writer`, if that has written its status."""
+        """Return a deferral if the object is left to `writer`, another field manager of its status.
+
+        `writer` is "" if there is none. Only an object for an EtcdCluster is ever left to another controller.
+        """
         if not writer or not self._is_shared(obj):
             return None
         return Deferral(
@@ -151,73 +165,87 @@ class Authority:
         )
 
     async def defer_run(self, obj: Json, writer: str) -> Deferral | None:
-        """Why nothing is to be written to an unfinished EtcdDefrag; raises KubeError."""
-        return self.yields(obj, writer) or await self._wait(obj)
+        """Return why nothing may be written to an unfinished EtcdDefrag, or None. Raises KubeError."""
+        return self.yields(obj, writer) or await self._wait_for_first_status(obj)
 
     async def defer_policy(
         self, obj: Json, writer: str, written: datetime | None
     ) -> Deferral | None:
-        """The same for a policy, whose status `writer` last changed at `written`.
+        """Return why nothing may be written to a policy, or None. `writer` last wrote its status at `written`.
 
-        A policy outlives a controller. A writer counts only with the Lease, and until it misses a tick.
+        A policy can outlive the other controller. So the policy is left to it only while it holds its Lease,
+        and only until it has missed a scheduled time by five minutes.
         """
         deferral = self.yields(obj, writer)
         if deferral is None:
-            return await self._wait(obj)
-        if written is None or self._api.server_now() - _next_tick(obj, written) > _SILENCE:
+            return await self._wait_for_first_status(obj)
+        if written is None or self._api.server_now() - _next_tick(obj, written) > _STATUS_GRACE:
             return None
-        lease = await self._other_lease()
+        lease = await self._describe_other_lease()
         return Deferral(f"{lease}. {deferral.message}") if lease else None
 
     async def is_abandoned(self, written: datetime | None) -> bool:
-        """Whether another controller has given up a run whose status it last changed then; raises KubeError.
+        """Return whether another controller has given up a run whose status it last changed at `written`.
 
-        A missing Lease is not enough: it may be in a namespace that is not watched.
+        A missing Lease alone is not enough, because the Lease may be in a namespace that is not watched. Raises
+        KubeError.
         """
-        silence = self._api.server_now() - written if written else _LONGEST_SILENCE
-        return silence >= _LONGEST_SILENCE or (silence > _SILENCE and not await self._other_lease())
+        status_age = self._api.server_now() - written if written else _MAX_STATUS_AGE
+        return status_age >= _MAX_STATUS_AGE or (
+            status_age > _STATUS_GRACE and not await self._describe_other_lease()
+        )
 
     def _is_shared(self, obj: Json) -> bool:
-        """Whether the object may be left to the other operator."""
+        """Return whether the object could be left to the other operator, which knows only EtcdClusters."""
         return not self._take_over and self._resolver.key(obj)[-1] == ClusterKind.ETCD_CLUSTER
 
-    async def _wait(self, obj: Json) -> Deferral | None:
-        """Give the other operator time to write the first status. Its Lease alone proves no such controller."""
+    async def _wait_for_first_status(self, obj: Json) -> Deferral | None:
+        """Defer a new object while the other operator holds its Lease, so that it can write the first status.
+
+        The wait is limited, because the Lease does not prove that this operator serves the kind.
+        """
         if has_status(obj) or not self._is_shared(obj):
             return None
-        left = self._other_controller_wait - self._api.age(obj)
-        if left <= 0 or not (lease := await self._other_lease()):
+        remaining_seconds = self._other_controller_wait - self._api.age(obj)
+        if remaining_seconds <= 0 or not (lease := await self._describe_other_lease()):
             return None
         wait = format_duration(self._other_controller_wait)
-        return Deferral(f"{lease}. Waiting up to {wait} for it to write a status.", left)
+        return Deferral(
+            f"{lease}. Waiting up to {wait} for it to write a status.", remaining_seconds
+        )
 
     async def _check_schema(self, obj: Json) -> None:
+        """Raise ClusterNotReady if the CRD of EtcdDefrag is the older one, or was when this run was refused."""
         missing = await self._missing_fields(ETCD_DEFRAGS, self._api.age(obj))
         if missing:
             raise ClusterNotReady(
-                _OLDER,
+                _OLDER_CRD,
                 f"the installed CRD of EtcdDefrag lacks {', '.join(missing)}: install ours and "
                 "create this EtcdDefrag again, or run the operator with --accept-older-crd",
             )
         state = read_state(obj)
-        if state.reason == _OLDER and state.phase is not Phase.RUNNING:
+        if state.reason == _OLDER_CRD and state.phase is not Phase.RUNNING:
             # A dryRun that was dropped then does not come back with the newer CRD.
             raise ClusterNotReady(
-                _OLDER,
+                _OLDER_CRD,
                 "it was created through an older CRD, which may have dropped fields of it: "
                 "create it again",
             )
 
     async def _missing_fields(self, resource: Resource, age: float) -> tuple[str, ...]:
-        """Our fields that the served schema lacks; raises KubeError where it cannot be known now.
+        """Return our fields that the served schema lacks. Raises KubeError if that cannot be known now.
 
-        `age` is that of the object it is asked for: that fields are missing holds a run up for good, so it
-        must have been so after the object was created.
+        `age` is the age of the object in question, in seconds. Missing fields block a run for good. So a cached
+        answer that fields are missing counts only if it was read after the object was created.
         """
         now = self._clock.monotonic()
-        known = self._schemas.get(resource.kind)
-        keep = min(_KEEP, age - _CREATION_ROUNDS) if known and known.missing else _KEEP
-        if known is None or now - known.read_at > keep:
+        cached = self._schemas.get(resource.kind)
+        max_cache_age = (
+            min(_CACHE_SECONDS, age - _AGE_ERROR_SECONDS)
+            if cached and cached.missing
+            else _CACHE_SECONDS
+        )
+        if cached is None or now - cached.read_at > max_cache_age:
             try:
                 missing = missing_additions(await self._api.schema(resource), resource.kind)
             except NotFound:
@@ -227,19 +255,20 @@ class Authority:
                 raise Unavailable(
                     f"the Kubernetes API does not publish the schema of {resource.kind} yet"
                 )
-            known = self._schemas[resource.kind] = _Schema(missing, now)
-        return known.missing
+            cached = self._schemas[resource.kind] = _Schema(missing, now)
+        return cached.missing
 
-    async def _other_lease(self) -> str:
-        """The sentence that says that another operator is alive, or ""."""
-        async with self._asking:
+    async def _describe_other_lease(self) -> str:
+        """Return a sentence that says that another operator holds its Lease, or "" if none does."""
+        async with self._read_lock:
             now = self._clock.monotonic()
-            if self._leases_read_at is None or now - self._leases_read_at > _KEEP:
-                found: list[Json] = []
+            if self._leases_read_at is None or now - self._leases_read_at > _CACHE_SECONDS:
+                leases: list[Json] = []
                 for namespace in self._namespaces:
                     fields = f"metadata.name={OTHER_CONTROLLER_LEASE}"
-                    found += await self._api.list(LEASES, namespace, fields=fields)
-                self._leases, self._leases_read_at = found, now
+                    leases += await self._api.list(LEASES, namespace, fields=fields)
+                self._leases = leases
+                self._leases_read_at = now
         for lease in self._leases:
             if self._is_fresh(lease):
                 return (
@@ -249,17 +278,18 @@ class Authority:
         return ""
 
     def _is_fresh(self, lease: Json) -> bool:
+        """Return whether a Lease has a holder, and has not expired."""
         spec = lease.get("spec") or {}
         renewed = read_time(spec.get("renewTime"))
         if not spec.get("holderIdentity") or renewed is None:
             return False
-        # An answer that is kept may lack the last renewals.
-        age = (self._api.server_now() - renewed).total_seconds() - _KEEP
+        # The cached Lease may lack its last renewals, so allow for the age of the cache.
+        age = (self._api.server_now() - renewed).total_seconds() - _CACHE_SECONDS
         return age < float(spec.get("leaseDurationSeconds") or 15)
 
 
 def _next_tick(policy: Json, after: datetime) -> datetime:
-    """The policy's first tick after a moment, or that moment if it has no valid schedule."""
+    """Return the policy's first scheduled time after `after`, or `after` if it has no valid schedule."""
     given = part_of(policy, "spec", "schedule")
     with suppress(InvalidInput):
         schedule = parse_schedule(str(given.get("cron") or ""), str(given.get("timezone") or ""))
@@ -270,19 +300,21 @@ def _next_tick(policy: Json, after: datetime) -> datetime:
 def missing_additions(
     document: dict[str, Any], kind: str = ETCD_DEFRAGS.kind
 ) -> tuple[str, ...] | None:
-    """Which of our fields an OpenAPI v3 document lacks for a kind; None where it has no such kind."""
+    """Return our fields that an OpenAPI v3 document lacks for a kind, or None if it lacks the kind."""
     for schema in document.get("components", {}).get("schemas", {}).values():
         for named in schema.get("x-kubernetes-group-version-kind") or ():
             if named.get("kind") == kind:
-                return tuple(".".join(path) for path in _ADDITIONS[kind] if not _has(schema, path))
+                return tuple(
+                    ".".join(path) for path in _ADDITIONS[kind] if not _has_field(schema, path)
+                )
     return None
 
 
-def _has(schema: dict[str, Any], path: tuple[str, ...]) -> bool:
+def _has_field(schema: dict[str, Any], path: tuple[str, ...]) -> bool:
     for key in path:
         schema = schema.get("items", schema)
-        found = schema.get("properties", {}).get(key)
-        if found is None:
+        child = schema.get("properties", {}).get(key)
+        if child is None:
             return False
-        schema = found
+        schema = child
     return True

@@ -1,8 +1,9 @@
-"""Lets the measurement and the quota protection of an object use one connection: a TLS channel takes 90 KiB.
+"""Lets the controllers of one object share one connection to its etcd, because a TLS channel takes 90 KiB.
 
-Each user reads the object and its Secrets itself, and keeps the connection until it releases it. So neither
-waits for the other's requests to the Kubernetes API, and protection stays connected when the Lease is lost.
-Users that ask for a connection at the same time share one dial, also if it fails.
+A *user* is a caller of `acquire`, such as the `EtcdMonitor` of the status or that of quota protection. Each
+user reads the object and its Secrets itself, and keeps the connection until it releases it. So none waits for
+another's requests to the Kubernetes API, and protection stays connected when the leader Lease is lost. Users
+that ask at the same time share one *dial*, an attempt to connect, even if it fails.
 """
 
 from __future__ import annotations
@@ -24,7 +25,10 @@ _DIALS_AT_ONCE = 32
 
 @dataclass(slots=True, eq=False)
 class SharedConnection:
-    """A client for the object `uid`. `address` is everything that it was dialled with."""
+    """Holds the client for the object `uid`, and counts its users.
+
+    `address` is everything that it was dialled with. `refreshed_at` is when its member list was last read.
+    """
 
     uid: str
     address: object
@@ -34,11 +38,15 @@ class SharedConnection:
     refreshing: bool = False
 
     async def refresh(self, now: float, interval: float) -> None:
-        """Read the member list if that is due, unless another user is reading it. Raises as the client does."""
+        """Read the member list if it is `interval` seconds old, unless another user is reading it.
+
+        Raises what `ClusterClient.refresh` raises.
+        """
         if self.refreshing or now - self.refreshed_at < interval:
             return
-        # One that fails or is cancelled may have closed channels, so it stays due for every user.
-        self.refreshing, self.refreshed_at = True, -math.inf
+        # A read that fails or is cancelled may have closed channels, so it must stay due for every user.
+        self.refreshing = True
+        self.refreshed_at = -math.inf
         try:
             await self.client.refresh()
             self.refreshed_at = now
@@ -48,7 +56,7 @@ class SharedConnection:
 
 @dataclass(slots=True, weakref_slot=True)
 class _Dials:
-    """The dials for one object, which take turns. `address` and `error` are those of the latest failure."""
+    """Serializes the dials for one object. `address` and `error` are those of the latest failure."""
 
     lock: asyncio.Lock = field(default_factory=asyncio.Lock)
     failures: int = 0
@@ -79,11 +87,11 @@ class ConnectionPool:
         If another user's dial fails while this one waits, that error is raised, unless `own_dial` is set.
         """
         dials = self._dials.setdefault(uid, _Dials())
-        failures = dials.failures
+        failures_before = dials.failures
         async with dials.lock:
-            found = self._newest.get(uid)
-            if found is None or found.address != address:
-                has_just_failed = dials.failures > failures and dials.address == address
+            connection = self._newest.get(uid)
+            if connection is None or connection.address != address:
+                has_just_failed = dials.failures > failures_before and dials.address == address
                 if dials.error and has_just_failed and not own_dial:
                     raise dials.error
                 try:
@@ -94,18 +102,18 @@ class ConnectionPool:
                     dials.address = address
                     dials.error = error
                     raise
-                found = SharedConnection(uid, address, client, clock.monotonic())
-                self._newest[uid] = found
-            found.users += 1
-            return found
+                connection = SharedConnection(uid, address, client, clock.monotonic())
+                self._newest[uid] = connection
+            connection.users += 1
+            return connection
 
     def retire(self, connection: SharedConnection) -> None:
-        """Give it to no new user: the cluster may have been restored under another ID."""
+        """Give the connection to no new user, because the cluster may have been restored under another ID."""
         if self._newest.get(connection.uid) is connection:
             del self._newest[connection.uid]
 
     async def release(self, connection: SharedConnection) -> None:
-        """Close it if this was its last user."""
+        """Give the connection back, and close it if this was its last user."""
         connection.users -= 1
         if not connection.users:
             self.retire(connection)

@@ -1,8 +1,14 @@
-"""The loop that reconciles the objects of every kind: level-based, like controller-runtime.
+"""Runs the reconcile loop for the objects of one kind. Each kind's controller is a subclass of `Controller`.
 
-kopf watches and hands over what it saw, a list corrects that from time to time, and one task for each
-object calls `reconcile`, which returns when to look again. What goes wrong stays with its object, or with
-its kind. No decision about etcd is made here.
+The loop is level-based, like that of controller-runtime. An event takes this path:
+
+1. kopf calls the handler that `watch_kind` has registered, which calls `Controller.on_update`.
+2. `on_update` stores the object. For a new one, `_start` starts a task that runs `_keep_reconciling`.
+3. That task calls the subclass's `reconcile`, through `_attempt`. It calls it again after the seconds that
+   `reconcile` returns, or as soon as the object's spec or annotations change.
+
+`Controller.run` also lists all objects from time to time, to correct what the watch has missed. An error delays
+only its own object, or the list of its own kind. No decision about etcd is made here.
 """
 
 from __future__ import annotations
@@ -42,64 +48,69 @@ from etcdmaint.kube.resources import ObjectRef
 
 log = logging.getLogger(__name__)
 
-_LONGEST_RETRY = 30.0
-_TICK = 5.0
-"""Seconds. An RPC for which the process has to wake up takes three times the CPU time of one among twenty."""
-_PROMPTLY, _REST = 1.0, 10.0
-"""Seconds. An API that has not answered within the first is not waited for during the second."""
-_CRD_GOES_WITHIN = 30.0
-"""Seconds after its last object."""
-_INTENT = ("generation", "annotations", "deletionTimestamp")
-"""What of the metadata tells that a person wants something else."""
+_MAX_RETRY_SECONDS = 30.0
+_TICK_SECONDS = 5.0
+"""With `polls`, long pauses end on a multiple of this, so that many objects share one wake-up.
+
+An RPC that needs a wake-up of its own takes three times the CPU time of one in a group of twenty.
+"""
+_QUICK_READ_SECONDS = 1.0
+"""How long `_is_wanted` waits for the Kubernetes API."""
+_SKIP_API_SECONDS = 10.0
+"""How long `_is_wanted` then skips an API that has failed or has not answered."""
+_CRD_RECHECK_SECONDS = 30.0
+"""How long after the last object's deletion the kind is listed once more, to see whether its CRD is gone."""
+_INTENT_FIELDS = ("generation", "annotations", "deletionTimestamp")
+"""The metadata fields whose change shows that a person wants something else. It triggers a reconcile."""
 
 
 @dataclass(slots=True)
 class Failures:
-    """How often in a row something has failed, and what the log says of it already."""
+    """Counts the consecutive failures of one job, for its back-off. `told` is the last logged error."""
 
     count: int = 0
     told: str = ""
 
     def retry(self) -> float:
-        """Count one; the seconds until the next attempt: 1, 2, 4 and so on, up to half a minute."""
+        """Count a failure, and return the seconds until the next attempt: 1, 2, 4 and so on, up to 30."""
         self.count += 1
-        return min(_LONGEST_RETRY, 2.0 ** min(self.count - 1, 10))
+        return min(_MAX_RETRY_SECONDS, 2.0 ** min(self.count - 1, 10))
 
     def tell(self, what: str, error: EtcdmaintError, **about: str) -> None:
-        """Log a warning, once for each error.
+        """Log the error under the message `what`: as a warning if it is new, and else at the level debug.
 
-        A probe reports an API server that is away. One that answers and refuses is logged here: a webhook may
-        be why.
+        A conflict is no warning. Neither is an API server that does not answer, which the readiness probe
+        reports. One that answers with an error is worth a warning, because a webhook may be the cause.
         """
         text = str(error)
-        away = isinstance(error, Unavailable) and error.status is None
-        news = text != self.told and not (away or isinstance(error, Conflict))
-        log.log(logging.WARNING if news else logging.DEBUG, what, extra={**about, "error": text})
-        if news:
+        has_no_answer = isinstance(error, Unavailable) and error.status is None
+        is_news = text != self.told and not (has_no_answer or isinstance(error, Conflict))
+        log.log(logging.WARNING if is_news else logging.DEBUG, what, extra={**about, "error": text})
+        if is_news:
             self.told = text
 
 
 @dataclass(slots=True, eq=False)
 class Tracked:
-    """One object, as it was seen last; a kind adds what it keeps between two calls of `reconcile`."""
+    """Holds the last known version of one object. A subclass adds what its kind keeps between reconciles."""
 
     ref: ObjectRef
     obj: Json
-    """Other controllers hold it too: replace it, and never change it."""
+    """The object. Other controllers share this dictionary, so replace it and never change it."""
     changed: asyncio.Event = field(default_factory=asyncio.Event)
-    """Set to have it reconciled at once."""
+    """Set this to have the object reconciled at once."""
     generation: int = 0
-    """Of the spec that is being reconciled."""
+    """The `metadata.generation` of the spec that is being reconciled."""
     task: asyncio.Task[None] | None = None
     missing: bool = False
-    """Whether the last list lacked it."""
+    """Whether the last list lacked the object."""
     failures: Failures = field(default_factory=Failures)
     reported_sizes: tuple[str, ...] = field(default=(), kw_only=True)
     """The mistaken sizes in its spec for which a Warning was posted."""
 
     @property
     def deleting(self) -> bool:
-        """Whether its deletion was asked for."""
+        """Whether the object has a `deletionTimestamp`."""
         return bool(self.obj["metadata"].get("deletionTimestamp"))
 
 
@@ -107,32 +118,37 @@ T = TypeVar("T", bound=Tracked)
 
 
 class Controller(ABC, Generic[T]):
-    """All objects of one kind; a subclass says what is done for one."""
+    """Tracks all objects of one kind, and reconciles each in a task of its own.
+
+    A subclass sets `resource`, and implements `track` and `reconcile`. In these and the other methods, the
+    parameter `it` is the `Tracked` state of one object.
+    """
 
     resource: ClassVar[Resource]
     polls: ClassVar[bool] = False
     """Whether long pauses may end a little early, so that many objects are reconciled in one wake-up."""
     paced: ClassVar[bool] = False
-    """Whether its work is routine, and may come later if the process lacks CPU time. Protection's may not."""
+    """Whether reconciles may begin late if the process lacks CPU time. Those of quota protection may not."""
 
     def __init__(self, deps: Dependencies) -> None:
         self._deps = deps
         self._tracked: dict[str, T] = {}
-        self._named: dict[ClusterKey, list[T]] = {}
-        """Until a deletion is seen, an object and its successor have the same name."""
+        self._by_name: dict[ClusterKey, list[T]] = {}
+        """Each value is a list, because an object and its successor share a name until the deletion is seen."""
         self._group: asyncio.TaskGroup | None = None
         self._random = random.Random()  # noqa: S311  # to spread the load, not to keep a secret
-        self._pacer = LoopThrottle()
+        self._throttle = LoopThrottle()
         self._installed = True
-        self._refusals = Failures()
-        self._ask_at = -math.inf
+        """Whether the last list found the kind. Only a change to False is logged."""
+        self._namespace_refusals = Failures()
+        self._skip_api_until = -math.inf
         self.starting = False
         """Whether the first list is under way."""
-        self._gap = asyncio.Event()
-        self._emptied = False
+        self._list_requested = asyncio.Event()
+        self._last_object_deleted = False
         self.failing = ControllerFailures(self.resource.kind, deps)
         self.listeners: list[Callable[[T, bool], None]] = []
-        """Called with each object that is new or has changed, and (False) with each that is gone."""
+        """Each is called with (state, True) for a new or changed object, and (state, False) for one gone."""
 
     @property
     def listed(self) -> bool:
@@ -140,12 +156,12 @@ class Controller(ABC, Generic[T]):
         return self._group is not None
 
     def knows(self, uid: str) -> bool:
-        """Whether the object exists, as far as is known."""
+        """Return whether an object with this UID is tracked."""
         return uid in self._tracked
 
     def find(self, key: ClusterKey) -> T | None:
-        """Return the object with this namespace, name and kind; of two, the one that was seen last."""
-        named = self._named.get(key)
+        """Return the object with this namespace, name and kind. Of two, return the one that was seen last."""
+        named = self._by_name.get(key)
         return named[-1] if named else None
 
     @abstractmethod
@@ -154,138 +170,167 @@ class Controller(ABC, Generic[T]):
 
     @abstractmethod
     async def reconcile(self, it: T) -> float | None:
-        """Make true what the object asks for; the seconds until the next call, None until it changes."""
+        """Do what the object asks for.
+
+        Return the seconds until the next call, or None to wait until the object changes. After an error, the
+        call is repeated with a back-off.
+        """
 
     def is_settled(self, it: T) -> bool:
-        """Whether the object needs no task: nothing is held for it, or to be done before it changes."""
+        """Return whether the object needs no task until it changes, because nothing is open or left to do."""
         return False
 
     def routine_for(self, it: T) -> ClusterKey | None:
-        """Return the cluster for which the next attempt is routine work, or None if it waits for no rescue."""
+        """Return the object's cluster if its next reconcile is routine work, or None if it must not wait.
+
+        While the process lacks CPU time, routine work waits for the rescue of a full etcd (see
+        `_precedence.py`).
+        """
         return None
 
     async def release(self, it: T) -> None:
-        """Let go of what is held for an object that is gone, or when this process ends."""
+        """Free what is kept open for an object. This is called when the object's task ends."""
 
     def show_metrics(self) -> None:
-        """Fill the gauges of what exists of this kind; at each scrape, so it asks nobody and never waits."""
+        """Set the gauges of this kind. Each scrape calls this, so it must send no request and not wait."""
 
     def __iter__(self) -> Iterator[T]:
         return iter(tuple(self._tracked.values()))
 
     def watch(self, registry: kopf.OperatorRegistry) -> None:
-        """Have kopf hand over what it sees."""
+        """Register a kopf handler that passes this kind's events to this controller."""
         watch_kind(registry, self.resource, lambda: (self,))
 
     def wake(self, uid: str) -> None:
         """Have the object reconciled at once, if it is known."""
-        if (it := self._tracked.get(uid)) is not None:
-            it.changed.set()
+        if (tracked := self._tracked.get(uid)) is not None:
+            tracked.changed.set()
 
     def list_now(self) -> None:
-        """The watch had a gap. Only a list shows what was deleted in it, or what a restore took back."""
-        self._gap.set()
+        """Have all objects listed at once, after a gap in the watch.
+
+        Only a list shows what was deleted during the gap, or what a restore of etcd has taken back.
+        """
+        self._list_requested.set()
 
     def check_kind(self) -> None:
-        """After the last object is deleted, find out whether its CRD is too. No watch says that."""
+        """If no object is left, list the kind to see whether its CRD is gone too. No watch shows that."""
         if not self._tracked:
-            self._emptied = True
+            self._last_object_deleted = True
             self.list_now()
 
     def on_update(self, obj: Json) -> T:
-        """Keep this version of the object unless a newer one is known, and start a task for a new object."""
-        # Who wrote which field takes more memory than the rest, and is read afresh where it counts.
+        """Store this version of the object unless a newer one is known, and return the object's state.
+
+        A new object gets a task (`_start`). A known one is woken if its spec, annotations or
+        `deletionTimestamp` have changed. The listeners are called, unless the object equals the stored one.
+        """
+        # managedFields take more memory than the rest of the object. Code that needs them reads them anew.
         metadata = {key: value for key, value in obj["metadata"].items() if key != "managedFields"}
         obj = {**obj, "metadata": metadata}
-        it = self._tracked.get(metadata["uid"])
-        if it is not None and it.obj == obj:
-            return it  # what a list has read anew is let go of as a whole
+        tracked = self._tracked.get(metadata["uid"])
+        if tracked is not None and tracked.obj == obj:
+            return tracked  # keep the stored copy, so that all of the new one can be freed
         obj = shared_copy(obj)
-        if it is None:
+        if tracked is None:
             ref = ObjectRef(self.resource, metadata["namespace"], metadata["name"], metadata["uid"])
-            it = self._tracked[ref.uid] = self.track(ref, obj)
-            self._named.setdefault(ref.key, []).append(it)
+            tracked = self._tracked[ref.uid] = self.track(ref, obj)
+            self._by_name.setdefault(ref.key, []).append(tracked)
             self.failing.installed = True
-            self._start(it)
-        elif not _is_older(obj, it.obj):
-            before = _intent_of(it.obj)
-            it.obj = obj
-            if before != _intent_of(obj):
-                it.changed.set()
-                if it.task is None:
-                    self._start(it)
+            self._start(tracked)
+        elif not _is_older(obj, tracked.obj):
+            old_intent = _intent_of(tracked.obj)
+            tracked.obj = obj
+            if old_intent != _intent_of(obj):
+                tracked.changed.set()
+                if tracked.task is None:
+                    self._start(tracked)
         for listener in self.listeners:
-            listener(it, True)
-        return it
+            listener(tracked, True)
+        return tracked
 
     def _on_read(self, obj: Json, known: Json | None) -> T:
-        """Keep the result of a consistent read. Only after a restore is it older than what was `known`."""
-        it = self._tracked.get(obj["metadata"]["uid"])
-        if it is not None and it.obj is known and _is_older(obj, known):
-            it.obj = {
+        """Store the result of a consistent read. `known` is the version stored before the read began."""
+        tracked = self._tracked.get(obj["metadata"]["uid"])
+        if tracked is not None and tracked.obj is known and _is_older(obj, known):
+            # A consistent read goes back only after a restore of etcd. Blank the stored version, so that
+            # `on_update` accepts the older object and has it reconciled.
+            tracked.obj = {
                 **known,
                 "metadata": {**known["metadata"], "resourceVersion": "", "generation": 0},
             }
         return self.on_update(obj)
 
     def on_delete(self, uid: str) -> None:
-        """The object is gone."""
-        it = self._tracked.pop(uid, None)
-        if it is not None:
-            self._named[it.ref.key].remove(it)
-            if not self._named[it.ref.key]:
-                del self._named[it.ref.key]
-            self.stop(it)
+        """Forget an object that is gone, stop the work for it, and call the listeners."""
+        tracked = self._tracked.pop(uid, None)
+        if tracked is not None:
+            self._by_name[tracked.ref.key].remove(tracked)
+            if not self._by_name[tracked.ref.key]:
+                del self._by_name[tracked.ref.key]
+            self.stop(tracked)
             for listener in self.listeners:
-                listener(it, False)
+                listener(tracked, False)
 
     def stop(self, it: T) -> None:
-        """End the work for an object that is gone; a kind that must not be cut off asks it to end."""
+        """Cancel the task of an object that is gone. A kind whose work must not be cut off overrides this."""
         if it.task is not None:
             it.task.cancel()
 
     def on_list(self, uids: Collection[str]) -> None:
-        """These are all that existed a moment ago.
+        """Forget the objects that are missing from two lists in a row. `uids` are those of the latest list.
 
-        That may be older than what was watched meanwhile, so only what is missing twice is gone.
+        Once is not enough, because a list can be older than an object that the watch has shown meanwhile.
         """
-        for it in self:
-            if it.missing and it.ref.uid not in uids:
-                self.on_delete(it.ref.uid)
-            it.missing = it.ref.uid not in uids
+        for tracked in self:
+            if tracked.missing and tracked.ref.uid not in uids:
+                self.on_delete(tracked.ref.uid)
+            tracked.missing = tracked.ref.uid not in uids
 
     async def run(self) -> None:
-        """For ever. Nothing is reconciled before the first list: of two objects the older may count."""
-        failures, self.starting = Failures(), True
+        """List all objects now and then periodically, and own the objects' tasks, until cancelled.
+
+        Nothing is reconciled before the first list has succeeded. Where two objects conflict, the older one may
+        win, so all must be known.
+        """
+        failures = Failures()
+        self.starting = True
         async with asyncio.TaskGroup() as group:
             try:
                 while True:
-                    self._gap.clear()
+                    self._list_requested.clear()
                     try:
                         self.on_list(await self._read_all())
                     except KubeError as error:
-                        # Of this kind alone: each is listed by its own controller.
+                        # This delays only this kind, because each kind is listed by its own controller.
                         failures.tell("cannot list", error, kind=self.resource.kind)
                         self.failing.note_list(error.reason)
                         pause = failures.retry()
                     else:
-                        missing = any(it.missing for it in self)
-                        pause = min(self._deps.list_interval, _TICK if missing else math.inf)
-                        if self._emptied and not self._gap.is_set():
-                            pause, self._emptied = min(pause, _CRD_GOES_WITHIN), False
+                        # A missing object counts as deleted only at the second list, so list again soon.
+                        any_missing = any(tracked.missing for tracked in self)
+                        pause = min(
+                            self._deps.list_interval, _TICK_SECONDS if any_missing else math.inf
+                        )
+                        if self._last_object_deleted and not self._list_requested.is_set():
+                            pause = min(pause, _CRD_RECHECK_SECONDS)
+                            self._last_object_deleted = False
                         failures = Failures()
                         if self._group is None:
                             self._group = group
-                            for it in self:
-                                self._start(it)
+                            for tracked in self:
+                                self._start(tracked)
                     self.starting = False
-                    await wait_for_event(self._deps.clock, pause, self._gap)
+                    await wait_for_event(self._deps.clock, pause, self._list_requested)
             finally:
-                # Before the group waits for its tasks: a watch can show a new object meanwhile.
+                # Clear this before the group waits for its tasks, or a watch event could start another.
                 self._group = None
 
     async def refresh(self, it: T) -> bool:
-        """Read the object as it is, where what a watch has told may be too old; False if it is gone."""
+        """Read the object from the API server, because the watch may lag. Return False if it is gone.
+
+        This also sets `it.generation`, so the reconcile goes on with the spec that was just read.
+        """
         known = it.obj
         try:
             self._on_read(await read_exactly(self._deps.api, it.ref), known)
@@ -296,123 +341,133 @@ class Controller(ABC, Generic[T]):
         return True
 
     async def _is_wanted(self, uid: str, *, same_spec: bool = True) -> bool:
-        """Whether the object exists, is not paused, and has the spec that is being reconciled.
+        """Return whether the object still exists and is not paused, and with `same_spec` is not edited either.
 
-        This is asked before a step that cannot be undone, because a watch can be behind without a sign. If
-        the API does not answer promptly, what is known decides.
+        Callers ask this before a step that cannot be undone. It reads the object anew, because a watch can lag
+        without a sign. If the API does not answer within a second, the stored version decides.
         """
-        if (it := self._tracked.get(uid)) is None:
+        if (tracked := self._tracked.get(uid)) is None:
             return False
-        if self._deps.clock.monotonic() >= self._ask_at:
-            known = it.obj
+        if self._deps.clock.monotonic() >= self._skip_api_until:
+            stored = tracked.obj
             try:
-                async with asyncio.timeout(_PROMPTLY):
-                    self._on_read(await read_exactly(self._deps.api, it.ref), known)
+                async with asyncio.timeout(_QUICK_READ_SECONDS):
+                    self._on_read(await read_exactly(self._deps.api, tracked.ref), stored)
             except NotFound:
                 self.on_delete(uid)
             except (KubeError, TimeoutError):
-                self._ask_at = self._deps.clock.monotonic() + _REST
-        stopped = it.deleting or is_paused(it.obj["metadata"].get("annotations"))
-        edited = same_spec and generation_of(it.obj) != it.generation
+                self._skip_api_until = self._deps.clock.monotonic() + _SKIP_API_SECONDS
+        stopped = tracked.deleting or is_paused(tracked.obj["metadata"].get("annotations"))
+        edited = same_spec and generation_of(tracked.obj) != tracked.generation
         return self.knows(uid) and not (stopped or edited)
 
     async def write_status(self, it: T, wanted: Callable[[Json], Json | None]) -> bool:
-        """As `Dependencies.update_status`; whether the object still has the spec that is being reconciled.
+        """Write the status that `wanted` computes from the object, as `Dependencies.update_status` does.
 
-        Once it has another one, nothing is written.
+        The summary for kstatus is added. Return False if the object is gone, or if its spec is no longer the
+        one that is being reconciled. No status is written for another spec.
         """
 
-        def of_this_spec(obj: Json) -> Json | None:
+        def status_for_this_spec(obj: Json) -> Json | None:
             status = wanted(obj) if generation_of(obj) == it.generation else None
             return status and with_summary(self.resource, obj, status, self._deps.clock.now())
 
-        known = it.obj
+        stored = it.obj
         try:
-            obj = await self._deps.update_status(it.ref, known, of_this_spec)
+            obj = await self._deps.update_status(it.ref, stored, status_for_this_spec)
         except NotFound:
             self.on_delete(it.ref.uid)
             return False
         if obj is not it.obj:
-            self._on_read(obj, known)
+            self._on_read(obj, stored)
         return generation_of(obj) == it.generation
 
     def start_beside(self, work: Coroutine[Any, Any, None], name: str) -> asyncio.Task[None]:
-        """Start a background task from `reconcile`; the subclass cancels it in `release`."""
+        """Start a background task from `reconcile`. The subclass must cancel it in `release`."""
         assert self._group is not None
         return self._group.create_task(work, name=name)
 
-    def _start(self, it: T) -> None:
-        if self._group is not None and not self.is_settled(it):
-            it.task = self._group.create_task(self._keep_reconciling(it), name=str(it.ref))
+    def _start(self, tracked: T) -> None:
+        """Start the object's task, unless it needs none. Before the first list, `run` does that later."""
+        if self._group is not None and not self.is_settled(tracked):
+            tracked.task = self._group.create_task(
+                self._keep_reconciling(tracked), name=str(tracked.ref)
+            )
 
-    async def _keep_reconciling(self, it: T) -> None:
-        # Many that were found at once drift apart.
-        share = self._random.uniform(0.5, 1.0)
+    async def _keep_reconciling(self, tracked: T) -> None:
+        """Call `_attempt` again and again, until the object is gone or needs no task. Then call `release`."""
+        # Shorten the first pause at random, so that objects which were listed together drift apart.
+        pause_factor = self._random.uniform(0.5, 1.0)
         try:
-            while self._tracked.get(it.ref.uid) is it:
-                it.changed.clear()
-                intent = _intent_of(it.obj)
-                pause = await self._attempt(it)
-                if self.is_settled(it) and not it.changed.is_set():
+            while self._tracked.get(tracked.ref.uid) is tracked:
+                tracked.changed.clear()
+                intent = _intent_of(tracked.obj)
+                pause = await self._attempt(tracked)
+                if self.is_settled(tracked) and not tracked.changed.is_set():
                     return
                 if pause is None:
-                    await it.changed.wait()
+                    await tracked.changed.wait()
                 else:
-                    await wait_for_event(self._deps.clock, self._aligned(pause * share), it.changed)
-                share = 1.0
-                # Not the first attempt, on which an object's conditions wait after a start.
-                await self._wait_for_rescue(it, intent)
+                    await wait_for_event(
+                        self._deps.clock, self._aligned(pause * pause_factor), tracked.changed
+                    )
+                pause_factor = 1.0
+                # The delays come last, so that the first attempt has none: the conditions wait for it.
+                await self._wait_for_rescue(tracked, intent)
                 if self.paced:
-                    await self._pacer.wait()
+                    await self._throttle.wait()
         finally:
-            it.task = None
-            self.failing.note_attempt(it.ref.uid)
-            await self.release(it)
+            tracked.task = None
+            self.failing.note_attempt(tracked.ref.uid)
+            await self.release(tracked)
 
-    async def _wait_for_rescue(self, it: T, intent: list[object]) -> None:
-        """Delay routine work. The first attempt after a person's change is not routine."""
+    async def _wait_for_rescue(self, tracked: T, intent: list[object]) -> None:
+        """Delay routine work while a rescue needs the CPU. A person's change of the object ends the delay."""
         job = RoutineJob(self._deps.precedence, self._deps.clock)
-        while (cluster := self.routine_for(it)) and (delay := job.delay(cluster)):
-            if not self.knows(it.ref.uid) or _intent_of(it.obj) != intent:
+        while (cluster := self.routine_for(tracked)) and (delay := job.delay(cluster)):
+            if not self.knows(tracked.ref.uid) or _intent_of(tracked.obj) != intent:
                 return
-            # At random, so that the jobs do not all go on in the same moment.
-            await self._deps.clock.sleep(min(delay, self._random.uniform(1.0, _TICK)))
+            # Sleep for a random time, so that the waiting jobs do not all go on at once.
+            await self._deps.clock.sleep(min(delay, self._random.uniform(1.0, _TICK_SECONDS)))
 
     def _aligned(self, pause: float) -> float:
-        if not self.polls or pause < 2 * _TICK:
+        """Shorten a long pause so that it ends on a tick: at the time 102, a pause of 30 s becomes 28 s."""
+        if not self.polls or pause < 2 * _TICK_SECONDS:
             return pause
-        return pause - (self._deps.clock.monotonic() + pause) % _TICK
+        return pause - (self._deps.clock.monotonic() + pause) % _TICK_SECONDS
 
-    async def _attempt(self, it: T) -> float | None:
-        about = {"kind": self.resource.kind, "object": str(it.ref)}
-        it.generation = generation_of(it.obj)
+    async def _attempt(self, tracked: T) -> float | None:
+        """Call `reconcile` once, and return its pause. After an error, log it and return the back-off."""
+        log_fields = {"kind": self.resource.kind, "object": str(tracked.ref)}
+        tracked.generation = generation_of(tracked.obj)
         try:
-            pause = await self.reconcile(it)
+            pause = await self.reconcile(tracked)
         except EtcdmaintError as error:
-            it.failures.tell("cannot reconcile", error, **about)
-            self.failing.note_attempt(it.ref.uid, error)
-        except Exception as error:  # the outermost shell of one object: all of them go on
-            self.failing.note_attempt(it.ref.uid, error)
-            log.exception("a fault while reconciling an object", extra=about)
+            tracked.failures.tell("cannot reconcile", error, **log_fields)
+            self.failing.note_attempt(tracked.ref.uid, error)
+        except Exception as error:  # a bug for one object must not stop the others
+            self.failing.note_attempt(tracked.ref.uid, error)
+            log.exception("a fault while reconciling an object", extra=log_fields)
         else:
-            it.failures = Failures()
-            self.failing.note_attempt(it.ref.uid)
+            tracked.failures = Failures()
+            self.failing.note_attempt(tracked.ref.uid)
             return pause
-        return it.failures.retry()
+        return tracked.failures.retry()
 
     async def _read_all(self) -> set[str]:
-        """Take all objects in, and return their UIDs.
+        """List and store all objects, and return their UIDs. Return none if the CRD is not installed.
 
-        One namespace that is gone, and our rights there with it, hides no other.
+        A namespace in which the list is forbidden is skipped, unless all are. It may have been deleted,
+        together with the operator's rights there.
         """
-        found: set[str] = set()
+        uids: set[str] = set()
         refused: list[Forbidden] = []
         namespaces = self._deps.namespaces or ("",)
-        known = {it.ref.uid: it.obj for it in self}
+        stored = {tracked.ref.uid: tracked.obj for tracked in self}
         for namespace in namespaces:
             try:
                 async for obj in self._deps.api.iterate(self.resource, namespace):
-                    found.add(self._on_read(obj, known.get(obj["metadata"]["uid"])).ref.uid)
+                    uids.add(self._on_read(obj, stored.get(obj["metadata"]["uid"])).ref.uid)
             except NotFound:
                 if self._installed:
                     log.info("a kind is not installed", extra={"kind": self.resource.kind})
@@ -424,12 +479,12 @@ class Controller(ABC, Generic[T]):
         if len(refused) == len(namespaces):
             raise refused[0]
         if refused:
-            self._refusals.tell("cannot list", refused[0], kind=self.resource.kind)
+            self._namespace_refusals.tell("cannot list", refused[0], kind=self.resource.kind)
         else:
-            self._refusals = Failures()
+            self._namespace_refusals = Failures()
         self._installed = self.failing.installed = True
         self.failing.note_list(NAMESPACE_FORBIDDEN if refused else "")
-        return found
+        return uids
 
 
 def watch_kind(
@@ -437,7 +492,11 @@ def watch_kind(
     kind: Resource,
     controllers: Callable[[], Iterable[Controller[Any]]],
 ) -> None:
-    """Have kopf hand what it sees to the present controllers. A daemon or timer would add a finalizer."""
+    """Register the kopf handler that passes each event of a kind to `on_update` or `on_delete`.
+
+    `controllers` is called for each event, because the controllers change when the Lease is won or lost. This
+    is an event handler, because a kopf daemon or timer would add a finalizer to each object.
+    """
 
     @kopf.on.event(kind.group, kind.version, kind.plural, id="watch", registry=registry)
     async def note(type: str | None, body: kopf.Body, uid: str, **_: object) -> None:  # noqa: A002  # kopf's own name
@@ -450,10 +509,11 @@ def watch_kind(
 
 
 def _intent_of(obj: Json) -> list[object]:
-    return [obj["metadata"].get(key) for key in _INTENT]
+    """Return the metadata that shows what a person wants. A write of the status does not change it."""
+    return [obj["metadata"].get(key) for key in _INTENT_FIELDS]
 
 
 def _is_older(obj: Json, known: Json) -> bool:
-    """API servers count their resourceVersions up."""
+    """Return whether `obj` has a lower resourceVersion than `known`. API servers count them up."""
     version, newest = (str(o["metadata"].get("resourceVersion", "")) for o in (obj, known))
     return version.isdecimal() and newest.isdecimal() and int(version) < int(newest)

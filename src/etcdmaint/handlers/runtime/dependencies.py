@@ -1,4 +1,4 @@
-"""What every controller and every run needs from this process, and how a status is written."""
+"""Bundles what every controller needs from this process. `operator.py` builds it, and passes it as `deps`."""
 
 from __future__ import annotations
 
@@ -24,22 +24,25 @@ from etcdmaint.target import Target
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Dependencies:
-    """The Kubernetes API, etcd clusters, events, time, and whether this process may act."""
+    """Gives access to the Kubernetes API, etcd clusters, Events and time, and writes statuses."""
 
     api: KubeApi
     clusters: Clusters
+    """Finds the endpoints and credentials that a clusterRef leads to."""
     events: EventSink
     leadership: LeadershipCheck
+    """Checks that this replica still holds the leader Lease."""
     authority: Authority
+    """Decides whether an object is left to another operator."""
     clock: Clock
     observer: RpcObserver | None = None
     instrumentation: Instrumentation = field(default_factory=Instrumentation)
     queue: RunQueue = field(default_factory=RunQueue)
-    """Of the runs that this process carries out."""
+    """Limits how many defragmentation runs this process executes at once."""
     timing: Timing = field(default_factory=Timing)
-    """Of those runs."""
+    """The timeouts and intervals of those runs."""
     namespaces: Sequence[str] = ()
-    """Those that are watched; empty for all."""
+    """The namespaces that are watched. Empty means all."""
     list_interval: float = 600.0
     """Seconds between two lists of a kind, which correct what watching missed."""
     connections: ConnectionPool = field(default_factory=ConnectionPool)
@@ -50,7 +53,10 @@ class Dependencies:
     async def dial(
         self, target: Target, *, timeout: float, keepalive: float = 10.0
     ) -> ClusterClient:
-        """Connect to what a clusterRef has led to; seconds. Raises EtcdError and ClusterNotHealthy."""
+        """Open a new connection to the target's etcd. `timeout` and `keepalive` are in seconds.
+
+        Raises EtcdError and ClusterNotHealthy.
+        """
         return await ClusterClient.connect(
             target.seeds,
             target.access,
@@ -63,10 +69,13 @@ class Dependencies:
     async def update_status(
         self, ref: ObjectRef, obj: Json, wanted: Callable[[Json], Json | None]
     ) -> Json:
-        """Make the status what `wanted` makes of the object, None to leave it; the object as it is then.
+        """Write the status that `wanted` computes from the object, and return the object as it is then.
 
-        Writes only what differs, by compare-and-swap. Raises NotFound when the object is gone or another one
-        has its name, and what `wanted`, KubeApi and the leadership check raise.
+        `wanted` returns None to leave the status alone. Only what differs is written, by compare-and-swap.
+        After a conflict, the object is read again and `wanted` is called again.
+
+        Raises NotFound if the object is gone or another one has its name. Also raises what `wanted`, KubeApi
+        and the leadership check raise.
         """
         while True:
             status = wanted(obj)

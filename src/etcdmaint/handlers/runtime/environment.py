@@ -1,7 +1,10 @@
-"""The world of a run that an EtcdDefrag has asked for: its cluster, its record, and who is told (D2, D32, D38).
+"""Connects a defragmentation run to its EtcdDefrag: finds the cluster, writes the status, and posts Events.
 
-Everything is read afresh at each look: the object, its cluster, and whether this operator may act on it. Each
-request is made once: a run that gets no answer waits, as for anything else.
+The run (`etcdmaint.defrag`) knows nothing of Kubernetes. `DefragController` gives it a `DefragEnvironment`,
+which it calls for all of that (D2, D32, D38). The run's *record* is its whole state, and is kept in the status.
+
+Each call of `look` reads the object and its cluster anew, and checks that this operator may act. No failed
+request is retried here. The run itself waits and tries again.
 """
 
 from __future__ import annotations
@@ -40,8 +43,8 @@ from etcdmaint.target import Target
 
 log = logging.getLogger(__name__)
 
-_ABOUT_THE_SPEC = (ClusterNotFound.reason, InvalidInput.reason)
-"""The reasons whose messages find a fault in the spec, and do not say where to correct it."""
+_SPEC_FAULT_REASONS = (ClusterNotFound.reason, InvalidInput.reason)
+"""The reasons that mean a fault in the spec. `write_record` adds to their messages where to correct it."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -52,53 +55,58 @@ class DefragEnvironment:
     ref: ObjectRef
     defrag: EtcdDefrag
     resolved: ClusterRef | None = None
+    """`spec.clusterRef` as `ClusterResolver` has resolved it. The kind may differ from that in the spec."""
     on_unwritten: Callable[[KubeError], None] | None = None
-    """Is told why a status was not written. The run waits then, so its controller sees no error."""
+    """Called when a status write fails. The run then waits, so the controller would not see the error."""
     _written: list[Json] = field(default_factory=list, init=False, compare=False, repr=False)
     """The object as the last `record` has left it. Empty before the first, and after a failure."""
 
     @property
     def cluster_ref(self) -> ClusterRef:
-        """What the object's clusterRef means for this run."""
+        """The name and kind of the object that leads to this run's etcd."""
         return self.resolved or self.defrag.spec.cluster_ref
 
     async def look(self) -> Target:
-        """The cluster as it is now.
+        """Read the EtcdDefrag and its cluster anew, and return how to reach etcd and whether it is paused.
 
-        Also raises StopRequested where a run that has not begun asks for something else by now: an annotation
-        has made it a dry run, or the watch told it without fields that only the newer CRD has.
+        Raises ClusterNotReady while this operator may not act, and RunGone if the run is gone or is another
+        controller's. Raises StopRequested if a run that has not begun now asks for something else. For example,
+        an annotation has made it a dry run, or the watch has delivered it without the fields that only the
+        newer CRD has.
         """
         deps = self.deps
         try:
             obj = await _read(deps, self.ref)
             if phase_of(obj) is not Phase.RUNNING:
-                asked = EtcdDefrag.parse(obj)
-                if (asked.spec, asked.dry_run) != (self.defrag.spec, self.defrag.dry_run):
+                current = EtcdDefrag.parse(obj)
+                if (current.spec, current.dry_run) != (self.defrag.spec, self.defrag.dry_run):
                     raise StopRequested("the EtcdDefrag has changed meanwhile")
                 if (await deps.resolver.resolve(obj))[-1] != self.cluster_ref.kind:
                     raise StopRequested("clusterRef means another kind by now")
-                if not asked.dry_run:
+                if not current.dry_run:
                     await _check_policy(deps, obj)
             await deps.authority.check(self.defrag, obj)
             target = await deps.clusters.find(self.ref.namespace, self.cluster_ref)
         except Forbidden as error:
-            if error.status == 401:  # who we are is not known for the moment
+            if error.status == 401:  # a failed authentication may pass, and is no missing right
                 raise
-            told = f"this operator lacks a right: {error}"
-            raise ClusterNotReady("Forbidden", told) from None
+            message = f"this operator lacks a right: {error}"
+            raise ClusterNotReady("Forbidden", message) from None
         paused = paused_by("this EtcdDefrag", obj) or target.paused
         return replace(target, paused=paused, fields=fields_of_run(obj, target.fields))
 
     async def probes(self, target: Target, cluster: ClusterClient, member: Member) -> Probes:
-        """As the member's Pod has them; unknown where it is not to be found, or may not be read."""
+        """Return the probes of the member's Pod. They are unknown if the Pod cannot be found or read."""
         kind = self.cluster_ref.kind
         return await member_probes(self.deps, self.ref.namespace, kind, target, cluster, member)
 
     async def record(self, state: RunState) -> None:
-        """Write the status of the object."""
-        known = self._written.pop() if self._written else None
+        """Write the run's state to the status of the EtcdDefrag."""
+        last_written = self._written.pop() if self._written else None
         try:
-            obj = await write_record(self.deps, self.ref, state, self.cluster_ref.kind, known=known)
+            obj = await write_record(
+                self.deps, self.ref, state, self.cluster_ref.kind, known=last_written
+            )
         except KubeError as error:
             if self.on_unwritten is not None:
                 self.on_unwritten(error)
@@ -106,11 +114,11 @@ class DefragEnvironment:
         self._written[:] = [obj]
 
     def event(self, severity: Severity, reason: str, message: str) -> None:
-        """An Event on the object, and a line in the log."""
+        """Post an Event on the EtcdDefrag, which is also logged."""
         self.deps.events.post(self.ref, severity, reason, message)
 
     def turn(self, turn: MemberTurn) -> None:
-        """A line in the log; the row itself is in the status."""
+        """Log the state of one member's defragmentation. The status has the member's full row."""
         log.info(
             "defragmentation of a member",
             extra={
@@ -161,12 +169,13 @@ async def write_record(
     *,
     known: Json | None = None,
 ) -> Json:
-    """Write the status of an EtcdDefrag by compare-and-swap, unless it says so already; return the object.
+    """Write a run's state to its EtcdDefrag's status by compare-and-swap, and return the object.
 
-    A `known` version of the object saves the read before a write, which fails if that version is outdated.
+    Nothing is written if the status is the same. A `known` version of the object saves the read before the
+    write. If that version is outdated, the write fails and is repeated after a read.
 
-    Raises RunGone when the object is not there any more, is another one, or was ended by another client
-    or is left to another controller; LeadershipLost, and KubeError.
+    Raises RunGone if the object is deleted or replaced, was ended by another client, or is left to another
+    controller. Also raises LeadershipLost and KubeError.
     """
 
     def wanted(obj: Json) -> Json:
@@ -175,7 +184,7 @@ async def write_record(
             raise RunGone(f"EtcdDefrag {ref} is {phase} already")
         _require_ours(deps, obj)
         message = state.message
-        if state.reason in _ABOUT_THE_SPEC and IMMUTABLE not in message:
+        if state.reason in _SPEC_FAULT_REASONS and IMMUTABLE not in message:
             message = f"{message.rstrip('.')}. {how_to_change_spec(obj)}"
         status = write_state(obj, replace(state, message=message), deps.clock.now())
         if cluster_kind and cluster_kind != cluster_of(obj)[-1]:
@@ -190,13 +199,13 @@ async def write_record(
     except NotFound as gone:
         raise RunGone(str(gone)) from None
     except (Forbidden, Rejected) as error:
-        about = {"object": str(ref), "error": str(error)}
-        log.warning("may not write the status of a run, and tries again", extra=about)
+        log_fields = {"object": str(ref), "error": str(error)}
+        log.warning("may not write the status of a run, and tries again", extra=log_fields)
         raise
 
 
 async def _check_policy(deps: Dependencies, run: Json) -> None:
-    """Raise ClusterNotReady if the run's policy allows no real run by now. The policy then deletes it."""
+    """Raise ClusterNotReady if the run's policy now allows no real run. The policy then deletes the run."""
     for owner in run["metadata"].get("ownerReferences") or ():
         if not owner.get("controller") or owner.get("kind") != DEFRAG_POLICIES.kind:
             continue
@@ -207,11 +216,12 @@ async def _check_policy(deps: Dependencies, run: Json) -> None:
             return  # the garbage collector deletes the run, or orphans it
         paused = is_paused(policy["metadata"].get("annotations"))
         if paused or part_of(policy, "spec").get("suspend") or asks_for_dry_run(policy):
-            told = f"EtcdDefragPolicy {ref.name} is suspended, or makes only dry runs"
-            raise ClusterNotReady("Paused", told)
+            message = f"EtcdDefragPolicy {ref.name} is suspended, or makes only dry runs"
+            raise ClusterNotReady("Paused", message)
 
 
 async def _read(deps: Dependencies, ref: ObjectRef) -> Json:
+    """Read the EtcdDefrag. Raise RunGone if it is gone, or is left to another controller."""
     try:
         obj = await read_exactly(deps.api, ref)
     except NotFound as gone:
@@ -221,6 +231,6 @@ async def _read(deps: Dependencies, ref: ObjectRef) -> Json:
 
 
 def _require_ours(deps: Dependencies, obj: Json) -> None:
-    """End the run here without a write: the status is another controller's record now."""
+    """Raise RunGone if the object is left to another controller. That ends the run without a write."""
     if deferral := deps.authority.yields(obj, status_writer(obj)):
         raise RunGone(deferral.message)

@@ -1,7 +1,7 @@
-"""How kopf behaves in this operator: its settings and its login.
+"""Configures kopf: its settings and its login. `Operator._run_kopf` in `operator.py` uses both.
 
-It only watches. A Kubernetes API that is away or answers 401 must not end the watches, so it is asked again
-for ever; and the election is the operator's own, so there is no peering.
+kopf only watches objects here. The operator has its own leader election, so kopf's peering is off. A Kubernetes
+API that is down or answers 401 must not end the watches, so requests are retried for ever.
 """
 
 from __future__ import annotations
@@ -18,11 +18,11 @@ from etcdmaint.kube.auth.access import ApiAccess
 from etcdmaint.kube.auth.session import open_session
 from etcdmaint.kube.resources import FIELD_MANAGER
 
-_CREDENTIALS_KEEP = timedelta(minutes=10)
+_SESSION_LIFETIME = timedelta(minutes=10)
 
 
 class EndlessBackoff:
-    """Pauses between attempts, without end: doubling to 30 s, jittered. May be iterated again."""
+    """Yields pauses without end: doubling from 0.5 s to 30 s, with jitter. Each iteration begins anew."""
 
     def __iter__(self) -> Iterator[float]:
         pause = 0.5
@@ -32,18 +32,18 @@ class EndlessBackoff:
 
 
 def make_settings(*, instance: str, namespaces: Sequence[str]) -> kopf.OperatorSettings:
-    """The settings, in force before kopf's first request."""
+    """Return kopf's settings. `instance` names this replica, and empty `namespaces` mean all."""
     settings = kopf.OperatorSettings()
     settings.peering.standalone = True
-    # Else kopf kills the process ten minutes after it has failed, also if it runs again by then.
+    # Otherwise kopf kills the process ten minutes after it has failed, also if it runs again by then.
     settings.process.ultimate_exiting_timeout = None
     settings.posting.enabled = False
     settings.posting.reporting_component = FIELD_MANAGER
     settings.posting.reporting_instance = instance
-    # A thousand objects at a start would each keep a task, and all that was read of them, for 5 s.
+    # By default, each of a thousand objects at a start would keep a task and its data for 5 s.
     settings.queueing.idle_timeout = 0.01
     settings.queueing.error_delays = (1, 2, 3, 5, 8, 13, 21, 34, 60)
-    # Each new watch checks whether etcd was restored.
+    # Keep watches short: at each new one, `WatchGuard` checks whether etcd was restored.
     settings.watching.server_timeout = 45
     settings.watching.client_timeout = 55
     settings.watching.connect_timeout = 10
@@ -54,7 +54,7 @@ def make_settings(*, instance: str, namespaces: Sequence[str]) -> kopf.OperatorS
     settings.networking.error_backoffs = EndlessBackoff()
     settings.networking.enforce_retry_after = True
     settings.networking.trust_env = False
-    # With Roles only there are no rights to list kinds or namespaces.
+    # An operator for single namespaces has only Roles, and may not list CRDs or namespaces.
     settings.scanning.disabled = bool(namespaces)
     return settings
 
@@ -62,10 +62,11 @@ def make_settings(*, instance: str, namespaces: Sequence[str]) -> kopf.OperatorS
 async def whole_answer(
     request: aiohttp.ClientRequest, handler: aiohttp.ClientHandlerType
 ) -> aiohttp.ClientResponse:
-    """Read an answer to its end, as long as kopf still asks again when that fails; watches have none.
+    """Read a response to its end, and turn a broken one into an error that kopf retries.
 
-    kopf reads it later, and takes an API server that ends in the middle, its own new login at that moment
-    or a gateway's page for the end of everything.
+    This is a middleware for kopf's session. kopf itself reads the body only after its retries. It would then
+    fail for good if the API server stops in mid-response, if its own new login closes the session, or if a
+    proxy answers with a page that is not JSON. The body of a watch has no end, and is not read here.
     """
     response = await handler(request)
     if response.status < 400 and response.content_type != "application/json":
@@ -83,21 +84,22 @@ async def whole_answer(
 def register_login(
     registry: kopf.OperatorRegistry, access: ApiAccess, *middlewares: aiohttp.ClientMiddlewareType
 ) -> None:
-    """Log in with the very credentials that our own requests use.
+    """Register a login handler that gives kopf the same credentials as the operator's own requests.
 
-    The session expires after ten minutes: a 401 that was a mistake must not end the watches.
+    The session expires after ten minutes, so that kopf logs in again. A 401 that was a mistake must not end the
+    watches.
     """
-    again = False
+    has_logged_in = False
 
     @kopf.on.login(registry=registry, errors=kopf.ErrorsMode.TEMPORARY, backoff=5)
     async def login(**_: object) -> kopf.AiohttpSession:
-        nonlocal again
-        if again:  # otherwise a server that refuses is asked as fast as it answers
+        nonlocal has_logged_in
+        if has_logged_in:  # otherwise a server that refuses is asked as fast as it answers
             await asyncio.sleep(random.uniform(0.5, 1.5))  # noqa: S311  # to spread the load
-        again = True
+        has_logged_in = True
         return kopf.AiohttpSession(
             server=access.server,
             default_namespace=access.namespace,
-            expiration=datetime.now(UTC) + _CREDENTIALS_KEEP,
+            expiration=datetime.now(UTC) + _SESSION_LIFETIME,
             aiohttp_session=open_session(access, *middlewares, whole_answer),
         )

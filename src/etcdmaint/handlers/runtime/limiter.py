@@ -1,4 +1,4 @@
-"""Limits how much work runs at the same time, so that no namespace can take every place."""
+"""Limits how much work runs at the same time, so that no namespace can take every slot."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from weakref import WeakValueDictionary
 
 
 class ConcurrencyLimiter:
-    """Gives one namespace at most `each` places, and all of them together `spare` more."""
+    """Gives one namespace at most `each` slots, and all namespaces together `each + spare`."""
 
     def __init__(self, each: int, *, spare: int) -> None:
         self._each = each
@@ -18,7 +18,7 @@ class ConcurrencyLimiter:
 
     @asynccontextmanager
     async def place(self, namespace: str) -> AsyncIterator[None]:
-        """Wait for a place, and hold it."""
-        own = self._namespaces.setdefault(namespace, asyncio.Semaphore(self._each))
-        async with own, self._all:
+        """Wait for a free slot, and occupy it for the duration of the `async with` block."""
+        namespace_slots = self._namespaces.setdefault(namespace, asyncio.Semaphore(self._each))
+        async with namespace_slots, self._all:
             yield

@@ -1,7 +1,7 @@
-"""What shows that another controller works on an EtcdDefrag or an EtcdDefragPolicy, and what follows from it.
+"""Recognizes from managedFields that another controller works on an EtcdDefrag or an EtcdDefragPolicy.
 
-Cozystack's etcd-operator serves the same kinds. It knows neither the fields that etcdmaint adds nor the lock,
-and it replaces the whole status.
+Cozystack's etcd-operator serves the same kinds. It knows neither the fields that etcdmaint adds nor the lock in
+etcd, and it replaces the whole status. `authority.py` and `shared_object.py` use these functions.
 """
 
 from __future__ import annotations
@@ -19,12 +19,12 @@ OTHER_CONTROLLER = "OtherController"
 
 
 def status_writer(obj: Json) -> str:
-    """The field manager that has written the status, other than ours; "" for none, or without managedFields."""
+    """Return another field manager that has written the status, or "" if managedFields show none."""
     return next((str(entry.get("manager") or "unknown") for entry in _other_entries(obj)), "")
 
 
 def status_written(obj: Json) -> datetime | None:
-    """When a field manager other than ours last changed the status; None if that is not known."""
+    """Return when another field manager last changed the status, or None if that is not known."""
     return max(filter(None, (read_time(e.get("time")) for e in _other_entries(obj))), default=None)
 
 
@@ -37,21 +37,21 @@ def _other_entries(obj: Json) -> list[Json]:
 
 
 def is_for_etcd_cluster(obj: Json) -> bool:
-    """Whether its clusterRef is of the one kind that the other controller knows."""
+    """Return whether the object's clusterRef is an EtcdCluster, the only kind the other operator knows."""
     return cluster_of(obj)[-1] == ClusterKind.ETCD_CLUSTER
 
 
 def conflict_warning(obj: Json, writer: str) -> str:
-    """Say what the other controller would get wrong in this object; "" for nothing."""
-    seen = f'The field manager "{writer}" has written the status. If that is Cozystack\'s etcd-operator,'
+    """Return a warning about what the other controller would get wrong in this object, or "" for nothing."""
+    opening = f'The field manager "{writer}" has written the status. If that is Cozystack\'s etcd-operator,'
     remedy = "Let it watch other namespaces than this one."
     if not is_for_etcd_cluster(obj):
         return (
-            f"{seen} it takes clusterRef for an EtcdCluster, and fails the run if there is none of that "
+            f"{opening} it takes clusterRef for an EtcdCluster, and fails the run if there is none of that "
             f"name. --take-over does not stop it. {remedy}"
         )
     spec = part_of(obj, "spec")
-    asked = {
+    uses_feature = {
         "dryRun": asks_for_dry_run(obj),
         "the pause": is_paused(obj["metadata"].get("annotations")),
         "leaderTransfer": spec.get("leaderTransfer") not in (None, LeaderTransfer.ALWAYS),
@@ -59,7 +59,7 @@ def conflict_warning(obj: Json, writer: str) -> str:
         "rule.fragmentationAbove": "fragmentationAbove" in part_of(spec, "rule"),
         "when": "when" in spec,
     }
-    if not (ignored := ", ".join(name for name, given in asked.items() if given)):
+    if not (ignored := ", ".join(name for name, given in uses_feature.items() if given)):
         return ""
-    really = " Members are really defragmented." if asked["dryRun"] else ""
-    return f"{seen} it ignores {ignored}.{really} {remedy}"
+    dry_run_warning = " Members are really defragmented." if uses_feature["dryRun"] else ""
+    return f"{opening} it ignores {ignored}.{dry_run_warning} {remedy}"

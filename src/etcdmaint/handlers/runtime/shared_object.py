@@ -1,4 +1,7 @@
-"""What is kept of an EtcdDefrag or an EtcdDefragPolicy about other controllers, and the Events that say so."""
+"""Remembers whether another controller works on an EtcdDefrag or an EtcdDefragPolicy, and posts Events.
+
+The controllers of both kinds track their objects as `SharedObject`s. `authority.py` decides what follows.
+"""
 
 from __future__ import annotations
 
@@ -27,10 +30,13 @@ class SharedObject(Tracked):
     other_written: datetime | None = None
     """When such a manager last changed the status."""
     deferral: Deferral | None = None
-    """Why nothing is written to it now."""
+    """Why this operator currently writes nothing to the object, if it does not."""
 
     def note_writer(self, obj: Json, events: EventSink) -> bool:
-        """Look for another writer in this version, and warn of what it gets wrong; whether it is new."""
+        """Record another writer of the status in this version. Return whether it is the first that was seen.
+
+        For the first one, a Warning is posted if that controller would misread the object.
+        """
         writer = status_writer(obj)
         self.other_written = max(
             filter(None, (self.other_written, status_written(obj))), default=None
@@ -43,7 +49,7 @@ class SharedObject(Tracked):
         return True
 
     def defer(self, deferral: Deferral | None, events: EventSink) -> bool:
-        """Remember why it is left alone, and say so in one Event; whether that reason is new."""
+        """Record why the object is left alone, or None. For a new reason, post an Event and return True."""
         before, self.deferral = self.deferral, deferral
         if deferral is None or (before and before.message == deferral.message):
             return False

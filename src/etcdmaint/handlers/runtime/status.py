@@ -1,7 +1,8 @@
-"""The status of an EtcdDefrag and the record of a run: two forms of one thing, turned into each other.
+"""Converts between the status of an EtcdDefrag and `RunState`, the state that a defragmentation run works with.
 
-Pure: objects in, objects out. What the older public CRD prunes is read as if it had never been there,
-so a run is resumed from the fields that both have. This module must not know how a status is written.
+`read_state` lets a new process resume a run, and `write_state` builds the status that `environment.py` writes.
+Nothing here sends a request. The older CRD of Cozystack's etcd-operator prunes some of our fields, so a run
+must be resumable from the fields that both CRDs have.
 """
 
 from __future__ import annotations
@@ -24,21 +25,21 @@ from etcdmaint.quantities import format_bytes
 
 
 def phase_of(obj: Mapping[str, Any]) -> Phase:
-    """The phase of an EtcdDefrag; NEW where it has none yet."""
+    """Return the phase of an EtcdDefrag, or NEW if it has none yet."""
     phase = part_of(obj, "status").get("phase")
     return next((each for each in Phase if each == phase), Phase.NEW)
 
 
 def read_state(obj: Mapping[str, Any], member_ids: Mapping[str, int] | None = None) -> RunState:
-    """What an earlier process has recorded; never raises.
+    """Return the run's state as the status records it. This never raises.
 
-    `member_ids` gives the ID of a member by name where the status does not: the older CRD has no field
-    for it. A name that it lacks gets an ID that no member has, which is what became of that member.
+    The older CRD has no field for a member's ID, so `member_ids` gives the IDs by name. A name that is missing
+    there gets its row number, an ID that no member has. The run then treats that member as gone.
     """
     status = EtcdDefragStatus.of(obj)
     phase = status.phase or Phase.NEW
-    wanted = DefragCondition(phase.value) if phase.terminal else DefragCondition.PROGRESSING
-    condition = find_condition(status.conditions, wanted) or {}
+    condition_type = DefragCondition(phase.value) if phase.terminal else DefragCondition.PROGRESSING
+    condition = find_condition(status.conditions, condition_type) or {}
     message, *notes = str(condition.get("message") or "").split("\n")
     return RunState(
         phase=phase,
@@ -55,18 +56,18 @@ def read_state(obj: Mapping[str, Any], member_ids: Mapping[str, int] | None = No
 
 
 def member_at_stake(obj: Mapping[str, Any]) -> bool:
-    """Whether a member may be defragmenting because of this run, which is not over; never raises."""
+    """Return whether this run is unfinished, and a member may be defragmenting for it. This never raises."""
     state = read_state(obj)
     return not state.phase.terminal and state.in_flight is not None
 
 
 def rows_lack_ids(obj: Mapping[str, Any]) -> bool:
-    """Whether a member's row has no ID: written through the older CRD."""
+    """Return whether a member's row has no ID, because it was written through the older CRD."""
     return any(row.member_id is None for row in EtcdDefragStatus.of(obj).members)
 
 
 def write_state(obj: Mapping[str, Any], state: RunState, now: datetime) -> Json:
-    """The status that records this state on top of the object as it is."""
+    """Return the object's new status for this state of its run. The caller writes it."""
     before = EtcdDefragStatus.of(obj)
     return EtcdDefragStatus(
         observed_generation=generation_of(obj),
@@ -86,37 +87,43 @@ def write_state(obj: Mapping[str, Any], state: RunState, now: datetime) -> Json:
 
 
 def _is_dry(obj: Mapping[str, Any], state: RunState) -> bool:
-    """An annotation that is added after a run has begun does not make it a dry run."""
+    """Return whether to show the run as a dry run. An annotation added after its start does not count."""
     if state.phase is Phase.COMPLETE:
         return state.dry_run or stored_text.is_dry_run(state.message)
     return asks_for_dry_run(obj) and state.started_at is None
 
 
 def _conditions(state: RunState) -> dict[DefragCondition, Condition]:
+    """Return the conditions for a state: Progressing and Ready, and at the end those of the result."""
     reason = state.reason or state.phase.value or "Accepted"
-    over = state.phase.terminal
-    # A sentence of its own line each, so that a successor reads the notes back. The end says them all.
-    message = state.message if over else "\n".join((_line(state.message), *map(_line, state.notes)))
-    said = {
+    is_finished = state.phase.terminal
+    # Each note gets a line of its own, so that `read_state` can read it back. A final message has them all.
+    message = (
+        state.message
+        if is_finished
+        else "\n".join((_line(state.message), *map(_line, state.notes)))
+    )
+    conditions = {
         DefragCondition.PROGRESSING: Condition(state.phase is Phase.RUNNING, reason, message),
         DefragCondition.READY: Condition(
             state.phase is Phase.COMPLETE, reason, _line(state.message)
         ),
     }
-    if over:
-        said[DefragCondition(state.phase.value)] = Condition(True, reason, message)
+    if is_finished:
+        conditions[DefragCondition(state.phase.value)] = Condition(True, reason, message)
     if state.phase is Phase.FAILED:
-        said[DefragCondition.STALLED] = Condition(True, reason, _line(message))
-    return said
+        conditions[DefragCondition.STALLED] = Condition(True, reason, _line(message))
+    return conditions
 
 
 def _line(sentence: str) -> str:
+    """Return the text on one line."""
     return " ".join(sentence.split())
 
 
 def _read_row(row: StatusRow, fallback_id: int) -> MemberRow:
-    known = {name: value for name, value in row if value is not None}
-    return MemberRow(**{"member_id": fallback_id, **known})
+    fields = {name: value for name, value in row if value is not None}
+    return MemberRow(**{"member_id": fallback_id, **fields})
 
 
 def _write_row(row: MemberRow) -> StatusRow:
