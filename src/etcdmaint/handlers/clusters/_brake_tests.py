@@ -39,13 +39,13 @@ class BrakeTests:
     @property
     def is_running(self) -> bool:
         """Whether any test still waits for its result."""
-        return any(trial.result is BrakeTestResult.RUNNING for trial in self._by_scope.values())
+        return any(test.result is BrakeTestResult.RUNNING for test in self._by_scope.values())
 
     def results(self, resource: str) -> dict[BrakeScope, BrakeTestResult]:
         """Return the state of each test of one resource."""
         return {
-            scope: trial.result
-            for scope, trial in self._by_scope.items()
+            scope: test.result
+            for scope, test in self._by_scope.items()
             if scope.resource == resource
         }
 
@@ -71,19 +71,19 @@ class BrakeTests:
         """
         user_brakes = {b.scope: b for b in brakes.in_force if b.automatic and b.scope.user}
         for scope in dict.fromkeys([*self._by_scope, *user_brakes]):
-            trial = self.end(scope) or _new_test(scope, watch, braked_rates.get(scope, 0), now)
-            if trial is None or now > trial.at + _EXPIRY_SECONDS:
+            test = self.end(scope) or _new_test(scope, watch, braked_rates.get(scope, 0), now)
+            if test is None or now > test.at + _EXPIRY_SECONDS:
                 continue
             brake = user_brakes.get(scope)
             gained = watch.gained(scope)
             # Growth counts against a brake only if every API server enforces the brake.
-            enforced = brake and trial.has_grown(now, gained) and await brakes.is_enforced(brake)
-            trial.update(now, gained, braked=bool(brake), enforced=bool(enforced))
-            if _has_passed_at_full_length(trial, brake):
+            enforced = brake and test.has_grown(now, gained) and await brakes.is_enforced(brake)
+            test.update(now, gained, braked=bool(brake), enforced=bool(enforced))
+            if _has_passed_at_full_length(test, brake):
                 watch.forget(scope.resource)
-            elif brake or trial.result is not BrakeTestResult.RUNNING:
+            elif brake or test.result is not BrakeTestResult.RUNNING:
                 # A result outlasts its brake, because the next decision depends on it.
-                self._by_scope[scope] = trial
+                self._by_scope[scope] = test
 
 
 def _new_test(
@@ -97,10 +97,10 @@ def _new_test(
     return BrakeTest(replace(flood, rate=max(flood.rate, braked_rate)), now, watch.gained(scope))
 
 
-def _has_passed_at_full_length(trial: BrakeTest, brake: Brake | None) -> bool:
+def _has_passed_at_full_length(test: BrakeTest, brake: Brake | None) -> bool:
     """Return whether a user's first brake has the full length, and has stopped the flood.
 
     The short test brake is skipped if etcd is too full to let the flood come back.
     """
     is_full_length = brake is not None and not is_test_brake(brake)
-    return is_full_length and trial.is_first and trial.result is BrakeTestResult.STOPPED
+    return is_full_length and test.is_first and test.result is BrakeTestResult.STOPPED

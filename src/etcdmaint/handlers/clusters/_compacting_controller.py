@@ -1,4 +1,7 @@
-"""What the controllers of the leader and of every replica share to have a cluster compacted."""
+"""Has the common base of the controllers that have an etcd compacted.
+
+Those of the leader are in `cluster_object.py`, and those of every replica in `_contenders.py`.
+"""
 
 from __future__ import annotations
 
@@ -13,7 +16,7 @@ from etcdmaint.observability._reclaimed import forget_reclaimed
 
 @dataclass(slots=True, eq=False, kw_only=True)
 class Contender(Tracked):
-    """An object that may ask for compaction."""
+    """Holds the connection and the compaction request of one EtcdConnection or EtcdCluster."""
 
     etcd: EtcdMonitor
     compaction: CompactionRequest
@@ -29,16 +32,16 @@ class CompactingController(Controller[T]):
     paced = True
 
     async def may_compact(self, uid: str) -> bool:
-        """Whether the object still asks for the round that is due."""
+        """Return whether the object still asks for compaction at this interval, just before a round."""
         if not await self._is_wanted(uid):
             return False
-        it = self._tracked[uid]
-        return it.compaction.is_current(it.obj)
+        tracked = self._tracked[uid]
+        return tracked.compaction.is_current(tracked.obj)
 
     def on_delete(self, uid: str) -> None:
-        """Also remove the counts of the object's members."""
-        if it := self._tracked.get(uid):
-            forget_reclaimed(it.ref.key)
+        """Forget the object, and remove the metrics of the bytes that its members have reclaimed."""
+        if tracked := self._tracked.get(uid):
+            forget_reclaimed(tracked.ref.key)
         super().on_delete(uid)
 
     async def release(self, it: T) -> None:

@@ -23,7 +23,7 @@ def interval_of(resource: Resource, obj: Json) -> float:
 
 
 def wanted_interval(resource: Resource, obj: Json) -> float:
-    """As `interval_of`, but 0 for an object that is invalid, paused or being deleted."""
+    """Return the interval as `interval_of` does, but 0 if the object is invalid, paused or being deleted."""
     metadata = obj["metadata"]
     if metadata.get("deletionTimestamp") or is_paused(metadata.get("annotations")):
         return 0.0

@@ -1,7 +1,8 @@
-"""Carries the wait for a compaction from one leading replica to the next, in the status of an EtcdConnection.
+"""Detects that repeated restarts of the operator keep etcd from being compacted.
 
-A process holds its first round after a whole interval. If none lives that long, nothing is compacted, and no
-process sees a stall by its own clock.
+A process first compacts after a whole interval. If none lives that long, nothing is compacted, and no process
+sees a stall by its own clock. So the leader stores in the EtcdConnection's status since when it has waited for
+a compaction, and the next leader continues that wait. `CompactionRequest` in `compaction.py` uses this.
 """
 
 from __future__ import annotations
@@ -15,10 +16,10 @@ from etcdmaint.kube.client import Json
 
 
 class CompactionWait:
-    """The wait that begins with a restart, a failover or the end of a pause, and ends with any compaction.
+    """Tracks the wait that begins with a restart, a failover or the end of a pause, and ends with a compaction.
 
-    `awaited` is its record for the status. `is_overdue` says that an earlier leader began it over two
-    intervals ago.
+    `awaited` is the record for the status: since when, and for a compaction beyond which revision. It is None
+    while there is no wait. `is_overdue` says that an earlier leader began the wait over two intervals ago.
     """
 
     def __init__(self, obj: Json, interval: float) -> None:
@@ -27,25 +28,30 @@ class CompactionWait:
         self.awaited = self._inherited
         self.is_overdue = False
         self._interval = interval
+        # The status has this condition only if compaction was asked for before. A new request needs no wait.
         self._must_begin = bool(find_condition(status.conditions, ConnectionCondition.COMPACTING))
 
     async def update(self, progress: Progress, cluster: ClusterClient) -> bool:
-        """Return whether etcd shows a compaction that ends an overdue wait. Raises EtcdError."""
+        """Begin, continue or end the wait. Return whether a compaction has just ended an overdue one.
+
+        Raises EtcdError.
+        """
         now = progress.clock.now()
         compacted = progress.outcome.revision
         revision = max(progress.revision, compacted)
         if progress.outcome.is_current or progress.interval != self._interval:
+            # Compaction is known to work, or the interval was edited.
             self.awaited = None
         elif self._must_begin or self.is_overdue:
-            # Without /metrics, the progress has only a lower bound, which differs from process to process.
+            # Ask etcd. Without /metrics, the progress has only a lower bound, which differs between processes.
             _, history = await ask_any(cluster, read_history)
             compacted = history.compacted_revision
             head = history.revision
             revision = max(revision, compacted, history.key_revision or 0)
-            # A store that has not reached the awaited revision was restored.
+            # A stored wait is void if etcd was compacted beyond its revision, or was restored to before it.
             if self.awaited is None or not revision <= self.awaited.after_revision <= head:
-                begun = AwaitedCompaction(since=now, after_revision=revision)
-                self.awaited = begun if self._must_begin else None
+                new_wait = AwaitedCompaction(since=now, after_revision=revision)
+                self.awaited = new_wait if self._must_begin else None
         elif self.awaited is not None and revision > self.awaited.after_revision:
             self.awaited = None
         self._must_begin = False

@@ -1,8 +1,11 @@
-"""Takes part in the compaction election in every replica, with or without the Lease.
+"""Takes part in the compaction election from every replica, with or without the leader Lease.
 
-It writes neither a status nor an Event. The leader's controllers join the same compactors, and report.
-They must join too: they are released classes that also compact without a contender. The leader still holds one
-round an interval, and reads the object twice before it.
+Compactors elect one of them through a key in etcd, once in each interval. That election and its compaction are
+a *round*. These controllers write neither a status nor an Event.
+
+The leader's controllers (`cluster_object.py`) join the same `Compactors`, and do the reporting. They must join
+too, because they are released classes that also compact by themselves. The leader still runs only one round in
+an interval, but reads the object twice before it.
 """
 
 from __future__ import annotations
@@ -35,7 +38,7 @@ class ContenderController(CompactingController[Contender]):
         self._installed = False  # the leader's controller logs a kind that is missing
 
     def track(self, ref: ObjectRef, obj: Json) -> Contender:
-        """No connection is made yet."""
+        """Return the state for a new object, without connecting yet."""
         etcd = EtcdMonitor(self._deps, ref, self._intervals)
         is_wanted = partial(self.may_compact, ref.uid)
         request = CompactionRequest(
@@ -44,11 +47,11 @@ class ContenderController(CompactingController[Contender]):
         return Contender(ref, obj, etcd=etcd, compaction=request)
 
     def routine_for(self, it: Contender) -> ClusterKey | None:
-        """Only dialling an etcd that does not answer is routine."""
+        """Return the cluster while it is not connected. Only the attempt to connect may wait for a rescue."""
         return it.ref.key if it.etcd.client is None else None
 
     async def reconcile(self, it: Contender) -> float | None:
-        """Stay connected, and in the election, for as long as the object asks for it."""
+        """Stay connected and in the election, for as long as the object asks for compaction."""
         if not (interval := wanted_interval(self.resource, it.obj)):
             it.compaction.stop()
             await it.etcd.close()
@@ -64,19 +67,22 @@ class ContenderController(CompactingController[Contender]):
         return self._intervals.interval if it.etcd.client else self._intervals.retry
 
     def show_metrics(self) -> None:
-        """On a standby, show a stall of its own rounds. A leader of an earlier release trusts the key."""
-        for it in self:
-            if it.compaction.compactor and it.compaction.compactor.progress.wins_in_vain:
-                metrics.COMPACTION_STALLED.show(True, *it.ref.key)
+        """On a standby, export a stall if its own rounds are won but compact nothing.
+
+        A leader of an earlier release trusts the election's key, and would not show that stall.
+        """
+        for tracked in self:
+            if tracked.compaction.compactor and tracked.compaction.compactor.progress.wins_in_vain:
+                metrics.COMPACTION_STALLED.show(True, *tracked.ref.key)
 
 
 class ConnectionContenders(ContenderController):
-    """For EtcdConnections."""
+    """Has the etcds of EtcdConnections compacted."""
 
     resource = ETCD_CONNECTIONS
 
 
 class ClusterContenders(ContenderController):
-    """For EtcdClusters."""
+    """Has the etcds of EtcdClusters compacted."""
 
     resource = ETCD_CLUSTERS

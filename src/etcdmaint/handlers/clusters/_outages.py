@@ -1,4 +1,7 @@
-"""Says which clusters are in an outage, or depend on routine work to get out of one."""
+"""Says whether a full etcd is being rescued, and which clusters' work must not be delayed for that.
+
+While the process lacks CPU time, routine work waits for a rescue. `runtime/_precedence.py` asks here.
+"""
 
 from __future__ import annotations
 
@@ -13,21 +16,33 @@ from etcdmaint.handlers.policy import PolicyController
 
 @dataclass(frozen=True, slots=True)
 class Outages:
-    """What the controllers of one process know of full clusters."""
+    """Answers from what the controllers of this process know about full clusters."""
 
     protections: Sequence[ProtectionController]
     measurements: Sequence[ClusterObjectController]
     policies: PolicyController
 
     def is_rescuing(self) -> bool:
-        """Whether any rescue is at work."""
-        return any(it.protector.is_rescuing for each in self.protections for it in each)
+        """Return whether this process is running a rescue."""
+        return any(
+            tracked.protector.is_rescuing
+            for controller in self.protections
+            for tracked in controller
+        )
 
     def is_urgent(self, cluster: ClusterKey) -> bool:
-        """Whether the cluster was last seen full, or only its policy would heal it."""
-        protected = list(filter(None, (each.find(cluster) for each in self.protections)))
-        measured = list(filter(None, (each.find(cluster) for each in self.measurements)))
-        if any(it.was_full for it in protected) or any(it.was_full for it in measured):
+        """Return whether the cluster was full when last seen, or only its policy would heal it if it fills."""
+        protected = list(
+            filter(None, (controller.find(cluster) for controller in self.protections))
+        )
+        measured = list(
+            filter(None, (controller.find(cluster) for controller in self.measurements))
+        )
+        if any(tracked.was_full for tracked in protected) or any(
+            tracked.was_full for tracked in measured
+        ):
             return True
-        has_rescue = any(it.allowed and it.allowed.rescue for it in protected)
-        return not has_rescue and any(self.policies.acts_on_no_space(it.ref) for it in measured)
+        has_rescue = any(tracked.allowed and tracked.allowed.rescue for tracked in protected)
+        return not has_rescue and any(
+            self.policies.acts_on_no_space(tracked.ref) for tracked in measured
+        )

@@ -1,6 +1,7 @@
-"""Keeps the scrapes of a cluster until the checks compare a later one with them.
+"""Keeps the recent scrapes of a cluster's /metrics, so that the checks can compare a new one with an older one.
 
-They wait packed, in a tenth of the memory. While a member is down, each measurement adds one.
+`Surveyor` adds each scrape. They are stored compressed, in a tenth of the memory, because each measurement adds
+one while a member is down.
 """
 
 from __future__ import annotations
@@ -28,7 +29,11 @@ class ScrapeHistory:
         self._quotas: dict[int, int | None] = {}
 
     def add(self, scrape: Scrape) -> tuple[Scrape, Scrape]:
-        """Return the scrape of 15 minutes ago and this one, where a failed page keeps its last quota."""
+        """Store a scrape, and return the one of about 15 minutes ago and this one.
+
+        A member whose /metrics could not be read keeps its last known quota. The first scrape has an empty one
+        before it.
+        """
         members = dict(scrape.members)
         for member_id, quota in self._quotas.items():
             if member_id in members and members[member_id] is None:

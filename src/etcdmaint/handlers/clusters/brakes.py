@@ -1,7 +1,11 @@
-"""Sets, renews and gives up the automatic brakes for the etcd of one EtcdConnection.
+"""Reads, sets, renews and withdraws the automatic brakes for the etcd of one EtcdConnection.
 
-`protection/_floods/decision.py` decides. The admission policy lists the resources, and enforces that too.
-`status.brakes` remembers across replicas and restarts which brakes a person has lifted.
+A *brake* (an EtcdBrake) denies new objects in its *scope* for a while: a resource, perhaps narrowed to a
+namespace, field manager or user. The chart's admission *policy* enforces brakes, and lists the resources that
+the operator may brake. `status.brakes` has a *record* of each automatic brake, so that all replicas remember,
+also after a restart, which ones a person has lifted.
+
+`BrakingStep` and `LateBraking` call this to carry out what `protection/_floods/decision.py` has decided.
 """
 
 from __future__ import annotations
@@ -49,7 +53,15 @@ _CONFIRM_SECONDS: Final = 3.0
 
 
 class AutomaticBrakes:
-    """The brakes of one object. `read` fills `policy`, `brakes` and `records`. Methods raise EtcdmaintError."""
+    """Manages the brakes of one object. Methods raise EtcdmaintError.
+
+    `read` fills these attributes:
+
+    - `is_installed`: whether the admission policy is stored in this etcd.
+    - `is_own_etcd`: whether this etcd belongs to the cluster that the operator runs in.
+    - `policy` and `brakes`: the admission policy and all EtcdBrakes, if both of those are true.
+    - `records`: the records from the status, and those of this process.
+    """
 
     def __init__(self, deps: Dependencies, ref: ObjectRef) -> None:
         self.policy: BrakePolicy | None = None
@@ -61,17 +73,18 @@ class AutomaticBrakes:
         self._obj: Json = {}
         self._creators: dict[BrakeScope, Creators] = {}
         self.ruled_out: list[BrakeScope] = []
-        """The first brakes under which this process has seen the flood go on."""
+        """The scopes whose user is not guessed again: the flood went on under that user's first brake."""
 
     @property
     def in_force(self) -> list[Brake]:
-        """The brakes that have not ended, also those of people. One that is being withdrawn is left out."""
-        now, gone = self._deps.api.server_now(), self.scopes(BrakeState.WITHDRAWN)
-        held = (brake for brake in self.brakes if now < brake.until)
-        return [brake for brake in held if not (brake.automatic and brake.scope in gone)]
+        """The brakes that have not ended, including those of people, but not one that is being withdrawn."""
+        now = self._deps.api.server_now()
+        withdrawn = self.scopes(BrakeState.WITHDRAWN)
+        unexpired = (brake for brake in self.brakes if now < brake.until)
+        return [brake for brake in unexpired if not (brake.automatic and brake.scope in withdrawn)]
 
     def scopes(self, state: BrakeState) -> list[BrakeScope]:
-        """Return those that are recorded in this state."""
+        """Return the scopes whose record has this state."""
         return [record.scope for record in self.records if record.state is state]
 
     async def read(
@@ -79,23 +92,27 @@ class AutomaticBrakes:
     ) -> None:
         """Read the policy and the brakes, if this is the etcd of the operator's own cluster.
 
-        Where etcd holds no policy, the Kubernetes API is asked only if brakes are `recorded` in the status.
+        If etcd stores no policy, the Kubernetes API is asked only if brakes are `recorded` in the status.
         """
-        api, policy, brakes = self._deps.api, None, list[Brake]()
+        api = self._deps.api
+        policy = None
+        brakes = list[Brake]()
         self.is_installed = await has_brake_policy(member, keyspace)
         self.is_own_etcd = (self.is_installed or recorded) and await self._stores_object(
             member, keyspace
         )
         if self.is_own_etcd and self.is_installed:
-            policy, brakes = await read_policy(api), await list_brakes(api)
+            policy = await read_policy(api)
+            brakes = await list_brakes(api)
         stored = EtcdConnectionStatus.of(self._obj).brakes
         self.records = tuple({each.scope: each for each in (*stored, *self.records)}.values())
-        self.policy, self.brakes = policy, brakes
+        self.policy = policy
+        self.brakes = brakes
 
     async def _stores_object(self, member: MemberClient, keyspace: Keyspace) -> bool:
-        """Whether the etcd holds the present version of this very object. A restored copy does not.
+        """Return whether the etcd stores the current version of this very object. A restored copy does not.
 
-        A tenant could make an etcd that answers so. Only objects in the control plane's namespaces count.
+        A tenant could build an etcd that fakes this. So only objects in the control plane's namespaces count.
         """
         ref = self._ref
         if ref.resource is not ETCD_CONNECTIONS or ref.namespace not in (
@@ -105,7 +122,7 @@ class AutomaticBrakes:
         key = keyspace.key(
             Location(ref.resource.group, ref.resource.plural, ref.namespace, ref.name)
         )
-        # The status may be written between the two reads.
+        # Try three times, because the status may be written between the two reads.
         for _ in range(3):
             self._obj = await read_exactly(self._deps.api, ref)
             stored = (await member.range(key, keys_only=True)).kvs
@@ -117,7 +134,10 @@ class AutomaticBrakes:
         return False
 
     def obstacle(self, source: Source) -> str:
-        """Say why this flood is not braked automatically, or return ""."""
+        """Return a sentence on why this flood cannot be braked automatically, or "" if it can.
+
+        "That command" is the `etcdmaint brake` command that the flood's message gives before this sentence.
+        """
         if self.is_installed and not self.is_own_etcd:
             return "The operator sets no brake, because this is not its own cluster's etcd."
         if self.policy is None:
@@ -133,6 +153,7 @@ class AutomaticBrakes:
         return ""
 
     async def _observed(self, scope: BrakeScope, seconds: float) -> Creators:
+        """Watch the API server's requests for up to `seconds`, and return who creates such objects."""
         creators = self._creators.setdefault(scope, Creators(scope, self._deps.clock))
         await creators.observe(self._deps.api, seconds)
         return creators
@@ -140,22 +161,28 @@ class AutomaticBrakes:
     async def users(
         self, scope: BrakeScope, seconds: float, has_stored: Callable[[], Awaitable[bool]]
     ) -> tuple[str, ...]:
-        """Look for so many seconds at most, and return who may be creating the objects of a scope.
+        """Watch for up to `seconds`, and return who may be creating a scope's objects, the likeliest first.
 
-        A user comes last who was seen while nobody `has_stored` any, or whose longer brake was withdrawn.
+        Users in `ruled_out` are left out. A user comes last if a brake on that user was withdrawn, or if the
+        user's requests were seen while `has_stored` found no new object.
         """
         began = self._deps.clock.monotonic()
         creators = await self._observed(BrakeScope(scope.resource), seconds)
         if not await has_stored():
             creators.note_nothing_stored(began)
-        wrong = (s for s in self.ruled_out if s.resource == scope.resource)
-        without = {each.user for each in wrong if each.namespace in ("", scope.namespace)}
-        last = {each.user for each in self.scopes(BrakeState.WITHDRAWN)}.union(creators.idle)
-        lists = (creators.candidates(scope.namespace, s) for s in (without | last, without))
-        return tuple(dict.fromkeys(chain(*lists)))
+        ruled_out = (s for s in self.ruled_out if s.resource == scope.resource)
+        excluded = {each.user for each in ruled_out if each.namespace in ("", scope.namespace)}
+        unlikely = {each.user for each in self.scopes(BrakeState.WITHDRAWN)}.union(creators.idle)
+        rankings = (
+            creators.candidates(scope.namespace, s) for s in (excluded | unlikely, excluded)
+        )
+        return tuple(dict.fromkeys(chain(*rankings)))
 
     async def with_user(self, scope: BrakeScope, seconds: float) -> BrakeScope | None:
-        """Add the user who has nearly all requests to a scope that needs one; None while that is not known."""
+        """Return the scope, narrowed to the user who sends nearly all requests if it needs a user.
+
+        Return None while no such user is known.
+        """
         if not scope.lacks_user:
             return scope
         user = (await self._observed(scope, seconds)).user
@@ -180,9 +207,13 @@ class AutomaticBrakes:
     async def set(
         self, scope: BrakeScope, *, after_rescue: bool = False, trial: bool = False
     ) -> str:
-        """Set a brake, record it and confirm it. Return the sentences that tell of it."""
+        """Create a brake, record it, and check that it is enforced. Post an Event, and return its main text.
+
+        With `trial`, it is the short test brake on a user.
+        """
         assert self.policy is not None
-        api, clock = self._deps.api, self._deps.clock
+        api = self._deps.api
+        clock = self._deps.clock
         seconds = TEST_BRAKE_SECONDS if trial else self.policy.seconds
         brake = braking.automatic_brake(scope, api.server_now(), seconds, after_rescue=after_rescue)
         brake = replace(brake, reason=TEST_BRAKE_REASON) if trial else brake
@@ -194,16 +225,19 @@ class AutomaticBrakes:
         except KubeError as error:
             log.debug("cannot record a brake yet", extra={"error": str(error)})
         confirmed = await is_in_force(api, brake, clock, _CONFIRM_SECONDS)
-        doubt = "" if confirmed else " The API server does not enforce it yet."
-        doubt += f" It ends after {seconds} seconds. {TEST_BRAKE_REASON}" if trial else ""
-        message = f"EtcdBrake {brake.name} denies new {scope}.{doubt}"
+        remarks = "" if confirmed else " The API server does not enforce it yet."
+        remarks += f" It ends after {seconds} seconds. {TEST_BRAKE_REASON}" if trial else ""
+        message = f"EtcdBrake {brake.name} denies new {scope}.{remarks}"
         self._deps.events.post(
             self._ref, Severity.WARNING, "Braked", f"{message} Nothing is deleted."
         )
         return message
 
     def review(self, *, needed: bool, calm: Collection[str] = ()) -> braking.Review:
-        """Compare the records with the automatic brakes that exist."""
+        """Compare the records with the automatic brakes that exist, and return what to store, delete and renew.
+
+        That a person has lifted a brake is forgotten once no brake is `needed`, or its resource is `calm`.
+        """
         assert self.policy is not None
         return braking.review(
             self.records,
@@ -218,24 +252,31 @@ class AutomaticBrakes:
     async def maintain(
         self, share_of: Callable[[BrakeScope], Awaitable[float]], *, needed: bool, calm: list[str]
     ) -> None:
-        """Do `tidy`, and renew the brakes that are `needed` and whose scope has a `share_of` the quota."""
+        """Call `tidy`, and renew each brake that it returns whose scope still takes enough of the quota.
+
+        `share_of` returns the fraction of the quota that a scope takes.
+        """
         for brake in await self.tidy(needed=needed, calm=calm):
             if await share_of(brake.scope) >= PROOF:
                 await self.renew(brake.scope)
 
     async def tidy(self, *, needed: bool, calm: list[str]) -> list[Brake]:
-        """Record what has become of the brakes, and delete ended ones. Return those that may be renewed now."""
+        """Update the records, and delete the brakes that are over. Return the brakes that may be renewed now.
+
+        `needed` and `calm` are as for `review`. A brake that a person has lifted gets an Event.
+        """
         if self.policy is None:
             # Without the policy all brakes are void, and no person has lifted them.
             await self.store(())
             return []
-        before, review = self.scopes(BrakeState.LIFTED), self.review(needed=needed, calm=calm)
+        lifted_before = self.scopes(BrakeState.LIFTED)
+        review = self.review(needed=needed, calm=calm)
         await self.store(review.records)
         self.ruled_out = [s for s in self.ruled_out if s in self.scopes(BrakeState.WITHDRAWN)]
-        for scope in (s for s in self.scopes(BrakeState.LIFTED) if s not in before):
+        for scope in (s for s in self.scopes(BrakeState.LIFTED) if s not in lifted_before):
             message = f"The brake on {scope} was lifted. It is not set again in this incident."
             self._deps.events.post(self._ref, Severity.NORMAL, "BrakeLifted", message)
-        # With an empty list, the operator has no right to delete.
+        # If the policy lists no resource for automatic brakes, the operator has no right to delete any.
         for brake in review.delete if self.policy.automatic else ():
             await lift_brake(self._deps.api, brake.name)
             self.brakes.remove(brake)
@@ -244,7 +285,8 @@ class AutomaticBrakes:
     async def renew(self, scope: BrakeScope) -> None:
         """Replace the automatic brake of a scope with one that lasts longer."""
         assert self.policy is not None
-        api, old = self._deps.api, next(b for b in self.brakes if b.automatic and b.scope == scope)
+        api = self._deps.api
+        old = next(b for b in self.brakes if b.automatic and b.scope == scope)
         new = braking.automatic_brake(
             scope, api.server_now(), self.policy.seconds, after_rescue=old.after_rescue
         )
@@ -256,14 +298,17 @@ class AutomaticBrakes:
             await lift_brake(api, new.name)  # a person has lifted the old one just now
 
     async def withdraw(self, scope: BrakeScope, why: str = "The flood goes on.") -> None:
-        """Give up a brake on a user, who may be innocent. `tidy` deletes it once the record can be stored."""
+        """Record a brake on a user as withdrawn, and post an Event. The user may be the wrong one.
+
+        `tidy` deletes the brake later, once the record can be stored.
+        """
         message = f"The brake on {scope} is withdrawn. {why}"
         self._deps.events.post(self._ref, Severity.WARNING, "BrakeWithdrawn", message)
         with suppress(KubeError):
             await self.store((*self.records, BrakeRecord.of(scope, BrakeState.WITHDRAWN)))
 
     async def store(self, records: tuple[BrakeRecord, ...]) -> None:
-        """Keep these records, the last of each scope, and write them to the status if they differ."""
+        """Keep these records, the last one for each scope, and write them to the status if they differ."""
         self.records = tuple({each.scope: each for each in records}.values())
         if self.is_own_etcd and set(self.records) != set(EtcdConnectionStatus.of(self._obj).brakes):
             wire = [each.to_wire() for each in self.records] or None

@@ -1,6 +1,6 @@
-"""Has another operator's EtcdCluster compacted and measured, where an annotation or a policy asks for it.
+"""Compacts and measures the etcd of another operator's EtcdCluster, if an annotation or a policy asks for it.
 
-Nothing is ever written to the object: neither a status nor a finalizer. Events and a metric tell what is wrong.
+Nothing is ever written to the object, neither a status nor a finalizer. Events and metrics report problems.
 """
 
 from __future__ import annotations
@@ -13,23 +13,23 @@ from etcdmaint.kube.resources import ETCD_CLUSTERS
 
 
 class ClusterController(ClusterObjectController):
-    """Knows all EtcdClusters; one that asks for nothing costs nothing."""
+    """Reconciles all EtcdClusters. It does not connect to one that asks for nothing."""
 
     resource = ETCD_CLUSTERS
 
     async def reconcile(self, it: ClusterObject) -> float:
         """Compact the cluster if its annotation asks for it, and measure it if a policy acts on it."""
         interval = self._interval(it)
-        found = None
+        measurement = None
         if self._policies.watches(it.ref):
-            found = await self.measure(it)
+            measurement = await self.measure(it)
         elif interval:
             await it.etcd.open(it.generation)
-        it.measurement = found
+        it.measurement = measurement
         compacting = await it.compaction.reconcile(it.obj, interval)
-        if found is not None:
-            found.compacting = compacting
-            self._share_compaction_state(it, found, api_server=False)
+        if measurement is not None:
+            measurement.compacting = compacting
+            self._share_compaction_state(it, measurement, api_server=False)
         elif not interval:
             await it.etcd.close()
             return self._intervals.interval  # a policy may name it later
@@ -38,16 +38,19 @@ class ClusterController(ClusterObjectController):
             it.etcd.distrust()
         return self._intervals.interval if it.etcd.client else self._intervals.retry
 
-    def _interval(self, it: ClusterObject) -> float:
-        """Seconds between two compactions, 0 for none; what cannot be read is told once."""
+    def _interval(self, tracked: ClusterObject) -> float:
+        """Return the seconds between two compactions, or 0 for none. An invalid annotation gets one Event."""
         try:
-            interval = interval_of(self.resource, it.obj)
+            interval = interval_of(self.resource, tracked.obj)
         except InvalidInput as error:
-            if it.fault != str(error):
-                it.fault = str(error)
+            if tracked.fault != str(error):
+                tracked.fault = str(error)
                 self._deps.events.post(
-                    it.ref, Severity.WARNING, "InvalidCompactionInterval", f"Not compacted: {error}"
+                    tracked.ref,
+                    Severity.WARNING,
+                    "InvalidCompactionInterval",
+                    f"Not compacted: {error}",
                 )
             return 0.0
-        it.fault = ""
+        tracked.fault = ""
         return interval

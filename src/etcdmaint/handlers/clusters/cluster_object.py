@@ -1,4 +1,8 @@
-"""What EtcdConnections and EtcdClusters have in common: each leads to an etcd cluster."""
+"""Has the common base of the leader's controllers for EtcdConnections (`connection.py`) and EtcdClusters.
+
+Each such *cluster object* leads to an etcd. The base measures that etcd, passes the result to the
+EtcdDefragPolicies, and exports it as metrics.
+"""
 
 from __future__ import annotations
 
@@ -30,16 +34,16 @@ from etcdmaint.kube.resources import ObjectRef
 from etcdmaint.observability import metrics
 from etcdmaint.observability._reclaimed import show_reclaimed
 
-_AT_ONCE = 32
+_MAX_CONCURRENT_MEASUREMENTS = 32
 
 
 @dataclass(slots=True, eq=False, kw_only=True)
 class ClusterObject(Contender):
-    """An object that leads to an etcd cluster, and what is kept of it between two measurements."""
+    """Holds what is remembered of one EtcdConnection or EtcdCluster between two measurements."""
 
     measurement: Measurement | None = None
     fault: str = ""
-    """What is wrong with the annotation that asks for compaction; of an EtcdConnection the CRD judges that."""
+    """What is wrong with an EtcdCluster's compaction annotation. An EtcdConnection is validated by its CRD."""
     was_full: bool = False
     """Whether NOSPACE was armed when etcd last answered."""
 
@@ -58,101 +62,126 @@ class ClusterObjectController(CompactingController[ClusterObject]):
         self._compactors = compactors
         self._policies = policies
         self._intervals = intervals
-        self._limit = ConcurrencyLimiter(_AT_ONCE, spare=_AT_ONCE // 4)
+        self._limit = ConcurrencyLimiter(
+            _MAX_CONCURRENT_MEASUREMENTS, spare=_MAX_CONCURRENT_MEASUREMENTS // 4
+        )
 
     def track(self, ref: ObjectRef, obj: Json) -> ClusterObject:
-        """No connection is made yet; what was told of compaction is in the status of an EtcdConnection."""
-        told = find_condition(
+        """Return the state for a new object, without connecting yet.
+
+        An EtcdConnection's condition Compacting shows what an earlier process has already reported in an Event.
+        """
+        compacting = find_condition(
             EtcdConnectionStatus.of(obj).conditions, ConnectionCondition.COMPACTING
         )
         etcd = EtcdMonitor(self._deps, ref, self._intervals)
-        reason = str((told or {}).get("reason"))
+        reason = str((compacting or {}).get("reason"))
         is_wanted = partial(self.may_compact, ref.uid)
         compaction = CompactionRequest(self._deps, self._compactors, ref, etcd, reason, is_wanted)
         return ClusterObject(ref, obj, etcd=etcd, compaction=compaction)
 
     def routine_for(self, it: ClusterObject) -> ClusterKey | None:
-        """Measuring is routine. The rounds of a compactor have a task of their own."""
+        """Return the cluster, because a measurement may wait for a rescue. Compaction has its own task."""
         return it.ref.key
 
     async def measure(self, it: ClusterObject) -> Measurement:
-        """Measure the cluster of one object; at most 32 of a namespace are measured at the same time."""
+        """Measure the object's etcd. At most 32 objects of a namespace are measured at the same time."""
         async with self._limit.place(it.ref.namespace):
             await self._refresh_sizes(it)
             if compactor := it.compaction.compactor:
                 it.etcd.note_compaction(compactor.progress.outcome.revision)
-            found = await it.etcd.measure(it.generation, compaction_gap=self._compaction_gap(it))
-        if found.answered:
-            it.was_full = AlarmKind.NOSPACE in found.alarms
-        return found
+            measurement = await it.etcd.measure(
+                it.generation, compaction_gap=self._compaction_gap(it)
+            )
+        if measurement.answered:
+            it.was_full = AlarmKind.NOSPACE in measurement.alarms
+        return measurement
 
     def note_run(self, cluster: ClusterKey) -> None:
-        """A run has ended, and may have seen another quota: the next measurement reads /metrics too."""
-        if it := self.find(cluster):
-            it.etcd.reread_metrics()
+        """Have the next measurement scrape /metrics, because a finished run may have seen another quota."""
+        if tracked := self.find(cluster):
+            tracked.etcd.reread_metrics()
 
-    def _compaction_gap(self, it: ClusterObject) -> float:
-        """An API server compacts at its own interval, however long the object's is."""
-        if part_of(it.obj, "spec").get("kubernetesStorage"):
+    def _compaction_gap(self, tracked: ClusterObject) -> float:
+        """Return the most seconds between two compactions at the object's interval, or 0 for unknown."""
+        if part_of(tracked.obj, "spec").get("kubernetesStorage"):
+            # An API server compacts at its own interval, however long the object's is.
             return 0.0
-        interval = wanted_interval(self.resource, it.obj)
+        interval = wanted_interval(self.resource, tracked.obj)
         return longest_gap(interval) if interval else 0.0
 
     def _share_compaction_state(
-        self, it: ClusterObject, found: Measurement, *, api_server: bool
+        self, tracked: ClusterObject, measurement: Measurement, *, api_server: bool
     ) -> None:
-        """Give the check Compaction and the policies the same answer as the condition Compacting."""
-        if it.compaction.stalled:
-            found.checks = with_stall(found.checks)
-        if it.compaction.stalled is not None:
-            compacted = not it.compaction.stalled
+        """Pass the measurement to the policies, and make it agree with the condition Compacting.
+
+        A stall is added to the check Compaction. `api_server` says whether an API server stores its objects
+        here.
+        """
+        if tracked.compaction.stalled:
+            measurement.checks = with_stall(measurement.checks)
+        if tracked.compaction.stalled is not None:
+            compacted = not tracked.compaction.stalled
         else:
             compacted = not needs_compactor(
-                it.etcd.witness.seen, found.checks, api_server=api_server
+                tracked.etcd.witness.seen, measurement.checks, api_server=api_server
             )
-        self._policies.on_measured(it.ref, found, compacted=compacted)
+        self._policies.on_measured(tracked.ref, measurement, compacted=compacted)
 
-    async def _refresh_sizes(self, it: ClusterObject) -> None:
-        """Have a full etcd count the pages that a compaction has freed. It does so only at a later commit."""
-        full = it.measurement is not None and it.measurement.healthy.reason == SpaceExceeded.reason
-        paused = is_paused(it.obj["metadata"].get("annotations"))
-        if full and not paused and it.etcd.client and self._policies.awaits_free_space(it.ref):
+    async def _refresh_sizes(self, tracked: ClusterObject) -> None:
+        """Make a full etcd commit, if a policy waits for free space in it.
+
+        etcd counts the pages that a compaction has freed only at a later commit.
+        """
+        full = (
+            tracked.measurement is not None
+            and tracked.measurement.healthy.reason == SpaceExceeded.reason
+        )
+        paused = is_paused(tracked.obj["metadata"].get("annotations"))
+        if (
+            full
+            and not paused
+            and tracked.etcd.client
+            and self._policies.awaits_free_space(tracked.ref)
+        ):
             with suppress(EtcdError):
-                await wait_for_compaction(voters_of(it.etcd.client).values(), PROBE_TIMEOUT)
+                await wait_for_compaction(voters_of(tracked.etcd.client).values(), PROBE_TIMEOUT)
 
     def show_metrics(self) -> None:
-        """What was measured of each cluster and its members, and whether its compaction has stalled."""
-        for it in self:
-            labels = it.ref.key
-            metrics.COMPACTION_STALLED.show(it.compaction.stalled, *labels)
-            metrics.COMPACTION_WITHHELD.show(1 if it.compaction.is_withheld else None, *labels)
-            metrics.COMPACTION_INVALID_INTERVAL.show(1 if it.fault else None, *labels)
-            if it.etcd.client is None and isinstance(it.etcd.error, NamespaceNotAllowed):
+        """Set the gauges of each cluster, its members and its compaction, from the last measurement."""
+        for tracked in self:
+            labels = tracked.ref.key
+            metrics.COMPACTION_STALLED.show(tracked.compaction.stalled, *labels)
+            metrics.COMPACTION_WITHHELD.show(1 if tracked.compaction.is_withheld else None, *labels)
+            metrics.COMPACTION_INVALID_INTERVAL.show(1 if tracked.fault else None, *labels)
+            if tracked.etcd.client is None and isinstance(tracked.etcd.error, NamespaceNotAllowed):
                 metrics.CLUSTER_REFUSED.show(1, *labels)
-            if (found := it.measurement) is None:
+            if (measurement := tracked.measurement) is None:
                 continue
-            metrics.CLUSTER_REACHABLE.show(found.reachable.status, *labels)
-            metrics.CLUSTER_HEALTHY.show(found.healthy.status, *labels)
-            metrics.CLIENT_CERTIFICATE_EXPIRATION.show(found.certificate_expires, *labels)
-            # Not the whole status: to read its samples of two days takes a millisecond for each object.
-            forecast = ForecastStatus.model_validate(dict(part_of(it.obj, "status", "forecast")))
+            metrics.CLUSTER_REACHABLE.show(measurement.reachable.status, *labels)
+            metrics.CLUSTER_HEALTHY.show(measurement.healthy.status, *labels)
+            metrics.CLIENT_CERTIFICATE_EXPIRATION.show(measurement.certificate_expires, *labels)
+            # Parse only the forecast: the status's samples of two days take a millisecond for each object.
+            forecast = ForecastStatus.model_validate(
+                dict(part_of(tracked.obj, "status", "forecast"))
+            )
             metrics.CLUSTER_FULL.show(forecast.in_use_full_at, *labels, "in_use")
             metrics.CLUSTER_FULL.show(forecast.file_full_at, *labels, "file")
-            if found.cluster_id is not None:
-                metrics.CLUSTER_INFO.show(1, *labels, format_id(found.cluster_id))
-                metrics.CLUSTER_REVISION.show(found.revision or None, *labels)
-            if found.answered:
+            if measurement.cluster_id is not None:
+                metrics.CLUSTER_INFO.show(1, *labels, format_id(measurement.cluster_id))
+                metrics.CLUSTER_REVISION.show(measurement.revision or None, *labels)
+            if measurement.answered:
                 for alarm in AlarmKind:
-                    metrics.CLUSTER_ALARM.show(alarm in found.alarms, *labels, alarm)
-            for check in found.checks:
+                    metrics.CLUSTER_ALARM.show(alarm in measurement.alarms, *labels, alarm)
+            for check in measurement.checks:
                 urgent = str(check.urgent).lower()
                 metrics.CLUSTER_CHECK.show(1, *labels, check.name, check.result, urgent)
-            for member in found.members:
-                of_member = (*labels, format_id(member.member_id))
-                metrics.MEMBER_REACHABLE.show(member.role is not None, *of_member)
-                metrics.MEMBER_DB_SIZE.show(member.db_size, *of_member)
-                metrics.MEMBER_DB_SIZE_IN_USE.show(member.db_size_in_use, *of_member)
+            for member in measurement.members:
+                member_labels = (*labels, format_id(member.member_id))
+                metrics.MEMBER_REACHABLE.show(member.role is not None, *member_labels)
+                metrics.MEMBER_DB_SIZE.show(member.db_size, *member_labels)
+                metrics.MEMBER_DB_SIZE_IN_USE.show(member.db_size_in_use, *member_labels)
                 show_reclaimed(labels, member.member_id)
-                usage = found.volume_usage.get(member.member_id)
-                metrics.MEMBER_VOLUME_USAGE.show(usage, *of_member)
-                metrics.MEMBER_QUOTA.show(member.quota, *of_member)
+                usage = measurement.volume_usage.get(member.member_id)
+                metrics.MEMBER_VOLUME_USAGE.show(usage, *member_labels)
+                metrics.MEMBER_QUOTA.show(member.quota, *member_labels)

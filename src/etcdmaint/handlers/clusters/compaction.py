@@ -1,6 +1,8 @@
-"""Has the cluster of an object compacted for as long as the object asks for it, and says how that goes.
+"""Has an object's etcd compacted for as long as the object asks for it, and computes the condition Compacting.
 
-EtcdConnections ask by their spec, EtcdClusters by an annotation. The election itself is in compaction/.
+An EtcdConnection asks by its spec, and an EtcdCluster by an annotation. Their controllers call
+`CompactionRequest.reconcile`, which joins the etcd's `Compactor` (`compaction/compactor.py`). That runs a
+*round* in each interval: all compactors of the etcd hold an election through a key, and the winner compacts.
 """
 
 from __future__ import annotations
@@ -39,11 +41,14 @@ _STARTING: Final = "Starting"
 
 
 class CompactionRequest:
-    """What one object asks for, and the compactor that works because of it.
+    """Keeps one object in the compaction election, and reports how compaction goes.
 
-    `told`: the reason of the object's condition Compacting, as an earlier process left it.
-    `is_wanted`: as in `Participant`. `posts_events` is for the replica that leads, which also asks etcd
-    whether the other compactors do what they announce.
+    - `told`: the reason of the object's condition Compacting, as an earlier process has left it.
+    - `is_wanted`: is asked before each round whether the object still asks for it.
+    - `posts_events`: true in the leading replica. That also checks whether other compactors do what they
+      announce.
+
+    `is_withheld` is true while the object asks for compaction, but is paused or has too short an interval.
     """
 
     def __init__(
@@ -66,15 +71,18 @@ class CompactionRequest:
         self._is_wanted = is_wanted
         self._posts_events = posts_events
         self._participant: Participant | None = None
-        self._check = RoundDiskCheck(deps.clock, PROBE_TIMEOUT)
+        self._round_check = RoundDiskCheck(deps.clock, PROBE_TIMEOUT)
         self._asked_at: float | None = None
+        """Since when compaction has been asked for, or None if it is not, or is withheld."""
         self._followed: Progress | None = None
+        """The compactor's progress that `_confirm` has last compared with etcd."""
         self._wait: CompactionWait | None = None
         self._told = told if told in (STALLED, TOO_SHORT) else ""
+        """The reason of the last Warning, until compaction works again."""
 
     @property
     def stalled(self) -> bool | None:
-        """Whether nothing was compacted for more than two intervals; None where the object asks for nothing."""
+        """Whether nothing was compacted for more than two intervals. None if compaction is off or withheld."""
         return None if self._asked_at is None else self._told == STALLED
 
     @property
@@ -83,9 +91,9 @@ class CompactionRequest:
         return self._wait.awaited if self._wait else None
 
     async def reconcile(self, obj: Json, interval: float) -> Condition | None:
-        """Have the cluster compacted every `interval` seconds, 0 for never.
+        """Have the cluster compacted every `interval` seconds, or with 0 not at all.
 
-        The condition Compacting to be, None where the object asks for nothing. Raises EtcdError.
+        Return the condition Compacting, or None if the object asks for nothing. Raises EtcdError.
         """
         metadata = obj["metadata"]
         if interval <= 0 or metadata.get("deletionTimestamp"):
@@ -98,8 +106,8 @@ class CompactionRequest:
             )
         if self._asked_at is None:
             self._asked_at = self._deps.clock.monotonic()
-        short = interval < MIN_KUBERNETES_COMPACTION_INTERVAL
-        if short and await _stores_kubernetes(self._etcd):
+        is_short = interval < MIN_KUBERNETES_COMPACTION_INTERVAL
+        if is_short and await _stores_kubernetes(self._etcd):
             self._withhold()
             condition = _too_short(interval)
         else:
@@ -110,22 +118,22 @@ class CompactionRequest:
                 await self._continue_wait(obj, interval)
             condition = self._condition(interval)
         if self._posts_events:
-            self._tell(condition)
+            self._post_event(condition)
         return condition
 
     def is_current(self, obj: Json) -> bool:
-        """Whether the object still asks for the interval that is in use. `reconcile` can lag behind an edit."""
+        """Return whether the object still asks for the interval in use. `reconcile` can lag behind an edit."""
         joined = self._participant
         return joined is not None and joined.interval == wanted_interval(self._ref.resource, obj)
 
     def release(self) -> None:
-        """Stop, and remove the object's count of rounds unless this process still holds rounds for it."""
+        """Stop, and remove the object's metrics of rounds, unless this process still runs rounds for it."""
         self.stop()
         if not any(each.owner == self._ref.key for each in self._compactors):
             forget_rounds(*self._ref.key)
 
     def stop(self) -> None:
-        """The object asks no more, or is gone."""
+        """Leave the election, and forget the request."""
         if self._participant is not None:
             self._compactors.leave(self._participant)
         if self._followed is not None:
@@ -140,6 +148,7 @@ class CompactionRequest:
         self.is_withheld = True
 
     def _join(self, interval: float) -> None:
+        """Join the etcd's compactor with the current connection and interval, if there is a connection."""
         etcd = self._etcd
         if etcd.client is not None and etcd.target is not None:
             login = etcd.target.access.login
@@ -151,24 +160,25 @@ class CompactionRequest:
             self._participant.interval = interval
             self._participant.user = login.user if login else ""
             self._participant.require_room = partial(
-                self._check.require_room, etcd.client, etcd.target
+                self._round_check.require_room, etcd.client, etcd.target
             )
             self.compactor = self._compactors.join(self._participant)
 
     async def _confirm(self) -> None:
-        """Hold the announcements of other compactors against what etcd shows."""
+        """Check whether etcd shows the compactions that others have announced in the election's key."""
         etcd = self._etcd
         compactor = self.compactor
         if compactor is None or etcd.client is None:
             return
         progress = compactor.progress
         if self._followed is not None and self._followed is not progress:
-            etcd.witness.forget()  # restored, or another cluster
+            etcd.witness.forget()  # etcd was restored, or is another cluster
         self._followed = progress
         head = max(progress.key_revision, compactor.state.revision)
         await progress.outcome.confirm(etcd.witness, etcd.client, progress.interval, head)
 
     async def _continue_wait(self, obj: Json, interval: float) -> None:
+        """Update the wait for a compaction, which outlasts restarts. Report it if an overdue one has ended."""
         if self._wait is None:
             self._wait = CompactionWait(obj, interval)
         if self.compactor is None or self._etcd.client is None:
@@ -176,14 +186,15 @@ class CompactionRequest:
         # The compactor reads the same key, and reports why that fails.
         with suppress(EtcdError):
             if await self._wait.update(self.compactor.progress, self._etcd.client):
-                self._tell(Condition(True, "Compacting", "etcd was compacted."))
+                self._post_event(Condition(True, "Compacting", "etcd was compacted."))
 
     def _condition(self, interval: float) -> Condition:
+        """Return the condition Compacting: from the compactor, or from the connection's error without one."""
         etcd = self._etcd
         if self.compactor is not None:
-            closed = etcd.error if etcd.client is None else None
-            if self.compactor.progress.stalled and closed is not None:
-                return _stalled(interval, closed, "")
+            connect_error = etcd.error if etcd.client is None else None
+            if self.compactor.progress.stalled and connect_error is not None:
+                return _stalled(interval, connect_error, "")
             return self._condition_across_restarts(self.compactor)
         assert etcd.error is not None
         assert self._asked_at is not None
@@ -192,6 +203,7 @@ class CompactionRequest:
         return Condition(False, etcd.error.reason, str(etcd.error))
 
     def _condition_across_restarts(self, compactor: Compactor) -> Condition:
+        """Return the compactor's condition, but count the wait of earlier leaders while it is starting."""
         progress = compactor.progress
         condition = condition_of(progress, compactor.in_use.user)
         wait = self._wait
@@ -199,14 +211,14 @@ class CompactionRequest:
             return condition
         since = format_time(wait.awaited.since)
         if not wait.is_overdue:
-            # A message that changes has the status written at once, and the record with it.
+            # The changed message causes a status write at once, which also stores the wait.
             return Condition(None, _STARTING, f"{condition.message} They count from {since}.")
         if progress.error is not None:
             return _stalled(progress.interval, progress.error, compactor.in_use.user)
-        return _outrun_by_restarts(progress.interval, since)
+        return _stalled_by_restarts(progress.interval, since)
 
-    def _tell(self, condition: Condition) -> None:
-        """One event when compaction stops, and one when it works again."""
+    def _post_event(self, condition: Condition) -> None:
+        """Post one Event when compaction stops, and one when it works again."""
         if condition.reason in (STALLED, TOO_SHORT) and condition.reason != self._told:
             self._told = condition.reason
             self._deps.events.post(self._ref, Severity.WARNING, condition.reason, condition.message)
@@ -218,31 +230,32 @@ class CompactionRequest:
 
 
 def show_compactors(compactors: Iterable[Compactor]) -> None:
-    """Show compacted clusters on /metrics, by etcd's ID and the object that asks for compaction."""
+    """Set the gauges of each compactor, labelled with etcd's ID and the object that asks for compaction."""
     for compactor in compactors:
-        labels, progress = (format_id(compactor.cluster_id), *compactor.owner), compactor.progress
+        labels = (format_id(compactor.cluster_id), *compactor.owner)
+        progress = compactor.progress
         metrics.COMPACTION_CLOCK.show(progress.key_version or None, *labels)
         outcome = progress.outcome
-        # A standby does not know what became of another's round, and its own last one may be long ago.
+        # A standby does not check the rounds that others win, so its own figures may be long outdated.
         if outcome.is_followed or not outcome.pending:
             metrics.COMPACTION_REVISION.show(outcome.revision or None, *labels)
             metrics.COMPACTION_LAST_SUCCESS.show(outcome.at, *labels)
 
 
 async def _stores_kubernetes(etcd: EtcdMonitor) -> bool:
-    """Whether an API server stores its objects in the cluster: it always has this Namespace."""
+    """Return whether an API server stores its objects here, by looking for the Namespace kube-system."""
     if etcd.client is None or etcd.target is None:
-        return False  # nobody can be asked
+        return False  # not connected
     key = f"{etcd.target.kubernetes_prefix}/namespaces/kube-system".encode()
     try:
-        _, found = await ask_any(etcd.client, lambda member: member.range(key))
+        _, result = await ask_any(etcd.client, lambda member: member.range(key))
     except PermissionDenied:
         return False  # only root may compact, and root may read everything
-    return bool(found.kvs)
+    return bool(result.kvs)
 
 
 def condition_of(progress: Progress, user: str) -> Condition:
-    """The condition Compacting; `user` is the one of etcd's that compacts, "" for none."""
+    """Return the condition Compacting for a compactor's progress. `user` is its etcd user, or ""."""
     every = format_duration(progress.interval)
     if progress.outcome.is_broken and progress.error is None:
         return _only_announced(progress.interval)
@@ -280,7 +293,7 @@ def _stalled(interval: float, error: EtcdmaintError | None, user: str) -> Condit
     return Condition(False, STALLED, f"Nothing was compacted for two intervals of {every}{why}")
 
 
-def _outrun_by_restarts(interval: float, since: str) -> Condition:
+def _stalled_by_restarts(interval: float, since: str) -> Condition:
     return Condition(
         False,
         STALLED,

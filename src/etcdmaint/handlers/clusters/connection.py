@@ -1,7 +1,7 @@
-"""Measures every EtcdConnection, has it compacted where it asks for that, and keeps its status true.
+"""Reconciles EtcdConnections: measures each one's etcd, has it compacted if asked, and writes the status.
 
-The status lives in an etcd that is to stay small, so figures are written with a condition that turns, when they
-have moved by much, or every ten minutes: exact values are on /metrics.
+The status is stored in an etcd that should stay small. So it is written only when more than its figures have
+changed, when a size has moved by much, or every ten minutes. The exact figures are on /metrics.
 """
 
 from __future__ import annotations
@@ -37,82 +37,85 @@ from etcdmaint.handlers.runtime._summary import SUMMARIES
 from etcdmaint.health.measurement import Measurement
 from etcdmaint.kube.client import Json
 
-_STALE = timedelta(minutes=10)
-_MOVED_SHARE = 20
+_MAX_STATUS_AGE = timedelta(minutes=10)
+# A size is worth a write once it has moved by a twentieth, or by 16 MiB.
+_MOVED_DIVISOR = 20
 _MOVED_BYTES = 16 << 20
-_WARN_BEFORE = timedelta(days=30)
+_CERTIFICATE_WARNING = timedelta(days=30)
 
 
 class ConnectionController(ClusterObjectController):
-    """Knows all EtcdConnections and what was measured of each."""
+    """Reconciles all EtcdConnections. `protection` supplies their condition Protected."""
 
     resource = ETCD_CONNECTIONS
     protection: ProtectionController | FloodController | None = None
 
     async def reconcile(self, it: ClusterObject) -> float:
-        """One measurement, the part in the compaction and, where it is worth one, one write."""
+        """Measure the etcd, keep its compaction going, and write the status if that is worth a write."""
         warn_of_sizes(it, self._deps.events)
-        found = await self.measure(it)
+        measurement = await self.measure(it)
         if it.etcd.target is not None:
-            # Also where no member answers: a certificate that has expired may be why.
-            found.certificate_expires = certificate_expiry(it.etcd.target.access.tls)
-            if seen := it.etcd.target.access.last_seen:
-                found.outdated = tuple(map(str, sorted(seen.outdated)))
+            # Do this even if no member answers, because an expired certificate may be the cause.
+            measurement.certificate_expires = certificate_expiry(it.etcd.target.access.tls)
+            if last_seen := it.etcd.target.access.last_seen:
+                measurement.outdated = tuple(map(str, sorted(last_seen.outdated)))
         try:
-            await self._compact(it, found)
+            await self._compact(it, measurement)
         except (EtcdError, InvalidInput) as error:
-            found.compacting = Condition(False, error.reason, str(error))
+            measurement.compacting = Condition(False, error.reason, str(error))
         if self.protection is not None:
-            found.protected = self.protection.condition_of(it.ref.uid)
+            measurement.protected = self.protection.condition_of(it.ref.uid)
         if isinstance(self.protection, FloodController):
-            found.flood = self.protection.flood_of(it.ref.uid)
-        first, it.measurement = it.measurement is None, found
+            measurement.flood = self.protection.flood_of(it.ref.uid)
+        is_first = it.measurement is None
+        it.measurement = measurement
         self._share_compaction_state(
-            it, found, api_server=bool(part_of(it.obj, "spec").get("kubernetesStorage"))
+            it, measurement, api_server=bool(part_of(it.obj, "spec").get("kubernetesStorage"))
         )
-        before = _outdated_condition(it.obj)
+        was_outdated = _stored_outdated_condition(it.obj)
 
         def wanted(obj: Json) -> Json | None:
-            status = wanted_status(obj, found, self._deps.clock.now())
-            # The status of an earlier release can be good enough, and still lack its summary.
-            return status or (obj["status"] if first else None)
+            status = wanted_status(obj, measurement, self._deps.clock.now())
+            # An earlier release's status can be current, and still lack the summary that `write_status` adds.
+            return status or (obj["status"] if is_first else None)
 
         await self.write_status(it, wanted)
-        if (told := _outdated_condition(it.obj)) and not before:
-            self._deps.events.post(it.ref, Severity.WARNING, told["type"], told["message"])
-        return self._intervals.interval if found.answered else self._intervals.retry
+        if (outdated := _stored_outdated_condition(it.obj)) and not was_outdated:
+            self._deps.events.post(it.ref, Severity.WARNING, outdated["type"], outdated["message"])
+        return self._intervals.interval if measurement.answered else self._intervals.retry
 
-    async def _compact(self, it: ClusterObject, found: Measurement) -> None:
-        interval = interval_of(self.resource, it.obj)
-        found.compacting = await it.compaction.reconcile(it.obj, interval)
-        if it.compaction.compactor is not None:
-            progress = it.compaction.compactor.progress
-            found.compaction = CompactionStatus(
+    async def _compact(self, tracked: ClusterObject, measurement: Measurement) -> None:
+        """Start, continue or stop compaction as the spec asks, and add its state to the measurement."""
+        interval = interval_of(self.resource, tracked.obj)
+        measurement.compacting = await tracked.compaction.reconcile(tracked.obj, interval)
+        if tracked.compaction.compactor is not None:
+            progress = tracked.compaction.compactor.progress
+            measurement.compaction = CompactionStatus(
                 revision=progress.outcome.revision or None,
                 clock=progress.key_version or None,
                 last_won_at=progress.last_won_at,
                 last_seen_at=progress.last_seen_at,
-                awaited=it.compaction.awaited,
+                awaited=tracked.compaction.awaited,
             )
-        elif it.compaction.awaited is not None:
-            found.compaction = CompactionStatus(awaited=it.compaction.awaited)
+        elif tracked.compaction.awaited is not None:
+            measurement.compaction = CompactionStatus(awaited=tracked.compaction.awaited)
 
 
-def _certificate(
+def _certificate_condition(
     expires: datetime, secret: str, now: datetime, *, copied: bool = True
 ) -> Condition:
-    """The condition ClientCertificateExpiring, True from 30 days before.
+    """Return the condition ClientCertificateExpiring, which is True from 30 days before the expiry.
 
-    kubeadm's certificates end after a year, and the Secret holds a copy that is not renewed with them. From
-    that day on the only sign would be a TLS handshake that fails.
+    kubeadm's certificates last a year, and a `copied` one in the Secret is not renewed with them. After the
+    expiry, the only other sign would be a failing TLS handshake.
     """
     when = format_time(expires)
-    if now < expires - _WARN_BEFORE:
+    if now < expires - _CERTIFICATE_WARNING:
         return Condition(False, "Valid", f"The client certificate is valid until {when}.")
     expired = now >= expires
-    cure = "Renew it in that Secret."
+    remedy = "Renew it in that Secret."
     if copied:
-        cure = (
+        remedy = (
             "To renew it, run `etcdmaint connect --profile kubeadm --renew` on a control-plane host, or "
             "replace tls.crt and tls.key in the Secret."
         )
@@ -121,16 +124,18 @@ def _certificate(
         "Expired" if expired else "ExpiresSoon",
         f"The client certificate in Secret {secret} {'expired' if expired else 'expires'} on {when}. "
         f"{'Since' if expired else 'From'} then etcd refuses this operator's connections, and no EtcdDefrag "
-        f"of this cluster can run, and no rescue. {cure}",
+        f"of this cluster can run, and no rescue. {remedy}",
     )
 
 
-def _outdated_condition(obj: Json) -> Mapping[str, Any] | None:
+def _stored_outdated_condition(obj: Json) -> Mapping[str, Any] | None:
+    """Return the condition EndpointsOutdated from the object's status, if it has one."""
     conditions = part_of(obj, "status").get("conditions") or ()
     return find_condition(conditions, ConnectionCondition.ENDPOINTS_OUTDATED)
 
 
-def _outdated(endpoints: Sequence[str], *, reached: bool) -> Condition:
+def _endpoints_outdated(endpoints: Sequence[str], *, reached: bool) -> Condition:
+    """Return the condition EndpointsOutdated. `reached` says whether the cluster answers elsewhere."""
     advice = (
         "The operator remembers the addresses in status.members. Put those into spec.endpoints"
         if reached
@@ -144,8 +149,8 @@ def _outdated(endpoints: Sequence[str], *, reached: bool) -> Condition:
 
 
 def wanted_status(obj: Json, found: Measurement, now: datetime) -> Json | None:
-    """The whole status, or None when what stands there is good enough."""
-    # The samples take longer to read than all the rest, and only a write needs them.
+    """Return the whole new status for the measurement `found`, or None if it is not worth a write."""
+    # Skip the size samples. They take longer to parse than all the rest, and only a write needs them.
     old = EtcdConnectionStatus.model_validate({**part_of(obj, "status"), "sizes": []})
     conditions = {
         ConnectionCondition.READY: ready(found.reachable, found.healthy),
@@ -167,25 +172,29 @@ def wanted_status(obj: Json, found: Measurement, now: datetime) -> Json | None:
     if found.certificate_expires is not None:
         ref = part_of(obj, "spec", "tls", "clientCertSecretRef")
         secret = f"{obj['metadata']['namespace']}/{ref.get('name')}"
-        expiring = _certificate(
+        expiring = _certificate_condition(
             found.certificate_expires, secret, now, copied="certificateKey" not in ref
         )
         conditions[ConnectionCondition.CLIENT_CERTIFICATE_EXPIRING] = expiring
     endpoints = tuple(part_of(obj, "spec").get("endpoints") or ())
+    # The stored members stay in the status while etcd does not answer, unless the endpoints were edited.
     remembered = old.members if old.is_of(endpoints, generation_of(obj)) else ()
     if found.outdated:
-        # A new process would take another etcd at a remembered address for this one, restored.
+        # Drop those addresses. A new process would mistake another etcd there for this one after a restore.
         remembered = tuple(each for each in remembered if each.endpoint not in found.outdated)
-        conditions[ConnectionCondition.ENDPOINTS_OUTDATED] = _outdated(
+        conditions[ConnectionCondition.ENDPOINTS_OUTDATED] = _endpoints_outdated(
             found.outdated, reached=bool(found.cluster_id)
         )
-    elif found.outdated is None and remembered and (told := _outdated_condition(obj)):
-        still = Condition(True, told["reason"], told["message"])
-        conditions[ConnectionCondition.ENDPOINTS_OUTDATED] = still
-    kept = [each for each in old.conditions if each.get("type") in (*conditions, *SUMMARIES)]
+    elif found.outdated is None and remembered and (stored := _stored_outdated_condition(obj)):
+        # This measurement could not check the endpoints, so keep the stored condition.
+        unchanged = Condition(True, stored["reason"], stored["message"])
+        conditions[ConnectionCondition.ENDPOINTS_OUTDATED] = unchanged
+    kept_conditions = [
+        each for each in old.conditions if each.get("type") in (*conditions, *SUMMARIES)
+    ]
     new = EtcdConnectionStatus(
         observed_generation=generation_of(obj),
-        # A cluster that cannot be asked is still the one that it was.
+        # Keep the last known ID while the cluster does not answer.
         cluster_id=found.cluster_id or old.cluster_id,
         observed_endpoints=endpoints,
         measured_at=now,
@@ -193,7 +202,7 @@ def wanted_status(obj: Json, found: Measurement, now: datetime) -> Json | None:
         client_certificate_expires=found.certificate_expires,
         members=found.members if found.cluster_id else remembered,
         compaction=found.compaction,
-        conditions=tuple(set_conditions(kept, conditions, generation_of(obj), now)),
+        conditions=tuple(set_conditions(kept_conditions, conditions, generation_of(obj), now)),
         forecast=old.forecast,
         incidents=old.incidents,
         brakes=old.brakes,
@@ -204,38 +213,41 @@ def wanted_status(obj: Json, found: Measurement, now: datetime) -> Json | None:
     new = new.model_copy(update=columns(found.members, new.conditions))
     if found.cluster_id in (None, old.cluster_id) and not found.restored:
         sizes = EtcdConnectionStatus.of(obj).sizes
-        # This also shows a restore that no running leader has seen.
+        # Keep the samples of the same cluster. Filtering them by revision also handles a restore that no
+        # running leader has seen.
         kept_sizes = tuple(each for each in sizes if each.revision >= found.earliest_revision)
         new = new.model_copy(update={"sizes": kept_sizes})
     return _with_forecast(new, found, now).to_wire()
 
 
 def _with_forecast(
-    status: EtcdConnectionStatus, found: Measurement, now: datetime
+    status: EtcdConnectionStatus, measurement: Measurement, now: datetime
 ) -> EtcdConnectionStatus:
-    """With this measurement among the samples, and what follows from them."""
-    known = [
+    """Return the status with this measurement added to its size samples, and with the forecast from them."""
+    member_sizes = [
         (member.db_size, member.db_size_in_use)
-        for member in found.members
+        for member in measurement.members
         if member.db_size is not None and member.db_size_in_use is not None
     ]
-    if not known:
+    if not member_sizes:
         return status
-    size, in_use = (max(sizes) for sizes in zip(*known, strict=True))
-    quota = min((member.quota for member in found.members if member.quota), default=None)
+    size, in_use = (max(sizes) for sizes in zip(*member_sizes, strict=True))
+    quota = min((member.quota for member in measurement.members if member.quota), default=None)
     sample = SizeSample(
         hour=now.replace(minute=0, second=0, microsecond=0),
         db_size=size,
         in_use_low=in_use,
         in_use_high=in_use,
-        revision=found.revision,
+        revision=measurement.revision,
     )
     sizes = with_sample(status.sizes, sample)
-    limit = min(filter(None, (quota, found.volume_limit)), default=None)
+    # etcd is full at its quota, or earlier if a member's volume is smaller.
+    limit = min(filter(None, (quota, measurement.volume_limit)), default=None)
     live = forecast_in_use(sizes, limit, now, present=in_use)
     file = forecast_file(sizes, limit, now)
     if limit != quota:
-        live, file = live.of_volume(), file.of_volume()
+        live = live.of_volume()
+        file = file.of_volume()
     forecast = ForecastStatus(
         in_use=live.text, in_use_full_at=live.full_at, file=file.text, file_full_at=file.full_at
     )
@@ -243,26 +255,29 @@ def _with_forecast(
 
 
 def _worth_writing(old: EtcdConnectionStatus, new: EtcdConnectionStatus, now: datetime) -> bool:
-    if old.measured_at is None or abs(now - old.measured_at) >= _STALE:
+    """Return whether the stored status is ten minutes old, or differs by more than small changes of figures."""
+    if old.measured_at is None or abs(now - old.measured_at) >= _MAX_STATUS_AGE:
         return True
-    # An older CRD prunes the endpoints, and a change of them shows in the generation.
-    figures = {"measured_at": None, "members": (), "compaction": None, "observed_endpoints": None}
-    figures["flood"] = None  # It also prunes this, and a change shows in the condition's message.
-    if old.model_copy(update=figures) != new.model_copy(update=figures):
+    # The endpoints and the flood are ignored because an older CRD prunes them, so they would always differ.
+    # Their changes show in the generation, and in the message of the condition Protected.
+    ignored = {"measured_at": None, "members": (), "compaction": None, "observed_endpoints": None}
+    ignored["flood"] = None
+    if old.model_copy(update=ignored) != new.model_copy(update=ignored):
         return True
     if (old.compaction is None) != (new.compaction is None) or len(old.members) != len(new.members):
         return True
-    sizes = {"db_size": None, "db_size_in_use": None}
+    without_sizes = {"db_size": None, "db_size_in_use": None}
     return any(
-        before.model_copy(update=sizes) != after.model_copy(update=sizes)
-        or _moved(before.db_size, after.db_size)
-        or _moved(before.db_size_in_use, after.db_size_in_use)
+        before.model_copy(update=without_sizes) != after.model_copy(update=without_sizes)
+        or _has_moved(before.db_size, after.db_size)
+        or _has_moved(before.db_size_in_use, after.db_size_in_use)
         for before, after in zip(old.members, new.members, strict=True)
     )
 
 
-def _moved(old: int | None, new: int | None) -> bool:
+def _has_moved(old: int | None, new: int | None) -> bool:
+    """Return whether a size has changed by at least 16 MiB or 5 %, or has become known or unknown."""
     if old is None or new is None:
         return old != new
-    by = abs(new - old)
-    return by >= _MOVED_BYTES or (by > 0 and by * _MOVED_SHARE >= old)
+    change = abs(new - old)
+    return change >= _MOVED_BYTES or (change > 0 and change * _MOVED_DIVISOR >= old)

@@ -1,7 +1,11 @@
-"""Tells of a flood of live objects in a protected etcd, and has it braked where that is allowed.
+"""Watches each protected etcd for floods, reports them, and has them braked where that is allowed.
 
-It runs beside quota protection, whose connection and samples it uses: a brake must not wait for a compaction.
-Only the leader does this, because counting objects stalls etcd.
+A *flood* is a stream of new objects that is filling etcd. Compaction does not help, because they are live data.
+A *brake* (an EtcdBrake) denies such objects for a while. `FloodWatch` finds floods, and `BrakingStep` sets
+brakes.
+
+This controller uses the connection and the samples of quota protection, but has its own tasks, so that a brake
+never waits for a compaction. Only the leading replica runs it, because counting objects stalls etcd.
 """
 
 from __future__ import annotations
@@ -32,50 +36,57 @@ from etcdmaint.observability import metrics
 from etcdmaint.observability.protection import show_flood
 from etcdmaint.protection._floods.flood_watch import FLOODED, FloodWatch
 
-# A look at the latest revisions can hold 10 MiB.
-_AT_ONCE: Final = 4
+# One read of the latest revisions can take 10 MiB of memory.
+_MAX_CONCURRENT_READS: Final = 4
 
 
 class FloodController(Controller[WatchedStore]):
-    """Watches the protected clusters of all objects of one kind."""
+    """Watches the protected etcds of all objects of one kind.
+
+    `on_condition` is called with an object's UID when its condition Protected should be written at once.
+    """
 
     polls = True
 
     def __init__(self, deps: Dependencies, protection: ProtectionController) -> None:
         super().__init__(deps)
         self._protection = protection
-        self._limit = ConcurrencyLimiter(_AT_ONCE, spare=_AT_ONCE // 2)
-        self._own_limit = ConcurrencyLimiter(_AT_ONCE, spare=0)
+        self._tenant_limit = ConcurrencyLimiter(
+            _MAX_CONCURRENT_READS, spare=_MAX_CONCURRENT_READS // 2
+        )
+        self._control_plane_limit = ConcurrencyLimiter(_MAX_CONCURRENT_READS, spare=0)
         self._installed = False  # another controller logs a kind that is missing
         self.on_condition: Callable[[str], None] = lambda uid: None
 
     def track(self, ref: ObjectRef, obj: Json) -> WatchedStore:
-        """Nothing is read yet."""
+        """Return the state for a new object, without reading anything yet."""
         deps = self._deps
-        watch, brakes = FloodWatch(deps.clock), AutomaticBrakes(deps, ref)
+        watch = FloodWatch(deps.clock)
+        brakes = AutomaticBrakes(deps, ref)
         return WatchedStore(ref, obj, watch=watch, brakes=brakes, began_at=deps.clock.monotonic())
 
     def condition_of(self, uid: str) -> Condition | None:
-        """Return the condition Protected: that of quota protection, with what is known of a flood."""
-        protected, it = self._protection.condition_of(uid), self._tracked.get(uid)
-        if protected is None or it is None:
+        """Return the condition Protected: that of quota protection, changed to report a flood or the brakes."""
+        protected = self._protection.condition_of(uid)
+        store = self._tracked.get(uid)
+        if protected is None or store is None:
             return protected
-        if flooded := it.watch.condition:
-            return replace(flooded, message=f"{flooded.message} {it.note}".rstrip())
-        denied = " ".join(f"An EtcdBrake denies new {b.scope}." for b in it.brakes.in_force[:5])
+        if flooded := store.watch.condition:
+            return replace(flooded, message=f"{flooded.message} {store.note}".rstrip())
+        denied = " ".join(f"An EtcdBrake denies new {b.scope}." for b in store.brakes.in_force[:5])
         if denied and protected.status:
             return Condition(True, "Braked", f"{denied} {protected.message}")
-        # The flood itself can make a sample take too long, and the next is minutes away.
+        # Name the brakes here too. The flood itself can make a sample time out, and the next is minutes away.
         if denied and protected.reason == "LiveDataUnknown":
             return replace(protected, message=f"{denied} {protected.message}")
         return protected
 
     def flood_of(self, uid: str) -> FloodSource | None:
-        """Return the source of the flood that the condition tells of."""
-        it = self._tracked.get(uid)
-        if it is None or it.watch.flood is None or self._protection.condition_of(uid) is None:
+        """Return the source of the flood that the condition Protected reports, for `status.flood`."""
+        store = self._tracked.get(uid)
+        if store is None or store.watch.flood is None or self._protection.condition_of(uid) is None:
             return None
-        source = it.watch.flood.source
+        source = store.watch.flood.source
         return FloodSource(
             resource=source.resource if source.is_object else None,
             prefix=None if source.is_object else source.resource,
@@ -84,11 +95,12 @@ class FloodController(Controller[WatchedStore]):
         )
 
     async def reconcile(self, it: WatchedStore) -> float | None:
-        """Look for a flood, tell of it, and look after the brakes."""
+        """Look for floods, manage the brakes, and post Events. Return the seconds until the next pass."""
         protected = self._protection.protected(it.ref.uid)
         if protected is None or protected.etcd.client is None or protected.etcd.target is None:
             it.watch.forget()
             self._notify_if_changed(it)
+            # Quota protection may be about to connect for a new object, so check again sooner.
             is_new = self._deps.clock.monotonic() < it.began_at + READ_SECONDS
             return SHORT_SECONDS if is_new else READ_SECONDS
         keyspace = Keyspace(protected.etcd.target.kubernetes_prefix.encode())
@@ -104,24 +116,28 @@ class FloodController(Controller[WatchedStore]):
 
     async def _step(
         self,
-        it: WatchedStore,
+        store: WatchedStore,
         protected: ProtectedCluster,
         cluster: ClusterClient,
         keyspace: Keyspace,
     ) -> None:
-        protector, watch = protected.protector, it.watch
+        """Let `FloodWatch` look for floods, and then run one `BrakingStep`."""
+        protector = protected.protector
+        watch = store.watch
         # No tenant's etcd may delay the watch on the control plane's.
-        trusted = it.ref.namespace in (self._deps.clusters.control_plane_namespaces or ())
-        async with (self._own_limit if trusted else self._limit).place(it.ref.namespace):
+        trusted = store.ref.namespace in (self._deps.clusters.control_plane_namespaces or ())
+        async with (self._control_plane_limit if trusted else self._tenant_limit).place(
+            store.ref.namespace
+        ):
             await watch.step(
                 cluster,
                 keyspace,
                 protector.sampler.sizes,
-                at_once=it.is_testing or bool(it.tests and watch.flood),
+                at_once=store.is_testing or bool(store.tests and watch.flood),
             )
-        is_wanted = partial(self._is_wanted, it.ref.uid)
-        report = partial(self._report_floods, it)
-        await BrakingStep(self._deps, it, cluster, keyspace, protector, is_wanted, report).run()
+        is_wanted = partial(self._is_wanted, store.ref.uid)
+        report = partial(self._report_floods, store)
+        await BrakingStep(self._deps, store, cluster, keyspace, protector, is_wanted, report).run()
 
     def _report_floods(self, store: WatchedStore) -> None:
         """Post an Event for each flood that is due for one, and have a changed condition written."""
@@ -139,25 +155,26 @@ class FloodController(Controller[WatchedStore]):
             self.on_condition(store.ref.uid)
 
     def show_metrics(self) -> None:
-        """Each flood, and each brake that is in force."""
-        for it in self:
-            show_flood(it.watch.flood, self._deps.clock.now(), *it.ref.key)
-            by_end = sorted(it.brakes.in_force, key=lambda brake: brake.until)
+        """Set the gauges of each etcd's fastest flood, and of each brake that is in force."""
+        for store in self:
+            show_flood(store.watch.flood, self._deps.clock.now(), *store.ref.key)
+            # Of several brakes with the same labels, export the one that ends last.
+            by_end = sorted(store.brakes.in_force, key=lambda brake: brake.until)
             latest = {(each.scope, each.automatic): each for each in by_end}
             for (scope, _), brake in latest.items():
                 labels = scope.resource, scope.namespace, scope.user, scope.manager
                 metrics.BRAKE_END.show(
-                    brake.until, *it.ref.key, *labels, str(brake.automatic).lower()
+                    brake.until, *store.ref.key, *labels, str(brake.automatic).lower()
                 )
 
 
 class ConnectionFloods(FloodController):
-    """For EtcdConnections."""
+    """Watches the etcds of EtcdConnections."""
 
     resource = ETCD_CONNECTIONS
 
 
 class ClusterFloods(FloodController):
-    """For EtcdClusters, which are told of and never braked."""
+    """Watches the etcds of EtcdClusters. Their floods are reported, and never braked."""
 
     resource = ETCD_CLUSTERS

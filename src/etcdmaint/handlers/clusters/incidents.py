@@ -1,7 +1,8 @@
-"""Records the incidents of quota protection as soon as the Kubernetes API accepts writes.
+"""Records the incidents of quota protection in the status and in Events, once the API server accepts writes.
 
-The replica that saw an incident writes it, with or without the Lease. It changes only `status.incidents`, by
-compare-and-swap, and joins its account with that of other replicas. An EtcdCluster gets the Events alone.
+An *incident* is an entry of `status.incidents`, such as an early compaction or a rescue. The replica that saw
+it writes it, with or without the leader Lease. It changes only that field, by compare-and-swap, and merges its
+entries with those of other replicas. An EtcdCluster gets only the Events. `protection.py` calls the writer.
 """
 
 from __future__ import annotations
@@ -21,12 +22,11 @@ from etcdmaint.protection.incidents import describe, news_in, with_incident
 
 log = logging.getLogger(__name__)
 
-# Seconds.
 _TIMEOUT = 2.0
-"""The protection waits meanwhile."""
-_RETRY = 5.0
-_UPDATE = 60.0
-"""Between two writes of an incident that only goes on."""
+"""The seconds that a write may take. Quota protection waits meanwhile."""
+_RETRY_SECONDS = 5.0
+_UPDATE_SECONDS = 60.0
+"""The time between two writes of an incident that goes on without a new action."""
 
 
 class IncidentWriter:
@@ -37,32 +37,47 @@ class IncidentWriter:
         self._ref = ref
         self._written: tuple[Incident, ...] = ()
         self._tried: tuple[Incident, ...] = ()
-        # The news in patches that timed out. If the status has them, their Events are still ours to post.
+        # The new incidents in patches that timed out. If the status has them, this writer still owes their
+        # Events.
         self._unanswered: list[Incident] = []
-        self._due = -math.inf
+        self._next_write_at = -math.inf
 
     async def write(self, incidents: tuple[Incident, ...]) -> None:
-        """Write what is new; what cannot be written now is left for a later call."""
+        """Write the incidents if they have changed, and post an Event for each new action.
+
+        What cannot be written now is left for a later call. An action is new by `news_in(incidents, known)`.
+        """
         now = self._deps.clock.monotonic()
-        if incidents == self._written or (now < self._due and not news_in(incidents, self._tried)):
+        if incidents == self._written or (
+            now < self._next_write_at and not news_in(incidents, self._tried)
+        ):
             return
-        before, after, self._tried = self._written, incidents, incidents
+        # `before` and `after` are the incidents on either side of this write. An EtcdCluster has no status for
+        # them, so there the writer's own memory stands in.
+        before = self._written
+        after = incidents
+        self._tried = incidents
         if self._ref.resource is ETCD_CONNECTIONS:
             try:
                 async with asyncio.timeout(_TIMEOUT):
                     before, after = await self._write_status(incidents)
             except (KubeError, TimeoutError) as error:
                 log.debug("cannot record an incident yet", extra={"error": str(error)})
-                self._due = now + _RETRY
+                self._next_write_at = now + _RETRY_SECONDS
                 return
-            before, self._unanswered = tuple(news_in(before, self._unanswered)), []
+            # Our own unanswered patches do not count as reported.
+            before = tuple(news_in(before, self._unanswered))
+            self._unanswered = []
+        # Skip what the status already had, and what this writer has reported before.
         for each in news_in(news_in(after, before), self._written):
             self._deps.events.post(self._ref, Severity.WARNING, each.type, describe(each))
-        self._written, self._due = incidents, now + _UPDATE
+        self._written = incidents
+        self._next_write_at = now + _UPDATE_SECONDS
 
     async def _write_status(
         self, incidents: tuple[Incident, ...]
     ) -> tuple[tuple[Incident, ...], tuple[Incident, ...]]:
+        """Merge the incidents into the status, and return its incidents from before and after."""
         obj = await read_exactly(self._deps.api, self._ref)
         before = EtcdConnectionStatus.of(obj).incidents
         after = reduce(partial(with_incident, now=self._deps.clock.now()), incidents, before)
@@ -72,6 +87,7 @@ class IncidentWriter:
             try:
                 await self._deps.api.patch_status(self._ref, status, version)
             except asyncio.CancelledError:
+                # The timeout has passed, but the API server may still apply the patch.
                 self._unanswered += news_in(news_in(after, before), self._unanswered)
                 raise
         return before, after

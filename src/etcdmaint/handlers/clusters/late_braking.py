@@ -1,7 +1,11 @@
-"""Finds the brake with which the operator's rescue ends, if a listed resource has filled etcd.
+"""Chooses the brake that the operator sets at the end of a rescue, if a flood of new objects has filled etcd.
 
-Under NOSPACE no growth can be counted, and no replica may lead. So any replica judges by the latest revisions,
-and by what is stored. It asks the same decision as the leader.
+A *rescue* frees space in a full etcd. A *brake* (an EtcdBrake) denies new objects of one resource, so that the
+flood does not fill etcd again. It is *late* because no EtcdBrake can be created until etcd accepts writes.
+
+Under NOSPACE no growth can be measured, and perhaps no replica leads. So any replica judges by the latest
+revisions and by what is stored, and asks the same `decide` as the leader. `Protector` calls
+`LateBraking.offer`.
 """
 
 from __future__ import annotations
@@ -40,8 +44,9 @@ from etcdmaint.storage.value_sizes import ValueSizeSampler
 
 log = logging.getLogger(__name__)
 
-# A rescue waits for these: for the API to answer at all, and for the whole search.
-_ANSWER_SECONDS, _SEARCH_SECONDS = 5.0, 40.0
+# The rescue waits meanwhile, so both a single read and the whole search are limited.
+_ANSWER_SECONDS: Final = 5.0
+_SEARCH_SECONDS: Final = 40.0
 _FIND_USER_SECONDS: Final = 10.0
 
 
@@ -51,22 +56,27 @@ class _NoLateBrake(EtcdmaintError):
 
 @dataclass(slots=True)
 class _Outage:
-    """What is known of one outage. A rescue drops the revisions that show its `source`."""
+    """Holds what is known of one period of NOSPACE.
+
+    The flood's `source` is kept, because the rescue compacts away the revisions that show it. `scope` is the
+    scope that was chosen for the brake.
+    """
 
     began: float
     brakes: AutomaticBrakes
     sampler: ValueSizeSampler
     source: Source | None = None
     scope: BrakeScope | None = None
-    told: str = ""
+    last_logged: str = ""
 
     async def find_source(self, member: MemberClient, keyspace: Keyspace) -> None:
+        """Find out from the latest revisions which objects have flooded etcd, unless that is known."""
         if self.source is None:
             self.source = latest_source((await read_changes(member))[0], keyspace)
 
 
 class LateBraking:
-    """Implements `protector.FindBrake` for one object."""
+    """Offers the rescues of one object a brake. `offer` implements `protector.FindBrake`."""
 
     def __init__(self, deps: Dependencies, ref: ObjectRef) -> None:
         self._deps = deps
@@ -80,8 +90,9 @@ class LateBraking:
         sizes: Mapping[int, MemberSizes],
         began: float,
     ) -> LateBrake | None:
-        """Return the brake that is allowed now, in the outage that `began` at this time."""
-        deps, (member_id, _, quota) = self._deps, fullest(sizes)
+        """Return the brake that the rescue may set, or None. `began` is when this period of NOSPACE began."""
+        deps = self._deps
+        member_id, _, quota = fullest(sizes)
         if not quota:
             return None
         if self._outage is None or self._outage.began != began:
@@ -96,10 +107,10 @@ class LateBraking:
                 return await self._find(outage, cluster, keyspace, sizes)
         except (EtcdmaintError, TimeoutError) as error:
             if outage.brakes.is_installed:
-                self._tell(
+                self._log_once(
                     outage, f"the rescue sets no brake: {str(error) or 'no answer came in time'}"
                 )
-                # The API may answer at a later search, when the rescue has dropped the history.
+                # Find the source now. The API may answer at a later call, when the history is compacted.
                 with suppress(EtcdmaintError, TimeoutError):
                     async with asyncio.timeout(_ANSWER_SECONDS):
                         await outage.find_source(cluster.client(member_id), keyspace)
@@ -112,49 +123,60 @@ class LateBraking:
         keyspace: Keyspace,
         sizes: Mapping[int, MemberSizes],
     ) -> LateBrake | None:
-        brakes, (member_id, in_use, quota) = outage.brakes, fullest(sizes)
+        """Return a brake on the flood's source, or None if automatic brakes are off or no source is found.
+
+        Raises _NoLateBrake with the reason if there is a source, but it may not be braked.
+        """
+        brakes = outage.brakes
+        member_id, in_use, quota = fullest(sizes)
         if not (brakes.policy and brakes.policy.automatic):
             return None
         brakes.records = brakes.review(needed=True).records
         await outage.find_source(cluster.client(member_id), keyspace)
         if (source := outage.source) is None:
             return None
-        if why := brakes.obstacle(source):
-            raise _NoLateBrake(why)
+        if obstacle := brakes.obstacle(source):
+            raise _NoLateBrake(obstacle)
         if any(each.after_rescue for each in brakes.in_force):
             raise _NoLateBrake("etcd has filled up under the brake of an earlier rescue")
         size = await read_flood_size(cluster, member_id, keyspace, source.scope)
         await outage.sampler.read(cluster, keyspace)
         live = outage.sampler.live.size.within(in_use)
+        # Under NOSPACE, `decide` takes the rate as infinite, and all that the scope stores as added.
         flood = Flood(source, math.inf, live.most, quota, size.bytes)
-        seen = BrakeInputs(quota, live, flood=flood, is_growing=True, is_full=True)
-        decision = decide(seen)
+        facts = BrakeInputs(quota, live, flood=flood, is_growing=True, is_full=True)
+        decision = decide(facts)
         if decision.action is BrakeAction.FIND_USER and decision.scope:
-            # This guess cannot be tried first, so it needs nearly all requests, and objects of like size.
+            # No test brake can check this guess. So the user must send nearly all requests, and the objects
+            # must be of similar size.
             if outage.scope is None and source.even:
                 outage.scope = await brakes.with_user(decision.scope, _FIND_USER_SECONDS)
-            doubted = *brakes.scopes(BrakeState.WITHDRAWN), *brakes.scopes(BrakeState.IN_FORCE)
-            users = {outage.scope.user} - {each.user for each in doubted} if outage.scope else ()
-            decision = decide(replace(seen, users=tuple(users)))
+            # Skip a user who has had a brake already: it has not stopped the flood.
+            tried_scopes = *brakes.scopes(BrakeState.WITHDRAWN), *brakes.scopes(BrakeState.IN_FORCE)
+            users = (
+                {outage.scope.user} - {each.user for each in tried_scopes} if outage.scope else ()
+            )
+            decision = decide(replace(facts, users=tuple(users)))
         if decision.action is not BrakeAction.SET or decision.scope is None:
             raise _NoLateBrake(decision.reason)
         outage.scope = decision.scope
         await brakes.check(outage.scope)
         metrics = await cluster.metrics(member_id, timeout=_ANSWER_SECONDS)
         limit = disarm_limit(size, metrics, quota, self._deps.clock.now().timestamp())
-        self._tell(
+        self._log_once(
             outage,
             f"the rescue will brake {outage.scope}, if the file ends below {int(100 * limit)} % of the quota",
         )
         return LateBrake(limit, partial(_set_brake, brakes, outage.scope))
 
-    def _tell(self, outage: _Outage, message: str) -> None:
-        if message != outage.told:
-            outage.told = message
+    def _log_once(self, outage: _Outage, message: str) -> None:
+        if message != outage.last_logged:
+            outage.last_logged = message
             log.info(message, extra={"object": str(self._ref)})
 
 
 async def _set_brake(brakes: AutomaticBrakes, scope: BrakeScope) -> str:
+    """Set the brake, and return the sentences that report it, or why it could not be set."""
     try:
         return await brakes.set(scope, after_rescue=True)
     except KubeError as error:

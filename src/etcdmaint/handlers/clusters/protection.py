@@ -1,6 +1,11 @@
-"""Runs quota protection for the objects that ask for it, in every replica, with or without the Lease.
+"""Runs quota protection for the objects that ask for it, in every replica, with or without the leader Lease.
 
-While no replica leads, it samples all other EtcdConnections too: a full etcd may be why none can.
+Quota protection samples an etcd's size. It compacts early if a *burst* of writes would fill the quota, and it
+*rescues* an etcd that is full: compacts, defragments and disarms NOSPACE. `Protector` in
+`protection/protector.py` does that. This controller keeps it connected, calls `Protector.step` from
+`reconcile`, and keeps the condition Protected for the leader to write.
+
+While no replica leads, it also samples all other EtcdConnections, because a full etcd may be why none can lead.
 """
 
 from __future__ import annotations
@@ -42,27 +47,34 @@ from etcdmaint.protection._reasons import NotProtected
 from etcdmaint.protection._rescue.progress import LoggedProgress
 from etcdmaint.protection.protector import Protection, Protector, rescue_dependencies
 
-_PAUSE_OF_BURST = 60.0  # seconds
-_OF_SECRETS = (TLSFailed.reason, AuthenticationFailed.reason)
+# For this many seconds after a burst was last seen, it counts as only pausing.
+_PAUSE_OF_BURST = 60.0
+# The failures that a renewed Secret may fix.
+_CREDENTIAL_REASONS = (TLSFailed.reason, AuthenticationFailed.reason)
 _UNPROVEN = Condition(None, "Starting", "Quota protection has yet to sample the cluster again.")
 
 
 @dataclass(slots=True, eq=False, kw_only=True)
 class ProtectedCluster(Tracked):
-    """An object that leads to an etcd cluster. `condition` is None if it asks for no protection."""
+    """Holds the protection of one EtcdConnection or EtcdCluster."""
 
     etcd: EtcdMonitor
     protector: Protector
     incidents: IncidentWriter
     stop: asyncio.Event
+    """Set to end the protection. A rescue first waits for the member that is being defragmented."""
     allowed: Protection | None = None
-    """What the last version that was parsed allows. It holds until the next one is `parsed`."""
+    """What the object allows, as of the last version that was parsed."""
     parsed: bool = False
+    """False if the object may have changed since `allowed` was parsed."""
     condition: Condition | None = None
+    """The condition Protected after the last step, or None if the object asks for no protection."""
     condition_generation: int = 0
+    """The generation of the spec that `condition` is about."""
     off: bool = False
     """Whether it is known to ask for no protection."""
     reread_at: float = -math.inf
+    """The earliest time at which a failure may have the object or the member list read again."""
     burst_at: float = -math.inf
     """When only early compaction last kept etcd from filling up."""
 
@@ -73,7 +85,11 @@ class ProtectedCluster(Tracked):
 
     @property
     def proven(self) -> Condition | None:
-        """The condition, which is True only while the step that found it still describes the present."""
+        """The condition Protected as it can be reported now.
+
+        A stored True is not repeated blindly. It becomes Unknown after a failed reconcile or an edit of the
+        spec.
+        """
         if self.condition is None or self.condition.status is False:
             return self.condition
         if self.condition.status is None:
@@ -87,7 +103,10 @@ class ProtectedCluster(Tracked):
 
 
 class ProtectionController(Controller[ProtectedCluster]):
-    """Protects the clusters of all objects of one kind."""
+    """Protects the etcds of all objects of one kind.
+
+    `on_condition` is called with an object's UID when its condition Protected should be written at once.
+    """
 
     polls = True
 
@@ -103,8 +122,9 @@ class ProtectionController(Controller[ProtectedCluster]):
         """Return what the object allows, and its compaction interval or 0. Raises InvalidInput."""
 
     def track(self, ref: ObjectRef, obj: Json) -> ProtectedCluster:
-        """No connection is made yet."""
-        deps, stop = self._deps, asyncio.Event()
+        """Build the `Protector` for a new object, without connecting yet."""
+        deps = self._deps
+        stop = asyncio.Event()
         etcd = EtcdMonitor(deps, ref, self._intervals)
         allows = partial(self._allows, ref.uid)
         environment = RescueEnvironment(
@@ -129,14 +149,14 @@ class ProtectionController(Controller[ProtectedCluster]):
         )
 
     def on_update(self, obj: Json) -> ProtectedCluster:
-        """Have the object parsed again."""
-        it = super().on_update(obj)
-        it.parsed = False
-        return it
+        """Store a new version of the object, and have the next reconcile parse it."""
+        tracked = super().on_update(obj)
+        tracked.parsed = False
+        return tracked
 
     async def _allows(self, uid: str, *, rescue: bool) -> bool:
-        """Whether the object still allows the rescue, or else early compaction."""
-        # A rescue follows an edited spec by itself.
+        """Return whether the object still allows a rescue, or with `rescue=False` early compaction."""
+        # An edit need not stop a rescue, which reads the object again by itself.
         if not await self._is_wanted(uid, same_spec=not rescue):
             return False
         try:
@@ -146,54 +166,67 @@ class ProtectionController(Controller[ProtectedCluster]):
         return spec.rescue if rescue else spec.early_compaction
 
     def stop(self, it: ProtectedCluster) -> None:
-        """A rescue is not cut off: it ends after the member in flight."""
+        """Ask the protection to end. A rescue first waits for the member that is being defragmented."""
         it.stop.set()
         it.changed.set()
 
     def is_settled(self, it: ProtectedCluster) -> bool:
-        """Whether it was asked to stop."""
+        """Return whether the protection was asked to end, so that its task may end."""
         return it.stop.is_set()
 
     def routine_for(self, it: ProtectedCluster) -> ClusterKey | None:
-        """Only dialling an etcd that does not answer is routine, unless it fell silent in a burst."""
+        """Return the cluster while connecting to it fails. Only those attempts may wait for another's rescue.
+
+        They must not wait if etcd has stopped answering during a burst of writes.
+        """
         is_dialling = it.etcd.client is None and it.etcd.error is not None
         return it.ref.key if is_dialling and not self.holds_burst(it.ref.key) else None
 
     async def drain(self, timeout: float) -> bool:
-        """Ask every rescue to stop after its member; whether all have within the seconds."""
-        rescues = [it.task for it in self if it.task and it.protector.sampler.alarms]
-        for it in self:
-            self.stop(it)
+        """Ask every protection to end. Return whether all rescues did within `timeout` seconds."""
+        rescues = [
+            tracked.task for tracked in self if tracked.task and tracked.protector.sampler.alarms
+        ]
+        for tracked in self:
+            self.stop(tracked)
         return not rescues or not (await asyncio.wait(rescues, timeout=timeout))[1]
 
     def set_leaderless(self, leaderless: bool) -> None:
-        """Begin or end to show sizes and alarms in place of a leader."""
+        """Set whether no replica leads. This controller then samples and exports sizes and alarms instead."""
         if leaderless != self._leaderless:
             self._leaderless = leaderless
-            for it in self:
-                it.changed.set()
+            for tracked in self:
+                tracked.changed.set()
 
     def condition_of(self, uid: str) -> Condition | None:
-        """The condition Protected; None for an object that asks for no protection."""
-        it = self._tracked.get(uid)
-        return it.proven if it else None
+        """Return the condition Protected, or None for an object that asks for no protection."""
+        tracked = self._tracked.get(uid)
+        return tracked.proven if tracked else None
 
     def protected(self, uid: str) -> ProtectedCluster | None:
         """Return the state of an object that asks for protection, unless it is paused."""
-        it = self._tracked.get(uid)
-        return it if it and it.condition and it.condition.reason != NotProtected.PAUSED else None
+        tracked = self._tracked.get(uid)
+        return (
+            tracked
+            if tracked and tracked.condition and tracked.condition.reason != NotProtected.PAUSED
+            else None
+        )
 
     def holds_burst(self, key: ClusterKey) -> bool:
-        """Whether early compaction is holding a burst of writes to a cluster, or the burst only pauses."""
-        if (it := self.find(key)) is None:
+        """Return whether early compaction is absorbing a burst of writes to a cluster, or was a minute ago."""
+        if (tracked := self.find(key)) is None:
             return False
-        return _is_in_burst(it) or self._deps.clock.monotonic() - it.burst_at < _PAUSE_OF_BURST
+        return (
+            _is_in_burst(tracked)
+            or self._deps.clock.monotonic() - tracked.burst_at < _PAUSE_OF_BURST
+        )
 
     async def reconcile(self, it: ProtectedCluster) -> float | None:
-        """Take one step of the protection, and record its incidents."""
+        """Take one step of the protection (`_step`), record its incidents, and return the next pause."""
         try:
             if not it.parsed:
-                it.allowed, it.parsed = None, True
+                it.allowed = None
+                it.parsed = True
             allowed = it.allowed = it.allowed or _protection(*self.asked_for(it.obj))
         except InvalidInput as error:
             invalid = Condition(False, NotProtected.INVALID, f"Not protected: {error}")
@@ -202,73 +235,88 @@ class ProtectionController(Controller[ProtectedCluster]):
             self._set_condition(it, invalid)
             await self.release(it)
             return None
-        protected = allowed != Protection()
-        it.off = not protected
-        watched = protected or (self._leaderless and self.resource is ETCD_CONNECTIONS)
-        if it.stop.is_set() or it.deleting or not watched:
+        is_protected = allowed != Protection()
+        it.off = not is_protected
+        is_sampled = is_protected or (self._leaderless and self.resource is ETCD_CONNECTIONS)
+        if it.stop.is_set() or it.deleting or not is_sampled:
             self._set_condition(it, None)
             await self.release(it)
             return None
         pause, condition = await self._step(it, allowed)
-        self._set_condition(it, condition if protected else None)
+        self._set_condition(it, condition if is_protected else None)
         if _is_in_burst(it):
             it.burst_at = self._deps.clock.monotonic()
+        # Without a pause, the next step is urgent, and must not wait for the Kubernetes API.
         if pause:
             await it.incidents.write(it.protector.incidents)
         return pause
 
-    async def _step(self, it: ProtectedCluster, allowed: Protection) -> tuple[float, Condition]:
-        etcd, now = it.etcd, self._deps.clock.monotonic()
-        cluster = await etcd.open(it.generation, urgent=it.protector.urgent, own_dial=it.was_full)
+    async def _step(
+        self, tracked: ProtectedCluster, allowed: Protection
+    ) -> tuple[float, Condition]:
+        """Connect, and call `Protector.step`. Return the next pause, and the condition Protected.
+
+        If the step suggests that the connection is outdated, have the object or the member list read again.
+        """
+        etcd = tracked.etcd
+        now = self._deps.clock.monotonic()
+        cluster = await etcd.open(
+            tracked.generation, urgent=tracked.protector.urgent, own_dial=tracked.was_full
+        )
         if cluster is None or etcd.target is None:
             assert etcd.error is not None
-            it.protector.unreachable(Condition(False, etcd.error.reason, str(etcd.error)))
-            return self._intervals.retry, it.protector.condition
-        # An annotation does not change the generation, by which the target is read again.
-        etcd.target = replace(etcd.target, paused=paused_by(self.resource.kind, it.obj))
-        pause = await it.protector.step(cluster, etcd.target, allowed)
-        answering = len(it.protector.sampler.sizes)
-        # Reading the object again can take long, which is left for when the quota is far.
-        silent = answering < len(cluster.members) and pause >= self._intervals.rpc_timeout
-        # Without the leader's measurements, the member list can be minutes old, and be the only obstacle.
-        refused = it.protector.sampler.alarms and it.protector.condition.status is False
-        renewable = (
-            it.protector.condition.reason in _OF_SECRETS and pause >= self._intervals.rpc_timeout
+            tracked.protector.unreachable(Condition(False, etcd.error.reason, str(etcd.error)))
+            return self._intervals.retry, tracked.protector.condition
+        # The target is read again for a new generation, but a pause annotation makes none. So add it here.
+        etcd.target = replace(etcd.target, paused=paused_by(self.resource.kind, tracked.obj))
+        pause = await tracked.protector.step(cluster, etcd.target, allowed)
+        answering = len(tracked.protector.sampler.sizes)
+        # Reading the object again can take long. So wait for a long pause, which means that the quota is far.
+        member_missing = answering < len(cluster.members) and pause >= self._intervals.rpc_timeout
+        # Without the leader's measurements, the member list can be minutes old. That alone can block a rescue.
+        rescue_refused = (
+            tracked.protector.sampler.alarms and tracked.protector.condition.status is False
         )
-        if (silent or renewable or not answering) and now >= it.reread_at:
-            it.reread_at = now + self._intervals.retry
+        credentials_failed = (
+            tracked.protector.condition.reason in _CREDENTIAL_REASONS
+            and pause >= self._intervals.rpc_timeout
+        )
+        if (member_missing or credentials_failed or not answering) and now >= tracked.reread_at:
+            tracked.reread_at = now + self._intervals.retry
             etcd.distrust()
-        elif refused and now >= it.reread_at:
-            it.reread_at = now + self._intervals.retry
+        elif rescue_refused and now >= tracked.reread_at:
+            tracked.reread_at = now + self._intervals.retry
             etcd.reread_members()
-        return min(pause, self._intervals.interval), it.protector.condition
+        return min(pause, self._intervals.interval), tracked.protector.condition
 
-    def _set_condition(self, it: ProtectedCluster, condition: Condition | None) -> None:
-        before, it.condition = it.condition, condition
-        edited = condition is not None and it.condition_generation != it.generation
-        it.condition_generation = it.generation
-        if edited or (before and before.reason) != (condition and condition.reason):
-            self.on_condition(it.ref.uid)
+    def _set_condition(self, tracked: ProtectedCluster, condition: Condition | None) -> None:
+        """Store the condition, and call `on_condition` if its reason or the spec has changed."""
+        previous = tracked.condition
+        tracked.condition = condition
+        edited = condition is not None and tracked.condition_generation != tracked.generation
+        tracked.condition_generation = tracked.generation
+        if edited or (previous and previous.reason) != (condition and condition.reason):
+            self.on_condition(tracked.ref.uid)
 
     async def release(self, it: ProtectedCluster) -> None:
-        """Close the connection."""
+        """Drop the sampled sizes, and close the connection."""
         it.protector.sampler.sizes.clear()
         await it.etcd.close()
 
     def show_metrics(self) -> None:
-        """The state of each protection, and without a leader the sizes and alarms."""
-        for it in self:
-            if (condition := it.proven) is not None:
-                show_protection(it.protector, condition, *it.ref.key)
-                show_last_rescue(_incidents(it), self._deps.clock.now(), *it.ref.key)
-            elif it.off:
-                metrics.PROTECTION_ENABLED.show(False, *it.ref.key)
-            if self._leaderless and (it.protector.sampler.sizes or it.etcd.error):
-                show_sizes(it.protector.sampler, it.etcd.client, *it.ref.key)
+        """Set the gauges of each protection, and while no replica leads also those of sizes and alarms."""
+        for tracked in self:
+            if (condition := tracked.proven) is not None:
+                show_protection(tracked.protector, condition, *tracked.ref.key)
+                show_last_rescue(_incidents(tracked), self._deps.clock.now(), *tracked.ref.key)
+            elif tracked.off:
+                metrics.PROTECTION_ENABLED.show(False, *tracked.ref.key)
+            if self._leaderless and (tracked.protector.sampler.sizes or tracked.etcd.error):
+                show_sizes(tracked.protector.sampler, tracked.etcd.client, *tracked.ref.key)
 
 
 class ConnectionProtection(ProtectionController):
-    """An EtcdConnection asks by its spec."""
+    """Protects the etcds of EtcdConnections, which ask for it in their spec."""
 
     resource = ETCD_CONNECTIONS
 
@@ -284,7 +332,7 @@ class ConnectionProtection(ProtectionController):
 
 
 class ClusterProtection(ProtectionController):
-    """An EtcdCluster asks by an annotation."""
+    """Protects the etcds of EtcdClusters, which ask for it in an annotation."""
 
     resource = ETCD_CLUSTERS
 
@@ -298,18 +346,20 @@ class ClusterProtection(ProtectionController):
             return spec, 0.0
 
 
-def _incidents(it: ProtectedCluster) -> tuple[Incident, ...]:
-    """Return those that this process has seen, and those that any has recorded."""
-    if not (recorded := part_of(it.obj, "status").get("incidents")):
-        return it.protector.incidents
+def _incidents(tracked: ProtectedCluster) -> tuple[Incident, ...]:
+    """Return the incidents that this process has seen, and those that any replica has put into the status."""
+    if not (recorded := part_of(tracked.obj, "status").get("incidents")):
+        return tracked.protector.incidents
     status = EtcdConnectionStatus.model_validate({"incidents": recorded})
-    return (*it.protector.incidents, *status.incidents)
+    return (*tracked.protector.incidents, *status.incidents)
 
 
-def _is_in_burst(it: ProtectedCluster) -> bool:
-    return bool(it.allowed and it.allowed.retention) and it.protector.urgent
+def _is_in_burst(tracked: ProtectedCluster) -> bool:
+    """Return whether early compaction is allowed, and the quota is so near that it is urgent."""
+    return bool(tracked.allowed and tracked.allowed.retention) and tracked.protector.urgent
 
 
 def _protection(spec: QuotaProtectionSpec, interval: float) -> Protection:
+    """Convert the spec, and the regular compaction interval, into the settings of `Protector`."""
     retention = Retention(spec.keep, spec.keep_when_critical, interval)
     return Protection(retention if spec.early_compaction else None, spec.rescue)

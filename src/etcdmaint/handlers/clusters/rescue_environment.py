@@ -1,4 +1,8 @@
-"""The environment of a rescue in the operator, which must work while the Kubernetes API does not."""
+"""Gives the defragmentation run of a rescue its cluster, even while the Kubernetes API does not answer.
+
+A *rescue* frees space in a full etcd, which may be the API server's own. So each request here has a short
+timeout, and falls back to the last known answer. `protection.py` builds one environment for each object.
+"""
 
 from __future__ import annotations
 
@@ -20,15 +24,16 @@ from etcdmaint.kube.client import KubeError
 from etcdmaint.kube.resources import ObjectRef
 from etcdmaint.target import Target
 
-_TIMEOUT = 2.0
-_REST = 10.0
-"""Seconds for which an API that has not answered is not asked for the object again."""
+_TIMEOUT_SECONDS = 2.0
+_SKIP_API_SECONDS = 10.0
+"""How long the object is not read again after the API has failed or has not answered."""
 
 
 class RescueEnvironment:
-    """Implements `defrag.run.Environment`. `known` returns what the object led to when it was last read.
+    """Implements `defrag.run.Environment` for a rescue.
 
-    `is_wanted` says whether this very object still asks for what is being done.
+    `known` returns the endpoints and credentials as last read from the object. `is_wanted` returns whether this
+    very object still asks for a rescue.
     """
 
     def __init__(
@@ -42,42 +47,44 @@ class RescueEnvironment:
         self._deps = deps
         self._namespace = ref.namespace
         self._cluster = ClusterRef(name=ref.name, kind=ClusterKind(ref.resource.kind))
-        self._known = known
+        self._last_target = known
         self._probes: dict[int, Probes] = {}
-        self._ask_at = -math.inf
+        self._skip_api_until = -math.inf
 
     async def look(self) -> Target:
-        """Read the object again; if the API does not answer, return what is known."""
-        target = await self._find()
+        """Return how to reach etcd, marked as paused if the object no longer asks for a rescue."""
+        target = await self._find_target()
         if target.paused or self._is_wanted is None or await self._is_wanted():
             return target
         return replace(
             target, paused=f"{self._cluster.kind} {self._cluster.name} no longer asks for a rescue"
         )
 
-    async def _find(self) -> Target:
-        if self._deps.clock.monotonic() >= self._ask_at:
-            async with self._asking():
+    async def _find_target(self) -> Target:
+        """Read the object again. If the API does not answer, return the last known target."""
+        if self._deps.clock.monotonic() >= self._skip_api_until:
+            async with self._try_api():
                 return await self._deps.clusters.find(self._namespace, self._cluster)
-        target = self._known()
+        target = self._last_target()
         assert target is not None
         return target
 
     async def probes(self, target: Target, cluster: ClusterClient, member: Member) -> Probes:
-        """Read the member's liveness probes; if the API does not answer, return what is known."""
-        async with self._asking():
+        """Read the member's liveness probes. If the API does not answer, return the last known ones."""
+        async with self._try_api():
             self._probes[member.id] = await member_probes(
                 self._deps, self._namespace, self._cluster.kind, target, cluster, member
             )
         return self._probes.get(member.id, Probes())
 
     async def record(self, state: RunState) -> None:
-        """A rescue keeps no record."""
+        """Do nothing. A rescue has no status that could store its state."""
 
     @contextlib.asynccontextmanager
-    async def _asking(self) -> AsyncIterator[None]:
+    async def _try_api(self) -> AsyncIterator[None]:
+        """Limit the block to two seconds. Swallow a timeout or a KubeError, so that the code after it runs."""
         try:
-            async with asyncio.timeout(_TIMEOUT):
+            async with asyncio.timeout(_TIMEOUT_SECONDS):
                 yield
         except (KubeError, TimeoutError):
-            self._ask_at = self._deps.clock.monotonic() + _REST
+            self._skip_api_until = self._deps.clock.monotonic() + _SKIP_API_SECONDS
