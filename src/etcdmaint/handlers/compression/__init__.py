@@ -1,4 +1,7 @@
-"""Reconciles every StorageCompressionConfiguration. Start with `controller`."""
+"""Reconciles StorageCompressionConfigurations. Begin with `controller`, which lists the path of an event.
+
+`frames` has a second controller, which watches compressed values after their configuration is gone.
+"""
 
 from etcdmaint.moved import moved_names
 

@@ -1,4 +1,9 @@
-"""Looks for frames that an API server before 1.38 meets without a gateway: the condition Readable."""
+"""Computes the condition Readable: whether every API server can read the compressed values (*frames*) in etcd.
+
+An API server before Kubernetes 1.38 can read a frame only through a gateway, a proxy that decompresses it. So
+this searches etcd for frames, and checks each API server's *route*: whether it reads through a gateway.
+`CompressionController._act` calls it for the action CHECK_READABLE.
+"""
 
 from __future__ import annotations
 
@@ -22,14 +27,18 @@ from etcdmaint.rollout.routes import RouteChecker
 from etcdmaint.storage._value_search import ValueSearch, is_encrypted, is_frame
 from etcdmaint.storage.gateway_keys import stored_name, stored_resource
 
-# To find nothing, a whole resource is read. That is repeated at every sixth check of the routes: once an hour.
+# A search that finds nothing reads the whole resource. So it is repeated only at every sixth check of the
+# routes: once an hour.
 _CHECKS_PER_SEARCH: Final = 6
 
 Matches = Callable[[KeyValue], bool]
 
 
 class ReadableCheck:
-    """Keeps its searches between reconciles. Routes without a fault are checked again after `every` seconds."""
+    """Searches for frames, and keeps its searches between reconciles.
+
+    Routes without a fault are checked again after `every` seconds.
+    """
 
     def __init__(self, deps: Dependencies, prefix: str, every: float) -> None:
         self.prefix = prefix
@@ -37,25 +46,33 @@ class ReadableCheck:
         self._every = every
         self._checker = RouteChecker(deps.api, deps.clock, prefix, every)
         self._searches: dict[tuple[str, Matches], ValueSearch] = {}
-        self._due: dict[tuple[str, Matches], float] = {}
+        self._next_search_at: dict[tuple[str, Matches], float] = {}
         self._evidence: object = None
 
     async def observe(
         self, seen: Observation, cluster: ClusterClient, checked: Mapping[str, Routes]
     ) -> Observation:
-        """Add the result. `checked` are the routes on which the gateways' condition Converged reports."""
+        """Return the observation `seen` with the resources that have frames, and with the condition Readable.
+
+        `checked` has the routes that the gateways' condition Converged already reports on. Those resources are
+        searched only if an API server bypasses the gateways.
+        """
+        # After a new audit or a new gateway policy, search again at once.
         evidence = seen.audit, seen.gateways and seen.gateways.policy_revision
         if evidence != self._evidence:
-            self._evidence, self._due = evidence, {}
+            self._evidence = evidence
+            self._next_search_at = {}
         routes = {stored_name(name): each for name, each in checked.items()}
         names = [n for n in seen.may_have_frames if n not in routes or routes[n].bypassed]
         try:
-            found = [name for name in names if await self._finds(cluster, name, is_frame)]
-            seen = replace(seen, with_frames=tuple(name for name in found if name not in routes))
+            with_frames = [name for name in names if await self._finds(cluster, name, is_frame)]
+            seen = replace(
+                seen, with_frames=tuple(name for name in with_frames if name not in routes)
+            )
             if not has_old_server(seen):
                 return seen
-            bypassed = {name: routes[name] for name in found if name in routes}
-            condition = await self._judge(seen, cluster, bypassed) if found else None
+            bypassed = {name: routes[name] for name in with_frames if name in routes}
+            condition = await self._judge(seen, cluster, bypassed) if with_frames else None
             return replace(seen, readable=condition or await self._find_hidden(seen, cluster))
         except EtcdmaintError as error:
             message = (
@@ -64,18 +81,22 @@ class ReadableCheck:
             return replace(seen, readable=Condition(None, error.reason, message))
 
     async def _judge(
-        self, seen: Observation, cluster: ClusterClient, bypassed: dict[str, Routes]
+        self, facts: Observation, cluster: ClusterClient, bypassed: dict[str, Routes]
     ) -> Condition | None:
-        if seen.namespaced:
+        """Check the routes of the resources with frames, and return a condition if there is a problem."""
+        if facts.namespaced:
             return Condition(
                 None, "ApiServerUnknown", f"etcd holds compressed values, and {WATCH_ALL}"
             )
-        others = await probe_routes(self._checker, cluster, seen.with_frames or ())
+        others = await probe_routes(self._checker, cluster, facts.with_frames or ())
         return readable_condition(bypassed | others, await old_servers(self._deps.api))
 
-    async def _find_hidden(self, seen: Observation, cluster: ClusterClient) -> Condition | None:
-        """No gateway helps with a frame inside the encryption."""
-        names = sorted(given_to_api_servers(seen))
+    async def _find_hidden(self, facts: Observation, cluster: ClusterClient) -> Condition | None:
+        """Return a condition if encrypted values may contain frames that API servers have written.
+
+        The operator cannot see such a frame, and no gateway can decompress it.
+        """
+        names = sorted(given_to_api_servers(facts))
         if not (hidden := [n for n in names if await self._finds(cluster, n, is_encrypted)]):
             return None
         message = (
@@ -86,8 +107,10 @@ class ReadableCheck:
         return Condition(None, "NotVerified", message)
 
     async def _finds(self, cluster: ClusterClient, name: str, matches: Matches) -> bool:
-        key, now = (name, matches), self._deps.clock.monotonic()
-        if now < self._due.get(key, now):
+        """Return whether the resource has a value that `matches`. By default, a miss counts for an hour."""
+        key = (name, matches)
+        now = self._deps.clock.monotonic()
+        if now < self._next_search_at.get(key, now):
             return False
         try:
             start = Keyspace(self.prefix.encode()).prefix(*stored_resource(name))
@@ -96,5 +119,5 @@ class ReadableCheck:
         search = self._searches.setdefault(key, ValueSearch(start, matches))
         _, found = await ask_any(cluster, search.finds)
         if not found:
-            self._due[key] = now + _CHECKS_PER_SEARCH * self._every
+            self._next_search_at[key] = now + _CHECKS_PER_SEARCH * self._every
         return found

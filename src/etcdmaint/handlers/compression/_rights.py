@@ -1,4 +1,7 @@
-"""Tells an operator without the rights for compression from one that lacks only the right to one ConfigMap."""
+"""Explains a denied read of the policy file's ConfigMap, for `CompressionController._observe`.
+
+Either the operator has no rights for compression at all, or it lacks only the right to that one ConfigMap.
+"""
 
 from __future__ import annotations
 
@@ -10,17 +13,18 @@ from etcdmaint.kube.client import Forbidden, KubeApi, MaybeUnreadable
 from etcdmaint.rollout.observation import Observation
 
 
-async def explain_refusal(api: KubeApi, seen: Observation) -> Observation:
-    """Add what to grant, after the object's ConfigMap was refused. Raises KubeError.
+async def explain_refusal(api: KubeApi, facts: Observation) -> Observation:
+    """Return the observation with what to grant, after the ConfigMap was refused. Raises KubeError.
 
-    The chart's features.storageCompression grants kubeadm-config, whichever ConfigMaps it lists.
+    A read of kubeadm-config distinguishes the two cases. The chart's features.storageCompression grants it,
+    whichever other ConfigMaps the chart lists.
     """
     try:
         await read_kubeadm_settings(api)
     except Forbidden:
-        return replace(seen, lacks_rights=True)
+        return replace(facts, lacks_rights=True)
     except MaybeUnreadable:
         pass  # The request was authorized.
-    name = f"{seen.ref.namespace}/{seen.config_map_name}"
-    message = f"{seen.config_map_error}. Add {name} to the chart's value compression.configMaps"
-    return replace(seen, config_map_error=Forbidden(message, status=HTTPStatus.FORBIDDEN))
+    name = f"{facts.ref.namespace}/{facts.config_map_name}"
+    message = f"{facts.config_map_error}. Add {name} to the chart's value compression.configMaps"
+    return replace(facts, config_map_error=Forbidden(message, status=HTTPStatus.FORBIDDEN))

@@ -1,4 +1,7 @@
-"""Takes back what a status claims of the API servers, while an error keeps the operator from checking it."""
+"""Sets Ready and Converged to Unknown while an error keeps the operator from checking the API servers.
+
+`CompressionController` uses it, so that the status does not go on claiming what nobody has checked.
+"""
 
 from __future__ import annotations
 
@@ -13,7 +16,7 @@ _CLAIMS = (CompressionCondition.READY, CompressionCondition.CONVERGED)
 
 
 def with_claims_unknown(error: KubeError, now: datetime, obj: Json) -> Json | None:
-    """Return the status with those claims Unknown; None if it makes none. Bad news stands."""
+    """Return the status with those conditions changed from True to Unknown, or None if neither is True."""
     status = StorageCompressionStatus.of(obj)
     unknown = Condition(None, error.reason, f"the API servers cannot be checked: {error}")
     claims = {

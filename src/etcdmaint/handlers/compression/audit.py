@@ -1,9 +1,11 @@
-"""Counts what the etcd behind a StorageCompressionConfiguration stores, and what its status may tell.
+"""Scans all that an API server stores in etcd, and counts it for `status.lastAudit`. That is an *audit*.
 
-Nothing is decrypted. How well a value compresses tells something of its content (R138), and many may read
-a status who may not read Secrets. So values are counted by resource and form, bytes are summed by form
-alone, and only where there are many values. What is saved is one coarse sum, without Secrets. No key and no
-name of an object is told.
+`CompressionController._audit` calls `count_stored`. A value's *form* is how it is stored, such as plain,
+compressed (a *frame*) or encrypted. Nothing is decrypted.
+
+How well a value compresses reveals something of its content (R138), and many may read a status who may not read
+Secrets. So values are counted by resource and form, but bytes are summed by form alone, and only where there
+are many values. The saving is one coarse sum, without Secrets. No key and no object's name is shown.
 """
 
 from __future__ import annotations
@@ -42,12 +44,14 @@ from etcdmaint.storage.storage_statistics import StorageStatistics
 from etcdmaint.target import Target
 
 MOST_RESOURCES: Final = 100
+"""How many resources the status lists by name. The rest are summed up in one row."""
 MOST_KEYS: Final = 20
+"""The same for encryption keys."""
 ENOUGH_VALUES: Final = 100
-"""Below so many, a sum of bytes says too much of a single value."""
+"""With fewer values than this, a sum of bytes would reveal too much of a single value."""
 
-_LONGEST: Final = 253
-_SAVED_STEP: Final = 64 << 10
+_MAX_NAME_LENGTH: Final = 253
+_SAVED_ROUNDING_BYTES: Final = 64 << 10
 
 __getattr__ = moved_names(__name__)
 
@@ -60,7 +64,7 @@ def background_scanner(
     *,
     keys_only: bool = False,
 ) -> Scanner:
-    """Build a scanner that needs little memory; `timeout` (seconds) is for each request."""
+    """Build a scanner that needs little memory. `timeout` is in seconds, for each request."""
     return Scanner(
         ClusterSource(cluster, timeout=timeout, low_memory=True, keys_only=keys_only),
         clock=deps.clock,
@@ -78,33 +82,35 @@ async def count_stored(
     policy: Policy | None = None,
     gateways: bool = False,
 ) -> AuditStatus:
-    """Count all that an API server keeps below the target's prefix; `timeout` (seconds) for each request.
+    """Scan all keys below the target's prefix, and return the audit. `timeout` limits each request.
 
-    `policy` is as for `summarize`. With `gateways`, the values are compared with their policy in etcd.
-    Raises EtcdError and ClusterNotHealthy when it cannot be carried to its end.
+    `policy` is as for `summarize`. With `gateways`, the audit also lists the resources that still have values
+    which the gateways' policy would compress. Raises EtcdError and ClusterNotHealthy if the scan cannot be
+    completed.
     """
     keyspace = Keyspace(target.kubernetes_prefix.encode())
     async with await deps.dial(target, timeout=timeout) as cluster:
         scanner = background_scanner(deps, cluster, bytes_per_second, timeout)
         progress = ScanProgress(spans=((keyspace.root, prefix_end(keyspace.root)),))
         started = deps.clock.now()
-        # Damaged keys are named by the command line, to people who may read etcd.
+        # Keep no names of damaged keys. Only the command line shows them, to people who may read etcd.
         statistics = StorageStatistics(keyspace, keep=0)
         keys = await read_keys(cluster, target.kubernetes_prefix) if gateways else None
-        left = _Uncompressed(keyspace, keys.policy if keys else GatewayPolicy(b""))
+        uncompressed = _Uncompressed(keyspace, keys.policy if keys else GatewayPolicy(b""))
         frames = FrameCount(keyspace)
 
         def add(entries: Iterable[KeyValue]) -> None:
             entries = list(entries)
             statistics.add(entries)
-            left.add(entries)
+            uncompressed.add(entries)
             frames.add(entries)
 
         await scanner.feed(progress, add)
         ended = deps.clock.now()
         audit = summarize(statistics, progress, cluster.cluster_id, started, ended, policy)
         if gateways:
-            audit = audit.model_copy(update={"uncompressed": tuple(sorted(left.resources))})
+            audit = audit.model_copy(update={"uncompressed": tuple(sorted(uncompressed.resources))})
+        # If anything is compressed, add whether the quota has room to store it uncompressed again.
         if not statistics.compressed_away:
             return audit
         try:
@@ -125,10 +131,14 @@ class _Uncompressed:
     def add(self, entries: Sequence[KeyValue]) -> None:
         for kv in entries if self._compress else ():
             if kv.value.startswith((b"\0", ENCRYPTED_MAGIC)):
-                continue
-            found = self._transformers.for_key(kv.key)
-            if found and found.resource in self._compress and found.rule.frames(kv.value):
-                self.resources.add(found.resource)
+                continue  # already a frame, or encrypted
+            transformer = self._transformers.for_key(kv.key)
+            if (
+                transformer
+                and transformer.resource in self._compress
+                and transformer.rule.frames(kv.value)
+            ):
+                self.resources.add(transformer.resource)
 
 
 def summarize(
@@ -139,27 +149,30 @@ def summarize(
     completed: datetime,
     policy: Policy | None = None,
 ) -> AuditStatus:
-    """What may be told of a scan that has come to its end. `policy` says where encryption may hide frames."""
+    """Return what the status may show of a completed scan.
+
+    `policy` says which resources are compressed, so that their encrypted values may hide frames.
+    """
     forms: Counter[Content] = Counter()
-    # There is no sum over all forms: what is left out could be worked out from it.
+    # There is no sum over all forms, because the sums that are left out could be derived from it.
     sums = {content: ValueCount() for content in Content}
     encrypted: Counter[tuple[str, str]] = Counter()
     resources: dict[str, Counter[str]] = {}
     damaged: Counter[str] = Counter()
     rows = sorted(statistics, key=lambda row: (-row.total.values, row.name))
-    # What has no slash at its end is a whole key: with a prefix that is too long, an object's name.
+    # Any other row is named by a whole key. If the prefix is too long, that would show an object's name.
     named = (row for row in rows if row.located or row.name.endswith("/"))
     # A single frame makes a resource unreadable for an older API server, so those come first.
-    told = {row.name for row in sorted(named, key=lambda r: not r.of(*FRAMED))[:MOST_RESOURCES]}
+    listed = {row.name for row in sorted(named, key=lambda r: not r.of(*FRAMED))[:MOST_RESOURCES]}
     for row in rows:
-        many = row.total.values >= ENOUGH_VALUES
-        name = _printable(row.name) if row.name in told else OTHERS
+        has_enough_values = row.total.values >= ENOUGH_VALUES
+        name = _printable(row.name) if row.name in listed else OTHERS
         damaged[name] += row.damaged
         by_form = resources.setdefault(name, Counter())
         for form, count in row.forms.items():
             forms[form.content] += count.values
             by_form[form.content.name.lower()] += count.values
-            if many:
+            if has_enough_values:
                 sums[form.content].values += count.values
                 sums[form.content].bytes += count.bytes
             if form.content is Content.ENCRYPTED:
@@ -205,19 +218,28 @@ def summarize(
 
 
 def _saved(statistics: StorageStatistics, policy: Policy) -> tuple[int, str]:
-    """Return what compression saves: in bytes, and for the column of `kubectl get`."""
-    # Below another prefix, Secrets are keys of no known resource.
-    told = [row for row in statistics if row.located and row.name != "secrets"]
-    size = max(0, sum(row.compressed_away for row in told)) // _SAVED_STEP * _SAVED_STEP
-    frames = sum(row.of(*FRAMED) for row in told)
+    """Return what compression saves: in bytes, rounded down to 64 KiB, and as text for `kubectl get`.
+
+    The text begins with ">", or is "unknown", if Secrets, unknown keys or encrypted values may save more.
+    """
+    # Leave out the keys of no known resource too: they may be Secrets below another prefix.
+    shown_rows = [row for row in statistics if row.located and row.name != "secrets"]
+    size = (
+        max(0, sum(row.compressed_away for row in shown_rows))
+        // _SAVED_ROUNDING_BYTES
+        * _SAVED_ROUNDING_BYTES
+    )
+    frames = sum(row.of(*FRAMED) for row in shown_rows)
     if frames < sum(row.of(*FRAMED) for row in statistics) or any(
         row.of(Content.ENCRYPTED) and policy.rule_for(*group_and_plural(row.name)).compresses
         for row in statistics
     ):
         return size, f">{format_size(size)}" if size else "unknown"
-    return size, f"<{format_size(_SAVED_STEP)}" if frames and not size else format_size(size)
+    return size, f"<{format_size(_SAVED_ROUNDING_BYTES)}" if frames and not size else format_size(
+        size
+    )
 
 
 def _printable(text: str) -> str:
-    """What was read from a key or a value, fit to be written."""
-    return shown(text.encode("utf-8", "surrogateescape"))[:_LONGEST]
+    """Return text from a key or a value in a form that is safe for a status: escaped and shortened."""
+    return shown(text.encode("utf-8", "surrogateescape"))[:_MAX_NAME_LENGTH]

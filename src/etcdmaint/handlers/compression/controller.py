@@ -1,8 +1,16 @@
-"""Reconciles every StorageCompressionConfiguration: observe, decide, act.
+"""Reconciles StorageCompressionConfigurations, which say which Kubernetes resources are stored compressed.
 
-This file reads and writes. rollout/decision.py has the rules, from the published file to a smaller etcd. What a
-restart must know is in the status. An audit runs beside the reconcile, one in a namespace and two in all, so
-that memory does not grow with the number of objects.
+From Kubernetes 1.38, API servers compress by a *policy file*, which the operator publishes in a ConfigMap.
+Before that, *gateways* do it: proxies in front of etcd that read their policy from etcd. A *migration* rewrites
+the stored objects, and an *audit* counts them.
+
+kopf's event reaches `CompressionController.reconcile` through the loop in `runtime/controller.py`. Then:
+
+1. `_identify` connects to etcd, and `_observe` collects the facts in an `Observation`.
+2. `decide` in `rollout/decision.py` has all rules. It returns the next `Action`, and the status.
+3. `_write_report` writes the status. `_act` carries the action out, and adds its result to the observation.
+
+Steps 2 and 3 repeat until no action is left. What a restart must know is in the status.
 """
 
 from __future__ import annotations
@@ -72,61 +80,64 @@ from etcdmaint.target import Target
 
 log = logging.getLogger(__name__)
 
-_SOON = 1.0
+_WAIT_FOR_RIVALS_SECONDS = 1.0
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class CompressionIntervals:
-    """Seconds."""
+    """Sets how often compression is reconciled and checked, in seconds."""
 
     interval: float = 30.0
     audit_retry: float = 300.0
     rpc_timeout: float = 5.0
     routes: float = 600.0
-    """Between two checks of how API servers reach etcd, and of which file they have loaded."""
+    """The time between two checks of how API servers reach etcd, and of which file they have loaded."""
     migration: float = 5.0
-    """Between two steps of a migration that is under way."""
+    """The time between two steps of a migration that is under way."""
     stuck: float = 900.0
-    """After which a migration that writes nothing is reported."""
+    """The time after which a migration that writes nothing is reported."""
 
 
 @dataclass(frozen=True, slots=True)
 class _Audits:
-    """The last audit that has ended, why a later one has failed, and the one that runs."""
+    """Holds the `last` completed audit, the `failure` of a later one, and the `task` of the running one."""
 
     last: AuditStatus | None = None
     failure: EtcdmaintError | None = None
     retry_at: float = 0.0
+    """The earliest monotonic time for the next audit."""
     task: asyncio.Task[None] | None = None
     behind: int = 0
-    """How many in a row have read a revision before that of the last rewrite."""
+    """How many audits in a row have read a revision from before the last rewrite."""
 
 
 @dataclass(slots=True, eq=False)
 class TrackedConfiguration(Tracked):
-    """What is remembered of one object between two reconciles."""
+    """Holds what is remembered of one StorageCompressionConfiguration between two reconciles."""
 
     _: KW_ONLY
     policy_file: PolicyFile = NOT_READ
-    """A megabyte of policy takes seconds to render."""
+    """The parsed spec and its rendered file. It is kept because a megabyte takes seconds to render."""
     etcd: EtcdIdentity = field(default_factory=EtcdIdentity)
-    """Other objects compare theirs with it."""
+    """Which etcd the object leads to. Other objects compare theirs with it, to find conflicts."""
     known_generation: int = -1
-    """The spec that those two are of."""
+    """The generation that `policy_file` and `etcd` belong to."""
     cache: RolloutCache | None = None
     gateway_publisher: GatewayPublisher | None = None
-    """Set while this process may have a policy in etcd."""
+    """Set while etcd may store a gateway policy that this process has written."""
     readable_check: ReadableCheck | None = None
     audits: _Audits = field(default_factory=_Audits)
 
 
 class CompressionController(Controller[TrackedConfiguration]):
-    """Knows all objects; of two for one etcd only one publishes.
+    """Reconciles all StorageCompressionConfigurations. Of two for the same etcd, only one publishes.
 
-    `migration_object` is NAMESPACE/NAME of the one that may have StorageVersionMigrations created. It wins
-    every conflict. Next come the objects in `control_plane_namespaces`, and then the older. But an object
-    whose etcd is found only by the resolver's fallback comes after all others: up to 0.11.0 it was idle, and an
-    upgrade must not let it displace one that works.
+    `migration_object` is NAMESPACE/NAME of the one object for which StorageVersionMigrations may be created. It
+    wins a conflict. Next come the objects in `control_plane_namespaces`, and then the older object.
+
+    An object whose etcd is found only by the *fallback* comes after all others. Its clusterRef has the kind
+    EtcdCluster, which is not installed, and so leads to an EtcdConnection. Up to 0.11.0 such an object was
+    idle, and an upgrade must not let it displace one that works.
     """
 
     resource = COMPRESSIONS
@@ -142,86 +153,104 @@ class CompressionController(Controller[TrackedConfiguration]):
         self._intervals = intervals
         self._migration_object = migration_object
         self._control_plane_namespaces = control_plane_namespaces
-        self._audits = ConcurrencyLimiter(1, spare=1)
+        # One audit in a namespace and two in all, so that memory does not grow with the number of objects.
+        self._audit_limit = ConcurrencyLimiter(1, spare=1)
 
     async def reconcile(self, it: TrackedConfiguration) -> float:
-        """Observe once, and then decide and act until nothing is left to do now."""
-        # An older file must not come back, and none is to be written for what is gone.
+        """Observe once, and then call `decide` and `_act` until no action is left.
+
+        Return the seconds until the next reconcile.
+        """
+        # Read the object anew. A lagging watch must not bring back an older file, or one for a deleted object.
         if not await self.refresh(it) or it.deleting:
             await self.release(it)
             return self._intervals.interval
-        async with self._doubting(it), AsyncExitStack() as connection:
+        async with self._unknown_if_unreadable(it), AsyncExitStack() as connection:
             cluster, server = await self._identify(it, connection)
             preceding = self._list_preceding(it)
             if any(other.known_generation != other.generation for other in preceding):
-                # One of them may turn out to be for the same etcd.
-                return _SOON
-            seen = await self._observe(it, server, preceding)
+                # Wait until the etcd of each stronger object is known, because it may be the same one.
+                return _WAIT_FOR_RIVALS_SECONDS
+            facts = await self._observe(it, server, preceding)
             if cluster is not None:
                 with suppress(EtcdError):
-                    keys = await read_keys(cluster, seen.target.kubernetes_prefix)
-                    seen = replace(seen, gateway_keys=keys)
-                    if seen.audit and (seen.audit.first_revision or 0) > keys.revision:
-                        # etcd was restored, and has kept its ID.
-                        it.audits, seen = replace(it.audits, last=None), replace(seen, audit=None)
-            if not hold_reason(seen) and (has_old_server(seen) or is_for_gateways(seen)):
-                seen = replace(seen, may_have_frames=may_have_frames(seen))
+                    keys = await read_keys(cluster, facts.target.kubernetes_prefix)
+                    facts = replace(facts, gateway_keys=keys)
+                    if facts.audit and (facts.audit.first_revision or 0) > keys.revision:
+                        # The audit saw a later revision than etcd has now, so etcd was restored under its ID.
+                        it.audits = replace(it.audits, last=None)
+                        facts = replace(facts, audit=None)
+            # An API server before 1.38 cannot read compressed values (frames). Name the resources that may have
+            # any, so that `decide` has them checked.
+            if not hold_reason(facts) and (has_old_server(facts) or is_for_gateways(facts)):
+                facts = replace(facts, may_have_frames=may_have_frames(facts))
             while True:
-                action, report, under_way = decide(seen)
+                action, report, under_way = decide(facts)
                 # The status goes first, because an action may read etcd for minutes.
                 if report:
                     await self._write_report(it, report)
                 if action is None:
                     break
-                seen = (await self._act(it, action, report, seen, cluster)).after(action)
-        if seen.config_map_error and seen.config_map_error.retryable:
-            raise seen.config_map_error  # An alert goes by the reconciles that fail.
-        if under_way and _steps_of(StorageCompressionStatus.of(it.obj)) != _steps_of(seen.stored):
+                facts = (await self._act(it, action, report, facts, cluster)).after(action)
+        if facts.config_map_error and facts.config_map_error.retryable:
+            raise facts.config_map_error  # An alert counts the reconciles that fail.
+        if under_way and _migration_position(
+            StorageCompressionStatus.of(it.obj)
+        ) != _migration_position(facts.stored):
+            # The migration has moved on to another resource, which need not wait.
             return 0.0
         if under_way:
             return min(self._intervals.migration, self._intervals.interval)
         return self._intervals.interval
 
     @asynccontextmanager
-    async def _doubting(self, it: TrackedConfiguration) -> AsyncIterator[None]:
-        """Take back what the status claims if a check fails again, for an object that cannot be read."""
+    async def _unknown_if_unreadable(self, tracked: TrackedConfiguration) -> AsyncIterator[None]:
+        """Set Ready and Converged from True to Unknown if the block fails again with MaybeUnreadable.
+
+        That error means that an API server may be unable to decode a stored value. It is raised again.
+        """
         try:
             yield
         except MaybeUnreadable as error:
-            if it.failures.count:
+            if tracked.failures.count:
                 with suppress(KubeError):
                     await self.write_status(
-                        it, partial(with_claims_unknown, error, self._deps.clock.now())
+                        tracked, partial(with_claims_unknown, error, self._deps.clock.now())
                     )
             raise
 
     # Observe
 
     async def _identify(
-        self, it: TrackedConfiguration, connection: AsyncExitStack
+        self, tracked: TrackedConfiguration, connection: AsyncExitStack
     ) -> tuple[ClusterClient | None, ApiServerStatus | Condition]:
-        """Connect, and note which etcd it is. Also return the release of the API server, if it is its etcd."""
-        if it.known_generation != it.generation:
-            await self._start_over(it)
-        api, timeout = self._deps.api, self._intervals.rpc_timeout
-        spec = it.policy_file.spec
+        """Connect to the object's etcd, and record in `tracked.etcd` which one it is.
+
+        Return the client, or None without a connection. Also return the API server's release if this is proven
+        to be its etcd, and else a condition that says why the release is unknown.
+        """
+        if tracked.known_generation != tracked.generation:
+            await self._start_over(tracked)
+        api = self._deps.api
+        timeout = self._intervals.rpc_timeout
+        spec = tracked.policy_file.spec
         try:
             if spec is None or spec.cluster_ref is None:
-                it.etcd = EtcdIdentity(unproven="spec.clusterRef is left out")
-                return None, Condition(None, "NotThisCluster", it.etcd.unproven)
-            # If the discovery fails, the last one holds. Before the first, clusterRef means what it says.
+                tracked.etcd = EtcdIdentity(unproven="spec.clusterRef is left out")
+                return None, Condition(None, "NotThisCluster", tracked.etcd.unproven)
+            # If discovery fails, the last result stays. Before the first, clusterRef is taken literally.
             with suppress(Unavailable):
-                await self._deps.resolver.resolve(it.obj)
-            reference = self._deps.resolver.reference(it.obj)
+                await self._deps.resolver.resolve(tracked.obj)
+            reference = self._deps.resolver.reference(tracked.obj)
             by_fallback = reference.kind is not spec.cluster_ref.kind
             if by_fallback:
-                # This also holds if the etcd cannot be reached, and only the status has its ID.
-                it.etcd = replace(it.etcd, by_fallback=True)
-            target = await self._deps.clusters.find(it.ref.namespace, reference)
-            cluster = await self._connect(it.ref, target, connection)
+                # Record this now, because it also counts if etcd is down and only the status has its ID.
+                tracked.etcd = replace(tracked.etcd, by_fallback=True)
+            target = await self._deps.clusters.find(tracked.ref.namespace, reference)
+            cluster = await self._connect(tracked.ref, target, connection)
             prefix = target.kubernetes_prefix
             unproven = await unproven_reason(cluster, api, prefix, timeout=timeout)
-            it.etcd = EtcdIdentity(
+            tracked.etcd = EtcdIdentity(
                 target=target,
                 cluster_id=cluster.cluster_id,
                 unproven=unproven,
@@ -236,156 +265,194 @@ class CompressionController(Controller[TrackedConfiguration]):
         except Unavailable:
             raise
         except EtcdmaintError as error:
-            # It is about this object and its cluster, so the status tells it.
-            it.etcd = replace(it.etcd, target=None, fault=error)
+            # The fault is this object's or its cluster's, so report it in the status and do not raise.
+            tracked.etcd = replace(tracked.etcd, target=None, fault=error)
             return None, Condition(None, error.reason, str(error))
         finally:
-            it.known_generation = it.generation
+            tracked.known_generation = tracked.generation
 
-    async def _start_over(self, it: TrackedConfiguration) -> None:
-        """Forget what held for an earlier spec. After a restart, the status still knows the etcd."""
-        it.policy_file = await asyncio.to_thread(read_policy, it.obj)
-        status = StorageCompressionStatus.of(it.obj)
-        is_current = status.observed_generation == it.generation
-        # The status does not say how the etcd was found. Until it is found again, a loser stays one.
+    async def _start_over(self, tracked: TrackedConfiguration) -> None:
+        """Parse a new spec, and drop what was known for the earlier one.
+
+        After a restart, the etcd's ID is taken from the status if that is about the same spec.
+        """
+        tracked.policy_file = await asyncio.to_thread(read_policy, tracked.obj)
+        status = StorageCompressionStatus.of(tracked.obj)
+        is_current = status.observed_generation == tracked.generation
+        # The status does not say whether the fallback found the etcd. Assume it for the loser of a conflict,
+        # so that it stays the loser until its etcd is found again.
         published = find_condition(status.conditions, CompressionCondition.PUBLISHED) or {}
         has_lost = is_current and published.get("reason") == "Conflict"
-        it.etcd = EtcdIdentity(
+        tracked.etcd = EtcdIdentity(
             cluster_id=status.cluster_id if is_current else None,
-            by_fallback=has_lost and is_for_etcd_cluster(it.obj),
+            by_fallback=has_lost and is_for_etcd_cluster(tracked.obj),
         )
-        await self.release(it)
-        it.cache, it.audits = None, _Audits(it.audits.last)
+        await self.release(tracked)
+        tracked.cache = None
+        tracked.audits = _Audits(tracked.audits.last)
 
     async def _connect(
         self, ref: ObjectRef, target: Target, connection: AsyncExitStack
     ) -> ClusterClient:
-        """The pool's key is this object, so a scan never shares a channel with quota protection."""
-        pool, address = self._deps.connections, (target.seeds, target.access, target.metrics_port)
+        """Get a connection from the pool, and have `connection` release it at its exit.
+
+        The pool's key is this object's UID, so a scan never shares a channel with quota protection.
+        """
+        pool = self._deps.connections
+        address = (target.seeds, target.access, target.metrics_port)
         dial = partial(self._deps.dial, target, timeout=self._intervals.rpc_timeout)
         shared = await pool.acquire(ref.uid, address, dial, self._deps.clock, ref.namespace)
         connection.push_async_callback(pool.release, shared)
         return shared.client
 
-    def _list_preceding(self, it: TrackedConfiguration) -> list[TrackedConfiguration]:
-        """The objects that would win a conflict with this one, the strongest first.
+    def _list_preceding(self, tracked: TrackedConfiguration) -> list[TrackedConfiguration]:
+        """Return the objects that would win a conflict with this one, the strongest first.
 
-        A tenant's object counts only in its own namespace: its etcd can show any ID and any keys. But one that
-        needs no fallback counts against every object that does, or both would steer the same gateways.
+        A tenant's object counts only in its own namespace, because its etcd can fake any ID and any keys. But
+        an object that needs no fallback counts against every object that does, or both would steer the same
+        gateways.
         """
 
         def rank(each: TrackedConfiguration) -> tuple[bool, bool, bool, str, str]:
-            named = str(each.ref) == self._migration_object
+            may_migrate = str(each.ref) == self._migration_object
             trusted = each.ref.namespace in self._control_plane_namespaces
             created = str(each.obj["metadata"].get("creationTimestamp") or "")
-            return each.etcd.by_fallback, not named, not trusted, created, each.ref.uid
+            return each.etcd.by_fallback, not may_migrate, not trusted, created, each.ref.uid
 
         def counts(other: TrackedConfiguration) -> bool:
-            if other.ref.namespace == it.ref.namespace:
+            if other.ref.namespace == tracked.ref.namespace:
                 return True
-            if it.etcd.by_fallback and not other.etcd.by_fallback:
+            if tracked.etcd.by_fallback and not other.etcd.by_fallback:
                 return True
-            allowed = other.ref.namespace in self._control_plane_namespaces
-            return allowed or str(other.ref) == self._migration_object
+            is_trusted = other.ref.namespace in self._control_plane_namespaces
+            return is_trusted or str(other.ref) == self._migration_object
 
         others = (each for each in self if not each.deleting and counts(each))
-        return sorted((each for each in others if rank(each) < rank(it)), key=rank)
+        return sorted((each for each in others if rank(each) < rank(tracked)), key=rank)
 
     async def _observe(
         self,
-        it: TrackedConfiguration,
+        tracked: TrackedConfiguration,
         server: ApiServerStatus | Condition,
         preceding: list[TrackedConfiguration],
     ) -> Observation:
-        """Add the API servers and the ConfigMap to what is remembered."""
-        stored, clock, file = StorageCompressionStatus.of(it.obj), self._deps.clock, it.policy_file
-        seen = Observation(
-            ref=it.ref,
-            obj=it.obj,
-            generation=it.generation,
+        """Return the facts for `decide`: the remembered state, the API servers and the published ConfigMap."""
+        stored = StorageCompressionStatus.of(tracked.obj)
+        clock = self._deps.clock
+        file = tracked.policy_file
+        facts = Observation(
+            ref=tracked.ref,
+            obj=tracked.obj,
+            generation=tracked.generation,
             file=file,
             now=clock.now(),
             stored=stored,
-            etcd=it.etcd,
+            etcd=tracked.etcd,
             preceding={other.ref: other.etcd for other in preceding},
             server=server,
             namespaced=bool(self._deps.namespaces),
-            wrote_gateway_policy=it.gateway_publisher is not None,
+            wrote_gateway_policy=tracked.gateway_publisher is not None,
             gateways=stored.gateways,
-            may_create_migrations=str(it.ref) == self._migration_object,
+            may_create_migrations=str(tracked.ref) == self._migration_object,
             stuck_seconds=self._intervals.stuck,
-            audit=it.audits.last,
-            audit_failure=it.audits.failure,
-            may_audit=it.audits.task is None and clock.monotonic() >= it.audits.retry_at,
+            audit=tracked.audits.last,
+            audit_failure=tracked.audits.failure,
+            may_audit=tracked.audits.task is None and clock.monotonic() >= tracked.audits.retry_at,
         )
         compresses = isinstance(server, ApiServerStatus) and can_compress(server)
-        if not it.cache and file.spec and file.data and (compresses or file.spec.migration.enabled):
-            it.cache = RolloutCache(self._deps, self._intervals.routes)
-        if it.cache:
-            seen = await it.cache.observe(seen, ask=hold_reason(seen) is None)
-        elif file.spec and file.spec.gateway and file.valid.status and not hold_reason(seen):
+        # The API servers are followed only if they can compress, or a migration is asked for.
+        if (
+            not tracked.cache
+            and file.spec
+            and file.data
+            and (compresses or file.spec.migration.enabled)
+        ):
+            tracked.cache = RolloutCache(self._deps, self._intervals.routes)
+        if tracked.cache:
+            facts = await tracked.cache.observe(facts, ask=hold_reason(facts) is None)
+        elif file.spec and file.spec.gateway and file.valid.status and not hold_reason(facts):
             upgrade = await survives_upgrade(self._deps.api, Fleet(), file.policy)
-            seen = replace(seen, survives_upgrade=upgrade)
+            facts = replace(facts, survives_upgrade=upgrade)
         try:
-            existing = await self._deps.api.get(CONFIG_MAPS, it.ref.namespace, seen.config_map_name)
+            existing = await self._deps.api.get(
+                CONFIG_MAPS, tracked.ref.namespace, facts.config_map_name
+            )
         except NotFound:
-            return seen
+            return facts
         except (Forbidden, Rejected, Unavailable) as error:
-            # The ConfigMap may be a frame that this API server cannot read. Gateways are checked without it.
-            if error.retryable and not (isinstance(error, MaybeUnreadable) and it.failures.count):
+            # Retry a passing error. But if the API server fails again to decode the ConfigMap, that may itself
+            # be stored compressed. Go on without it then, so that the gateways are still checked.
+            if error.retryable and not (
+                isinstance(error, MaybeUnreadable) and tracked.failures.count
+            ):
                 raise
-            seen = _fail_publishing(seen, error)
+            facts = _fail_publishing(facts, error)
             is_denied = error.status == HTTPStatus.FORBIDDEN
-            return await explain_refusal(self._deps.api, seen) if is_denied else seen
-        return replace(seen, config_map=existing)
+            return await explain_refusal(self._deps.api, facts) if is_denied else facts
+        return replace(facts, config_map=existing)
 
     # Act
 
     async def _act(
         self,
-        it: TrackedConfiguration,
+        tracked: TrackedConfiguration,
         action: Action,
         report: Report | None,
-        seen: Observation,
+        facts: Observation,
         cluster: ClusterClient | None,
     ) -> Observation:
-        """Carry out the action, and return the observation with its result."""
+        """Carry out one action, and return the observation with its result.
+
+        - The policy file: `_write_config_map`.
+        - The gateways' policy: `_write_gateway_policy`, which calls `GatewayPublisher.converge` or `withdraw`.
+        - The search for values that an API server cannot read: `ReadableCheck.observe`.
+        - An audit: `_audit`, in a background task.
+        - All others: `RolloutCache.act`, which passes those of a migration on to `Migration.act`.
+        """
         if action in (Action.PUBLISH_FILE, Action.CORRECT_FILE):
             try:
-                return await self._write_config_map(action, seen)
+                return await self._write_config_map(action, facts)
             except (Forbidden, Rejected) as error:
-                return _fail_publishing(seen, error)
+                return _fail_publishing(facts, error)
         assert cluster is not None
         if action in (Action.WRITE_GATEWAY_POLICY, Action.REMOVE_GATEWAY_POLICY):
-            return await self._write_gateway_policy(it, seen, cluster)
+            return await self._write_gateway_policy(tracked, facts, cluster)
         if action is Action.CHECK_READABLE:
-            prefix, publisher = seen.target.kubernetes_prefix, it.gateway_publisher
-            if it.readable_check is None or it.readable_check.prefix != prefix:
-                it.readable_check = ReadableCheck(self._deps, prefix, self._intervals.routes)
-            return await it.readable_check.observe(
-                seen, cluster, publisher.checked_routes if publisher else {}
+            prefix = facts.target.kubernetes_prefix
+            publisher = tracked.gateway_publisher
+            if tracked.readable_check is None or tracked.readable_check.prefix != prefix:
+                tracked.readable_check = ReadableCheck(self._deps, prefix, self._intervals.routes)
+            return await tracked.readable_check.observe(
+                facts, cluster, publisher.checked_routes if publisher else {}
             )
         migration = report.status.migration if report else None
         if action is Action.START_AUDIT:
-            audit = self._audit(it, seen, outdated_before(seen, migration))
-            task = self.start_beside(audit, f"audit {it.ref}")
-            it.audits = replace(it.audits, task=task)
-            return replace(seen, may_audit=False)
-        assert it.cache is not None
-        return await it.cache.act(action, seen, migration or MigrationStatus(), cluster)
+            audit = self._audit(tracked, facts, outdated_before(facts, migration))
+            task = self.start_beside(audit, f"audit {tracked.ref}")
+            tracked.audits = replace(tracked.audits, task=task)
+            return replace(facts, may_audit=False)
+        assert tracked.cache is not None
+        return await tracked.cache.act(action, facts, migration or MigrationStatus(), cluster)
 
-    async def _write_config_map(self, action: Action, seen: Observation) -> Observation:
-        api, ref, name, existing = self._deps.api, seen.ref, seen.config_map_name, seen.config_map
-        file = corrected(existing or {}) if action is Action.CORRECT_FILE else seen.file
+    async def _write_config_map(self, action: Action, facts: Observation) -> Observation:
+        """Create or replace the ConfigMap with the policy file, and post an Event.
+
+        CORRECT_FILE instead repairs a published file with which no API server would start, without an Event.
+        """
+        api = self._deps.api
+        ref = facts.ref
+        name = facts.config_map_name
+        existing = facts.config_map
+        file = corrected(existing or {}) if action is Action.CORRECT_FILE else facts.file
         if file is None:
-            return seen
+            return facts
         self._deps.leadership.assert_held()
         write = api.create if existing is None else api.replace
         await write(CONFIG_MAPS, ref.namespace, config_map(name, ref, file, existing))
         if action is Action.CORRECT_FILE:
-            return replace(seen, correction=file)
+            return replace(facts, correction=file)
         result = "created" if existing is None else "updated"
-        if seen.stored.hash == file.hash:
+        if facts.stored.hash == file.hash:
             result = "restored"
             message = f"another client changed or deleted ConfigMap {name}; it is restored"
             self._deps.events.post(ref, Severity.WARNING, "ConfigMapRestored", message)
@@ -393,103 +460,133 @@ class CompressionController(Controller[TrackedConfiguration]):
             message = f"ConfigMap {name} has {file.hash}"
             self._deps.events.post(ref, Severity.NORMAL, "Published", message)
         metrics.COMPRESSION_PUBLISHES.labels(result).inc()
-        return seen
+        return facts
 
     async def _write_gateway_policy(
-        self, it: TrackedConfiguration, seen: Observation, cluster: ClusterClient
+        self, tracked: TrackedConfiguration, facts: Observation, cluster: ClusterClient
     ) -> Observation:
-        """Write the policy to etcd, or remove it. gateway.py chooses the resources that are safe in it."""
-        spec, target = seen.spec, seen.target
-        prefix, every = target.kubernetes_prefix, self._intervals.routes
-        if it.gateway_publisher is None or it.gateway_publisher.prefix != prefix:
-            it.gateway_publisher = GatewayPublisher(self._deps.api, self._deps.clock, prefix, every)
-        publisher = it.gateway_publisher
+        """Write the gateways' policy to etcd, or remove it if the spec has no `gateway`.
+
+        `GatewayPublisher.converge` chooses the resources that are safe to compress.
+        """
+        spec = facts.spec
+        target = facts.target
+        prefix = target.kubernetes_prefix
+        check_every = self._intervals.routes
+        if tracked.gateway_publisher is None or tracked.gateway_publisher.prefix != prefix:
+            tracked.gateway_publisher = GatewayPublisher(
+                self._deps.api, self._deps.clock, prefix, check_every
+            )
+        publisher = tracked.gateway_publisher
         self._deps.leadership.assert_held()
         try:
             if spec.gateway is None:
                 await publisher.withdraw(cluster)
-                it.gateway_publisher = None
-                return replace(seen, gateways=None, wrote_gateway_policy=False)
-            edited = seen.stored.observed_generation != seen.generation
+                tracked.gateway_publisher = None
+                return replace(facts, gateways=None, wrote_gateway_policy=False)
+            edited = facts.stored.observed_generation != facts.generation
             converged, gateways = await publisher.converge(cluster, spec, edited=edited)
         except Unavailable:
             raise
         except EtcdmaintError as error:
-            return replace(seen, gateways_converged=Condition(None, error.reason, str(error)))
-        return replace(seen, gateways_converged=converged, gateways=gateways)
+            return replace(facts, gateways_converged=Condition(None, error.reason, str(error)))
+        return replace(facts, gateways_converged=converged, gateways=gateways)
 
-    async def _write_report(self, it: TrackedConfiguration, report: Report) -> None:
-        """Write the status if it differs. An Event is posted after it says what is new, and so once."""
-        before: tuple[Json, ...] = ()
+    async def _write_report(self, tracked: TrackedConfiguration, report: Report) -> None:
+        """Write the status if it differs, and then post a Warning for each problem with a new reason.
+
+        The Events follow the write, so that each is posted only once.
+        """
+        old_conditions: tuple[Json, ...] = ()
 
         def wanted(obj: Json) -> Json:
-            nonlocal before
-            before = StorageCompressionStatus.of(obj).conditions
-            kept = [each for each in before if each.get("type") in set(report.conditions)]
-            new = set_conditions(kept, report.conditions, it.generation, self._deps.clock.now())
+            nonlocal old_conditions
+            old_conditions = StorageCompressionStatus.of(obj).conditions
+            still_reported = [
+                each for each in old_conditions if each.get("type") in set(report.conditions)
+            ]
+            new = set_conditions(
+                still_reported, report.conditions, tracked.generation, self._deps.clock.now()
+            )
             return report.status.model_copy(update={"conditions": tuple(new)}).to_wire()
 
-        if not await self.write_status(it, wanted):
+        if not await self.write_status(tracked, wanted):
             return
         for kind in report.warnings:
             each = report.conditions[kind]
-            if (find_condition(before, kind) or {}).get("reason") != each.reason:
-                self._deps.events.post(it.ref, Severity.WARNING, each.reason, each.message)
+            if (find_condition(old_conditions, kind) or {}).get("reason") != each.reason:
+                self._deps.events.post(tracked.ref, Severity.WARNING, each.reason, each.message)
 
-    async def _audit(self, it: TrackedConfiguration, seen: Observation, revision: int) -> None:
-        """Count what is stored, and have the object reconciled. The count is to include `revision`."""
+    async def _audit(
+        self, tracked: TrackedConfiguration, facts: Observation, revision: int
+    ) -> None:
+        """Count what etcd stores (`count_stored`), keep the result, and wake the object so that it is reported.
+
+        The count should have been read at `revision` or later, to include the last rewrite.
+        """
         clock = self._deps.clock
-        begun, last, failure, result = clock.monotonic(), it.audits.last, None, "failed"
+        begun = clock.monotonic()
+        last = tracked.audits.last
+        failure = None
+        result = "failed"
         try:
-            async with self._audits.place(it.ref.namespace):
+            async with self._audit_limit.place(tracked.ref.namespace):
                 last = await count_stored(
                     self._deps,
-                    seen.target,
-                    bytes_per_second=seen.spec.audit.bytes_per_second,
+                    facts.target,
+                    bytes_per_second=facts.spec.audit.bytes_per_second,
                     timeout=2 * self._intervals.rpc_timeout,
-                    policy=seen.file.policy,
-                    gateways=bool(seen.gateways and seen.gateways.compressed),
+                    policy=facts.file.policy,
+                    gateways=bool(facts.gateways and facts.gateways.compressed),
                 )
             result = "consistent" if last.consistent else "inconsistent"
         except EtcdmaintError as error:
             failure = error
-        except Exception:  # the outermost shell of one audit: the next one may do better
-            log.exception("a fault while auditing", extra={"object": str(it.ref)})
+        except Exception:  # a bug in one audit must not stop the controller
+            log.exception("a fault while auditing", extra={"object": str(tracked.ref)})
             failure = EtcdError("the audit failed by a fault of this program")
         ended = clock.monotonic()
-        behind, wait = it.audits.behind, self._intervals.audit_retry
+        behind = tracked.audits.behind
+        wait = self._intervals.audit_retry
         if last and not failure:
             behind = behind + 1 if (last.first_revision or 0) < revision else 0
-            # A member that lags catches up. An etcd that the keys were copied to may never get that far.
-            wait = min(wait * max(0, behind - 1) ** 2, seen.spec.audit.interval)
-        it.audits = _Audits(last, failure, ended + wait, behind=behind)
+            # Repeat an audit that was behind at once, because a lagging member catches up. Then back off, to
+            # 5, 20, 45 minutes by default: an etcd that the keys were copied to may never reach the revision.
+            wait = min(wait * max(0, behind - 1) ** 2, facts.spec.audit.interval)
+        tracked.audits = _Audits(last, failure, ended + wait, behind=behind)
         metrics.STORAGE_AUDITS.labels(result).inc()
         metrics.STORAGE_AUDIT_DURATION.observe(ended - begun)
-        log.info("an audit is over", extra={"object": str(it.ref), "result": result})
-        it.changed.set()
+        log.info("an audit is over", extra={"object": str(tracked.ref), "result": result})
+        tracked.changed.set()
 
     # The beginning and the end of an object
 
     def track(self, ref: ObjectRef, obj: Json) -> TrackedConfiguration:
-        """The last audit is in the status, also that of an earlier process."""
+        """Return the state for a new object, with the last audit from its status."""
         last = StorageCompressionStatus.of(obj).last_audit
         return TrackedConfiguration(ref, obj, audits=_Audits(last))
 
     async def release(self, it: TrackedConfiguration) -> None:
-        """End the audit."""
+        """Cancel the running audit, if there is one."""
         if it.audits.task is not None:
             it.audits.task.cancel()
             it.audits = replace(it.audits, task=None)
 
     def on_delete(self, uid: str) -> None:
-        """Remove the policy of the gateways with its object."""
-        it = self._tracked.get(uid)
+        """Forget the object, and remove its gateway policy from etcd in the background."""
+        tracked = self._tracked.get(uid)
         super().on_delete(uid)
-        if it is not None and it.gateway_publisher and it.etcd.target and self.listed:
-            work = self._withdraw(it.gateway_publisher, it.etcd.target)
-            self.start_beside(work, f"withdraw {it.ref}")
+        if (
+            tracked is not None
+            and tracked.gateway_publisher
+            and tracked.etcd.target
+            and self.listed
+        ):
+            work = self._withdraw(tracked.gateway_publisher, tracked.etcd.target)
+            self.start_beside(work, f"withdraw {tracked.ref}")
 
     async def _withdraw(self, publisher: GatewayPublisher, target: Target) -> None:
+        """Connect, and remove the gateway policy. A failure is only logged."""
         timeout = self._intervals.rpc_timeout
         try:
             async with await self._deps.dial(target, timeout=timeout) as cluster:
@@ -499,16 +596,17 @@ class CompressionController(Controller[TrackedConfiguration]):
             log.info("the policy of gateways stays for a while", extra={"why": str(error)})
 
     def show_metrics(self) -> None:
-        """Their conditions, and what the last audits counted."""
+        """Set the gauges of the objects' conditions, and of what their last audits counted."""
         show_statuses(self)
 
 
-def _steps_of(status: StorageCompressionStatus) -> tuple[int, int]:
-    """Differs once resources are planned, or one is finished or deferred: the next has no cause to wait."""
+def _migration_position(status: StorageCompressionStatus) -> tuple[int, int]:
+    """Return a value that changes when resources are planned, or when one is finished or deferred."""
     migration = status.migration or MigrationStatus()
     return len(migration.pending), len(migration.deferred)
 
 
-def _fail_publishing(seen: Observation, error: EtcdmaintError) -> Observation:
+def _fail_publishing(facts: Observation, error: EtcdmaintError) -> Observation:
+    """Count a failure to publish the policy file, and add the error to the observation."""
     metrics.COMPRESSION_PUBLISHES.labels("failed").inc()
-    return replace(seen, config_map_error=error)
+    return replace(facts, config_map_error=error)

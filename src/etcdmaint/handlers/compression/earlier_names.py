@@ -1,6 +1,7 @@
-"""Classes and functions that earlier releases exported, on top of rollout/decision.py. The operator uses none.
+"""Keeps the classes and functions working that earlier releases exported. The operator uses none of them.
 
-moved.py serves them at their old import paths.
+They are built on `rollout/decision.py`, and `moved.py` serves them at their old import paths. For today's code,
+begin with `controller.py`.
 """
 
 from __future__ import annotations
@@ -38,13 +39,16 @@ from etcdmaint.target import Target
 
 
 def dormant(obj: Json) -> MigrationStatus | None:
-    """Return what is kept of a migration while none is carried out: which resources may have frames."""
+    """Return the part of the migration status that outlasts a migration: which resources were compressed."""
     stored = StorageCompressionStatus.of(obj).migration
     return stored and MigrationStatus(compressed=stored.compressed)
 
 
 class Rollout:
-    """Follows one generation of an object without a controller. Times are in seconds."""
+    """Checks the API servers and advances the migration for one spec, without a controller.
+
+    `allowed` is whether StorageVersionMigrations may be created. Times are in seconds.
+    """
 
     def __init__(
         self,
@@ -57,7 +61,8 @@ class Rollout:
         stuck_after: float,
         timeout: float,
     ) -> None:
-        self._deps, self._timeout = deps, timeout
+        self._deps = deps
+        self._timeout = timeout
         self._cache = RolloutCache(deps, ask_every)
         self.observer = self._cache.observer
         self.converged = Condition(None, "Pending", "the API servers have not been asked yet")
@@ -87,14 +92,15 @@ class Rollout:
         return is_under_way(self.seen, self.converged, self.migration)
 
     def hold(self, obj: Json, why: Condition) -> None:
-        """Set Converged, and continue from the stored status with it."""
-        self.converged, self.seen = why, self._with_object(self.seen, obj, server=why)
+        """Set the condition Converged to `why`, and compute `migration` from the stored status under it."""
+        self.converged = why
+        self.seen = self._with_object(self.seen, obj, server=why)
         self.migration, _ = roll_out(self.seen, why)
 
     async def advance(
         self, obj: Json, target: Target, report: Callable[[], Awaitable[object]]
     ) -> None:
-        """Check the API servers, `report` that, and take one step."""
+        """Check the API servers, call `report`, and carry out the migration's actions until none is left."""
         etcd = EtcdIdentity(target=target)
         seen = self._with_object(self._blank, obj, server=ApiServerStatus(), etcd=etcd)
         try:
@@ -104,7 +110,8 @@ class Rollout:
                 while action:
                     status = self.migration or MigrationStatus()
                     seen = (await self._cache.act(action, seen, status, cluster)).after(action)
-                    self.seen, self.converged = seen, seen.converged or self.converged
+                    self.seen = seen
+                    self.converged = seen.converged or self.converged
                     self.migration, action = roll_out(seen, self.converged)
                     if seen.done == {Action.CHECK_CONVERGED}:
                         await report()
@@ -114,13 +121,15 @@ class Rollout:
             self.migration, _ = roll_out(replace(seen, migration_error=error), self.converged)
 
     def _with_object(self, seen: Observation, obj: Json, **facts: Any) -> Observation:
-        stored, facts["generation"] = StorageCompressionStatus.of(obj), generation_of(obj)
+        """Return the observation with this object, its stored status, the API servers and the other `facts`."""
+        stored = StorageCompressionStatus.of(obj)
+        facts["generation"] = generation_of(obj)
         return replace(seen, obj=obj, stored=stored, fleet=self.observer.fleet, **facts)
 
 
 @dataclass(slots=True, eq=False)
 class ConfigurationState(TrackedConfiguration):
-    """One object, and what `status_of` tells of it. The controller does not fill these fields."""
+    """Holds one object, and the inputs of `status_of`. The controller does not fill these fields."""
 
     file: PolicyFile = NOT_READ
     file_generation: int = -1
@@ -141,7 +150,7 @@ class ConfigurationState(TrackedConfiguration):
 
     @property
     def age(self) -> tuple[str, str]:
-        """Sorts the older first."""
+        """A sort key by which the older object comes first."""
         return str(self.obj["metadata"].get("creationTimestamp") or ""), self.ref.uid
 
 

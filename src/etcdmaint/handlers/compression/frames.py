@@ -1,8 +1,12 @@
-"""Watches the values that gateways have compressed, for as long as they exist.
+"""Watches the values that gateways have compressed (*frames*), for as long as an etcd has any.
 
-They outlast their StorageCompressionConfiguration and the operator's process, so this goes by the markers in
-etcd, and reports on the EtcdConnection: in Events and metrics. It also passes on what gateways report, since
-their own metrics are served on loopback only.
+A gateway is a proxy in front of etcd that compresses values. Frames outlast their
+StorageCompressionConfiguration and the operator's process. So this controller goes by *markers*, keys in etcd
+that name the resources that may have frames. It reports on the EtcdConnection, in Events and metrics.
+
+A resource is *stopped* if it has a marker, but the gateways' policy no longer compresses it. Then etcd grows,
+and API servers before 1.38 still need a gateway to read it. This controller also exports what gateways report
+in etcd, because their own metrics are served on loopback only.
 """
 
 from __future__ import annotations
@@ -59,9 +63,14 @@ _CHECKS_PER_COUNT: Final = 6
 
 @dataclass(slots=True, eq=False)
 class FrameState(Tracked):
-    """One EtcdConnection. `keys` is None while its etcd is not watched.
+    """Holds what is known of the frames in one EtcdConnection's etcd.
 
-    `counted` has the resources that were no longer compressed at the last count, and is None before the first.
+    - `used`: whether gateways are or were configured for this etcd.
+    - `keys`: the gateways' policy, records and markers in etcd. None while this etcd is not watched.
+    - `counted`: the resources that were stopped at the last count of frames. None before the first count.
+    - `count_due`: the monotonic time of the next count.
+    - `growth`: by how many bytes etcd's file would grow if the counted frames were stored uncompressed.
+    - `conditions`: the last findings. They go into Events and metrics, and into no status.
     """
 
     used: bool = False
@@ -74,7 +83,7 @@ class FrameState(Tracked):
 
 
 class FrameController(Controller[FrameState]):
-    """Looks at each EtcdConnection that has spec.kubernetesStorage, or whose etcd has had gateways."""
+    """Checks each EtcdConnection that has spec.kubernetesStorage, or whose etcd has had gateways."""
 
     resource = ETCD_CONNECTIONS
 
@@ -90,17 +99,18 @@ class FrameController(Controller[FrameState]):
         configurations.listeners.append(self._on_configuration)
 
     def track(self, ref: ObjectRef, obj: Json) -> FrameState:
-        """All that a restart must know is in etcd."""
+        """Return the state for a new EtcdConnection. All that a restart must know is in etcd."""
         return FrameState(ref, obj, used=any(_controls(each, ref) for each in self._configurations))
 
     def _on_configuration(self, configuration: TrackedConfiguration, _: bool) -> None:
-        for it in self:
-            if not it.used and _controls(configuration, it.ref):
-                it.used = True
-                it.changed.set()
+        """Begin to watch the EtcdConnection for which a configuration asks for gateways."""
+        for state in self:
+            if not state.used and _controls(configuration, state.ref):
+                state.used = True
+                state.changed.set()
 
     async def reconcile(self, it: FrameState) -> float | None:
-        """Read the gateways' keys, and look after the resources that they no longer compress."""
+        """Check the etcd (`_examine`), and post a Warning for each new problem."""
         if it.deleting or not (it.used or "kubernetesStorage" in part_of(it.obj, "spec")):
             return None
         ref = ClusterRef(kind=ClusterKind.ETCD_CONNECTION, name=it.ref.name)
@@ -114,33 +124,43 @@ class FrameController(Controller[FrameState]):
             it.keys = None
             if it.used:
                 raise
-            # The status of the EtcdConnection says why.
+            # No gateway is known here, and the EtcdConnection's status already reports the error.
             return self._intervals.routes
-        for kind, each in conditions.items():
-            known = it.conditions.get(kind)
-            if each.status is False and (known is None or known.reason != each.reason):
-                self._deps.events.post(it.ref, Severity.WARNING, each.reason, each.message)
+        for kind, condition in conditions.items():
+            previous = it.conditions.get(kind)
+            if condition.status is False and (
+                previous is None or previous.reason != condition.reason
+            ):
+                self._deps.events.post(
+                    it.ref, Severity.WARNING, condition.reason, condition.message
+                )
         it.conditions = conditions
         return self._intervals.interval if it.used else self._intervals.routes
 
     async def _examine(
-        self, it: FrameState, cluster: ClusterClient, target: Target
+        self, state: FrameState, cluster: ClusterClient, target: Target
     ) -> dict[str, Condition]:
-        prefix, timeout = target.kubernetes_prefix, self._intervals.rpc_timeout
+        """Read the gateways' keys, update the markers, and return the conditions of the stopped resources.
+
+        A policy whose configuration is gone is removed from etcd.
+        """
+        prefix = target.kubernetes_prefix
+        timeout = self._intervals.rpc_timeout
         keys = await read_keys(cluster, prefix)
         if not (keys.stored or keys.records or keys.marked):
-            it.keys = keys
+            state.keys = keys
             return {}
-        it.used = True
+        state.used = True
         if await unproven_reason(cluster, self._deps.api, prefix, timeout=timeout):
-            it.keys = None
+            # This may be another cluster's etcd, whose API servers cannot be checked from here.
+            state.keys = None
             return {}
-        it.keys = keys
+        state.keys = keys
         if keys.stored and await self._object_is_gone():
             self._deps.leadership.assert_held()
             await GatewayPublisher(self._deps.api, self._deps.clock, prefix, 0).withdraw(cluster)
             keys = await read_keys(cluster, prefix)
-        it.keys = keys = await self._update_markers(it, cluster, keys)
+        state.keys = keys = await self._update_markers(state, cluster, keys)
         if not (stopped := keys.stopped):
             return {}
         message = (
@@ -149,12 +169,15 @@ class FrameController(Controller[FrameState]):
         )
         return {
             "Compressing": Condition(False, "CompressionStopped", message),
-            **await self._readable(it, cluster, keys),
-            "Reversible": await _reversible(cluster, target, it.growth),
+            **await self._readable(state, cluster, keys),
+            "Reversible": await _reversible(cluster, target, state.growth),
         }
 
     async def _object_is_gone(self) -> bool:
-        """Whether it is certain that no object has a policy, as after one was deleted while no operator ran."""
+        """Return whether it is certain that no configuration asks for a gateway policy.
+
+        One may have been deleted while no operator ran. An operator for single namespaces can never be certain.
+        """
         if self._deps.namespaces or not self._configurations.listed:
             return False
         if any(_may_have_policy(each.obj) for each in self._configurations):
@@ -166,53 +189,63 @@ class FrameController(Controller[FrameState]):
             return True
 
     async def _update_markers(
-        self, it: FrameState, cluster: ClusterClient, keys: GatewayKeys
+        self, state: FrameState, cluster: ClusterClient, keys: GatewayKeys
     ) -> GatewayKeys:
-        """Count frames if that is due, and have the markers say which resources hold any."""
-        stopped, now = keys.stopped, self._deps.clock.monotonic()
-        found: Sequence[str] = ()
+        """Count frames if that is due, set and remove markers to match, and return the updated keys."""
+        stopped = keys.stopped
+        now = self._deps.clock.monotonic()
+        with_frames: Sequence[str] = ()
         if (
             not keys.records
-            and (stopped or it.counted is None)
+            and (stopped or state.counted is None)
             and await self._api_servers_read_frames()
         ):
-            it.counted = []
-        elif it.counted is None or (stopped and (stopped != it.counted or now >= it.count_due)):
+            # No gateway runs, and no API server needs one. Remove the markers without a count.
+            state.counted = []
+        elif state.counted is None or (
+            stopped and (stopped != state.counted or now >= state.count_due)
+        ):
             count = FrameCount(Keyspace(keys.prefix.encode()))
             # Earlier releases wrote no markers, so the first count is of everything.
             prefixes = (
-                [count.keyspace.root] if it.counted is None else map(keys.prefix_of, keys.resources)
+                [count.keyspace.root]
+                if state.counted is None
+                else map(keys.prefix_of, keys.resources)
             )
             progress = ScanProgress(spans_of([(each, prefix_end(each)) for each in prefixes]))
             timeout = 2 * self._intervals.rpc_timeout
             await background_scanner(self._deps, cluster, DEFAULT_AUDIT_RATE, timeout).feed(
                 progress, count.add
             )
-            found = list(count.resources)
-            it.growth = count.file_growth
-            it.count_due = now + _CHECKS_PER_COUNT * self._intervals.routes
+            with_frames = list(count.resources)
+            state.growth = count.file_growth
+            state.count_due = now + _CHECKS_PER_COUNT * self._intervals.routes
         else:
-            it.counted = stopped
+            state.counted = stopped
             return keys
         self._deps.leadership.assert_held()
-        await mark(cluster, keys, found)
-        for name in set(stopped).difference(found):
+        await mark(cluster, keys, with_frames)
+        for name in set(stopped).difference(with_frames):
             await unmark(cluster, keys, name)
         keys = await read_keys(cluster, keys.prefix)
-        it.counted = [name for name in keys.stopped if name in found]
+        state.counted = [name for name in keys.stopped if name in with_frames]
         return keys
 
     async def _api_servers_read_frames(self) -> bool:
-        """Whether all of them run Kubernetes 1.38 or later, and so need no gateway."""
+        """Return whether all API servers run Kubernetes 1.38 or later, and so need no gateway."""
         if not _reads_frames(await self._deps.api.server_version()):
             return False
         fleet = await read_fleet(self._deps.api)
         return not fleet.fault and all(_reads_frames(each.version) for each in fleet.servers)
 
     async def _readable(
-        self, it: FrameState, cluster: ClusterClient, keys: GatewayKeys
+        self, state: FrameState, cluster: ClusterClient, keys: GatewayKeys
     ) -> dict[str, Condition]:
-        """Check the routes of the resources that no object reports on in its condition Converged."""
+        """Return the condition Readable: whether every API server can read the frames of the stopped resources.
+
+        Resources that a configuration covers in its condition Converged are skipped. If none is left, there is
+        no condition.
+        """
         names = set(keys.stopped)
         for each in self._configurations:
             gateways = StorageCompressionStatus.of(each.obj).gateways
@@ -220,18 +253,20 @@ class FrameController(Controller[FrameState]):
                 names.difference_update(gateways.verified)
         if not names:
             return {}
-        if it.checker is None or it.checker.prefix != keys.prefix:
-            it.checker = RouteChecker(
+        if state.checker is None or state.checker.prefix != keys.prefix:
+            state.checker = RouteChecker(
                 self._deps.api, self._deps.clock, keys.prefix, self._intervals.routes
             )
-        routes = await probe_routes(it.checker, cluster, sorted(names))
+        routes = await probe_routes(state.checker, cluster, sorted(names))
         direct = {address for each in routes.values() for address in each.direct}
         old = await old_servers(self._deps.api, direct) if direct else ()
         reads_now = readable_condition(routes, old) is None
-        lasts = reads_now and not any(each.served and each.doubt for each in routes.values())
-        if not (lasts or await self._api_servers_read_frames()):
-            # Alerts go by this status and reason, also where an API server is only not proven.
-            # A doubt can advise copying the flags of the manifests, so it waits until those are proven.
+        stays_readable = reads_now and not any(
+            each.served and each.doubt for each in routes.values()
+        )
+        if not (stays_readable or await self._api_servers_read_frames()):
+            # Alerts match this status and reason, so they are also used if an API server is merely unproven.
+            # A route's `doubt` can advise copying the flags of the manifests. Show it only once those work.
             doubts = (each.doubt for each in routes.values() if each.doubt)
             faults = dict.fromkeys(doubts if reads_now else faults_of(routes.values()))
             message = f"etcd holds compressed values, and {'; '.join(faults)}"
@@ -239,21 +274,22 @@ class FrameController(Controller[FrameState]):
         return {"Readable": Condition(True, "Readable", "every API server can read them")}
 
     def show_metrics(self) -> None:
-        """Show nothing of an etcd that is not watched: an alert goes by that."""
-        for it in self:
-            if it.keys is None:
+        """Set the gauges of each watched etcd. An unwatched one gets none, and an alert relies on that."""
+        for state in self:
+            if state.keys is None:
                 continue
-            labels = it.ref.namespace, it.ref.name
-            metrics.GATEWAY_RESOURCES.show(len(it.keys.resources), *labels)
-            for kind, each in it.conditions.items():
-                status = "Unknown" if each.status is None else str(each.status)
-                metrics.GATEWAY_CONDITION.show(1, *labels, kind, status, each.reason)
-            for record in it.keys.records:
-                for resource, at in record.damaged_at.items():
-                    metrics.GATEWAY_LAST_DAMAGE.show(at, *labels, record.name, resource)
+            labels = state.ref.namespace, state.ref.name
+            metrics.GATEWAY_RESOURCES.show(len(state.keys.resources), *labels)
+            for kind, condition in state.conditions.items():
+                status = "Unknown" if condition.status is None else str(condition.status)
+                metrics.GATEWAY_CONDITION.show(1, *labels, kind, status, condition.reason)
+            for record in state.keys.records:
+                for resource, damaged_at in record.damaged_at.items():
+                    metrics.GATEWAY_LAST_DAMAGE.show(damaged_at, *labels, record.name, resource)
 
 
 def _controls(configuration: TrackedConfiguration, connection: ObjectRef) -> bool:
+    """Return whether a configuration asks for gateways, and names this EtcdConnection."""
     spec = part_of(configuration.obj, "spec")
     return (
         "gateway" in spec
@@ -268,7 +304,7 @@ def _reads_frames(version: Json) -> bool:
 
 
 def _may_have_policy(obj: Json) -> bool:
-    """Whether an object asks for gateways, unless it is for another etcd and has never published."""
+    """Return whether a configuration asks for gateways, unless it is for another etcd and never published."""
     status = StorageCompressionStatus.of(obj)
     converged = find_condition(status.conditions, CompressionCondition.CONVERGED)
     foreign = converged and converged.get("reason") == "NotThisCluster" and status.gateways is None
@@ -276,6 +312,7 @@ def _may_have_policy(obj: Json) -> bool:
 
 
 async def _reversible(cluster: ClusterClient, target: Target, growth: int) -> Condition:
+    """Return the condition Reversible: whether the quota has room for `growth` bytes more."""
     try:
         usage = await quota_usage(cluster, target.quota_bytes)
     except ClusterNotHealthy as error:

@@ -1,8 +1,11 @@
-"""Writes the policy of the gateways to etcd, and reports how far they apply it.
+"""Writes the gateways' policy to etcd, and reports how far they apply it. `CompressionController` calls it.
 
-Gateways begin to compress a resource when every API server is proven to read it through a gateway: one that
-reads etcd directly cannot read compressed values. Once they exist, stopping protects no reader and may fill
-etcd. So from then on a missing proof is only reported, and compression stops only for a bypass that was seen.
+A *gateway* is a proxy between an API server and etcd that compresses values. An API server that reads etcd
+directly, a *bypass*, cannot read them. So gateways begin to compress a resource only when every API server is
+*proven* to read it through a gateway.
+
+Once compressed values exist, stopping protects no reader and may fill etcd. From then on a missing proof is
+only reported, and compression is paused only for a bypass that was seen.
 """
 
 from __future__ import annotations
@@ -44,10 +47,11 @@ from etcdmaint.storage.gateway_keys import (
     stored_name,
 )
 
-# Gateways that run apply a new policy within this time.
-_LOOKS: Final = 20
-_LOOK_EVERY: Final = 0.1
-# Of each resource, in each reconcile. Encryption can begin without a restart, and with any key.
+# Running gateways apply a new policy within 20 polls of 0.1 s.
+_MAX_POLLS: Final = 20
+_POLL_SECONDS: Final = 0.1
+# How much of each resource is searched for an encrypted value in each reconcile. The search never ends, because
+# encryption can begin without a restart, and with any key.
 _SEARCH_BYTES: Final = 4 << 20
 
 
@@ -65,10 +69,10 @@ class _Choice(NamedTuple):
 
 
 class GatewayPublisher:
-    """The policy of one object, for the API servers that store below `prefix`.
+    """Publishes the gateway policy of one object, for the API servers that store their keys below `prefix`.
 
-    How they reach etcd, and how much it takes, is checked anew after `check_every` seconds, and when an API
-    server has started: it may have other flags.
+    The API servers' routes to etcd, and etcd's limit on a request's size, are checked again after `check_every`
+    seconds. They are also checked when an API server has started, because it may have other flags.
     """
 
     def __init__(self, api: KubeApi, clock: Clock, prefix: str, check_every: float) -> None:
@@ -78,7 +82,7 @@ class GatewayPublisher:
         self._checker = RouteChecker(api, clock, prefix, check_every)
         self._requested = frozenset[str]()
         self._searches: dict[str, ValueSearch] = {}
-        self._largest = 0
+        self._max_value_bytes = 0
 
     @property
     def checked_routes(self) -> dict[str, Routes]:
@@ -88,10 +92,11 @@ class GatewayPublisher:
     async def converge(
         self, cluster: ClusterClient, spec: StorageCompressionSpec, *, edited: bool = False
     ) -> tuple[Condition, GatewaysStatus]:
-        """Write the policy to etcd, and report how far gateways and API servers are.
+        """Write the policy to etcd, and return the condition Converged and `status.gateways`.
 
-        What has begun is known from the policy in etcd: whoever removes it there has asked to stop. A spec that
-        was just `edited` asks to go on with every resource that it names. Raises EtcdError and KubeError.
+        The policy in etcd shows for which resources compression has begun. So whoever removes it there has
+        asked to stop. A spec that was just `edited` asks to go on with every resource that it names. Raises
+        EtcdError and KubeError.
         """
         keys = await self._refresh_checks(cluster, spec)
         choice = await self._choose(cluster, keys, spec, edited=edited)
@@ -114,8 +119,8 @@ class GatewayPublisher:
             self._checker.checked_at = None
         keys = await read_keys(cluster, self.prefix)
         if await self._checker.refresh(cluster, _named(spec), keys.policy.compress):
-            self._largest = 0
-        self._largest = self._largest or await _largest_value(cluster)
+            self._max_value_bytes = 0
+        self._max_value_bytes = self._max_value_bytes or await _largest_value(cluster)
         self._requested = requested
         return keys
 
@@ -152,8 +157,8 @@ class GatewayPublisher:
         """Write the policy for this choice. Return its revision, or why it was not written."""
         owner = await self._owner()
         compress = tuple(map(stored_name, choice.compress))
-        file = _file(spec, choice.named)
-        policy = GatewayPolicy(file, compress, owner, self._largest, paused=choice.paused)
+        file = _policy_file(spec, choice.named)
+        policy = GatewayPolicy(file, compress, owner, self._max_value_bytes, paused=choice.paused)
         # Raises InvalidInput for a policy that gateways could not apply.
         GatewayPolicy.parse(policy.render())
         return await self._replace(cluster, keys, owner, policy)
@@ -178,39 +183,47 @@ class GatewayPublisher:
                 GatewayRow(
                     name=record.name, version=record.version, policy_revision=record.policy_revision
                 )
-                for record in await self._followers(cluster, revision)
+                for record in await self._wait_for_gateways(cluster, revision)
             ),
         )
 
     async def _sort_by_route(
-        self, cluster: ClusterClient, keys: GatewayKeys, wanted: list[str], begun: set[str]
+        self, cluster: ClusterClient, keys: GatewayKeys, candidates: list[str], begun: set[str]
     ) -> tuple[list[str], tuple[str, ...]]:
-        """Return the resources to compress, and those that are paused because of a bypass."""
-        compress, paused = [], []
-        for name in wanted:
+        """Return the resources to compress, and those that are paused because of a bypass.
+
+        A proven resource is compressed. An unproven one goes on only if its compression has `begun`, no bypass
+        is known, and etcd has compressed values of it.
+        """
+        compress = []
+        paused = []
+        for name in candidates:
             route = self._checker.routes[name]
             if not route.fault:
                 compress.append(name)
             elif stored_name(name) in begun:
-                # An error can hide a bypass, and come from it: a token is checked against its stored Pod.
-                is_unseen = route.erring or not route.through_gateways
-                if route.bypassed or (is_unseen and stored_name(name) in keys.policy.paused):
+                # A pause stays while a bypass could be hidden. An API server's error can even come from the
+                # bypass, because a token is checked against its stored Pod.
+                may_hide_bypass = route.erring or not route.through_gateways
+                if route.bypassed or (may_hide_bypass and stored_name(name) in keys.policy.paused):
                     paused.append(stored_name(name))
                 elif (await ask_any(cluster, partial(has_frames, prefix=keys.prefix_of(name))))[1]:
                     compress.append(name)
         return compress, tuple(paused)
 
-    async def _followers(self, cluster: ClusterClient, revision: int) -> list[GatewayRecord]:
-        """The gateways, once all apply the policy of this revision, or after a while."""
-        for _ in range(_LOOKS):
+    async def _wait_for_gateways(
+        self, cluster: ClusterClient, revision: int
+    ) -> list[GatewayRecord]:
+        """Return the gateways' records once all apply the policy of this revision, or after two seconds."""
+        for _ in range(_MAX_POLLS):
             records = await read_records(cluster, self.prefix)
             if all(each.policy_revision == revision for each in records):
                 break
-            await self._clock.sleep(_LOOK_EVERY)
+            await self._clock.sleep(_POLL_SECONDS)
         return records
 
     async def withdraw(self, cluster: ClusterClient) -> None:
-        """Remove the policy from etcd, if this cluster owns it: gateways then compress nothing."""
+        """Remove the policy from etcd, unless another cluster owns it. Gateways then compress nothing."""
         await self._replace(
             cluster, await read_keys(cluster, self.prefix), await self._owner(), None
         )
@@ -218,27 +231,30 @@ class GatewayPublisher:
     async def _replace(
         self, cluster: ClusterClient, keys: GatewayKeys, owner: str, policy: GatewayPolicy | None
     ) -> int | Condition:
-        """Write the policy, or remove it; the revision that it has then, or why it is not touched."""
-        known = keys.stored
-        if known is None and policy is None:
+        """Write the policy, or with None remove it. Return its revision, or why it was not changed."""
+        stored = keys.stored
+        if stored is None and policy is None:
             return 0
-        # What cannot be read is nobody's, and gateways go by none until it is replaced.
-        if known and (other := owner_of(known.value)) not in (owner, None):
+        # An unreadable policy has no owner, and may be replaced. Gateways follow no policy until then.
+        if stored and (other := owner_of(stored.value)) not in (owner, None):
             message = (
                 f"the policy in etcd belongs to the cluster whose kube-system has the UID {other}"
             )
             return Condition(False, "PolicyOwned", message)
-        if known and policy and known.value == policy.render():
+        if stored and policy and stored.value == policy.render():
+            # The policy is unchanged. It needs no write as long as its etcd lease lasts.
             await mark(cluster, keys, policy.compress)
-            if (await ask_any(cluster, partial(_lasts, lease=known.lease)))[1]:
-                return known.mod_revision
+            if (await ask_any(cluster, partial(_renew_lease, lease=stored.lease)))[1]:
+                return stored.mod_revision
         changed = Condition(None, "PolicyChanged", "another client has just written the policy")
         return await replace_policy(cluster, keys, policy) or changed
 
     async def _owner(self) -> str:
+        """Return the ID of this Kubernetes cluster: the UID of its Namespace kube-system."""
         return str((await self._api.get(NAMESPACES, "", "kube-system"))["metadata"]["uid"])
 
     async def _is_encrypted(self, cluster: ClusterClient, keys: GatewayKeys, name: str) -> bool:
+        """Continue the search for an encrypted value of the resource, and return whether one is found."""
         try:
             search = self._searches.setdefault(
                 name, ValueSearch(keys.prefix_of(name), is_encrypted)
@@ -283,9 +299,9 @@ def _spec_faults(spec: StorageCompressionSpec) -> Iterator[str]:
 
 
 def _converged(status: GatewaysStatus, faults: list[str]) -> Condition:
-    """The condition Converged; `faults` say which API servers do not read through gateways."""
+    """Return the condition Converged if nothing is encrypted. Any of the `faults` makes it False."""
     if not status.verified and not faults:
-        # Gateways may be gone: this is how it ends when compression is no longer wanted.
+        # No gateway is needed then. This is the final state when compression is no longer wanted.
         return Condition(True, "Converged", "the policy selects no resource for gateways")
     if not status.gateways:
         message = (
@@ -301,13 +317,13 @@ def _converged(status: GatewaysStatus, faults: list[str]) -> Condition:
         return Condition(False, "GatewaysBehind", message)
     verified = [name for name in status.verified if name not in status.compressed]
     tasks = {"compress": status.compressed, "verify": verified}
-    told = " and ".join(f"{task} {format_list(names)}" for task, names in tasks.items() if names)
-    message = f"gateways {told}, and every API server reads through them"
+    summary = " and ".join(f"{task} {format_list(names)}" for task, names in tasks.items() if names)
+    message = f"gateways {summary}, and every API server reads through them"
     return Condition(True, "Converged", message)
 
 
-async def _lasts(member: MemberClient, lease: int) -> bool:
-    """Whether the lease of the policy is a lasting one. Earlier releases granted an hour."""
+async def _renew_lease(member: MemberClient, lease: int) -> bool:
+    """Renew the policy's etcd lease, and return whether it is a long one. Earlier releases granted an hour."""
     if lease:
         with suppress(LeaseNotFound):
             return await member.lease_keep_alive(lease) >= POLICY_SECONDS
@@ -315,19 +331,20 @@ async def _lasts(member: MemberClient, lease: int) -> bool:
 
 
 async def _largest_value(cluster: ClusterClient) -> int:
-    """The longest value that this etcd takes, found out by requests that change nothing."""
+    """Return a value size that this etcd accepts, by halving the size of requests that change nothing."""
     size = MAX_PLAINTEXT_BYTES + REQUEST_HEADROOM_BYTES
-    while not await _takes(cluster, size):
+    while not await _accepts_request(cluster, size):
         size //= 2
     return size - REQUEST_HEADROOM_BYTES
 
 
-async def _takes(cluster: ClusterClient, size: int) -> bool:
-    """Whether etcd takes a request of this size, in bytes."""
+async def _accepts_request(cluster: ClusterClient, size: int) -> bool:
+    """Return whether etcd accepts a request of this size, in bytes."""
     key = b"/etcdmaint.io/gateway/never"
-    # No key has this version. What goes around the second key takes less than 1 KiB. A put of this size would
-    # arm NOSPACE where so much is not left of the quota; a deletion costs nothing.
-    never, delete = Compare.version(key, -1), DeleteOp(key.ljust(size - 1024, b"-"))
+    # The comparison is never true, so nothing is deleted. The padded key gives the request its size, and the
+    # rest takes less than 1 KiB. It is a deletion, because a put of this size could arm NOSPACE.
+    never = Compare.version(key, -1)
+    delete = DeleteOp(key.ljust(size - 1024, b"-"))
     try:
         await ask_any(cluster, lambda member: member.txn([never], [delete]))
     except MessageTooLarge:
@@ -336,6 +353,7 @@ async def _takes(cluster: ClusterClient, size: int) -> bool:
 
 
 def _compressed(spec: StorageCompressionSpec) -> Iterable[str]:
+    """Yield the resources, including wildcards, that the spec selects for compression."""
     for entry in spec.resources:
         if entry.algorithm != CompressionAlgorithm.NONE:
             yield from entry.resources
@@ -352,8 +370,8 @@ def _requested(spec: StorageCompressionSpec) -> frozenset[str]:
     return frozenset(spec.gateway.compress)
 
 
-def _file(spec: StorageCompressionSpec, allowed: list[str]) -> bytes:
-    """The policy file with these resources alone."""
+def _policy_file(spec: StorageCompressionSpec, allowed: list[str]) -> bytes:
+    """Render the spec's policy file with only the `allowed` resources."""
     entries = []
     for entry in spec.resources:
         names = tuple(name for name in entry.resources if name in allowed)

@@ -1,4 +1,11 @@
-"""Carries out the actions of a migration, in etcd and in the Kubernetes API. rollout/decision.py picks them."""
+"""Carries out the actions of a migration, which rewrites stored objects to follow the compression policy.
+
+The resources are rewritten one after another, each by a StorageVersionMigration. Small ones may go along with
+the next one, as its *companions*. After a compaction, a final EtcdDefrag gives the freed space back. A *frame*
+is a value that is stored compressed.
+
+`rollout/decision.py` chooses each action, and `RolloutCache.act` in `rollout.py` passes it to `Migration.act`.
+"""
 
 from __future__ import annotations
 
@@ -61,12 +68,16 @@ __getattr__ = moved_names(__name__)
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Migration:
-    """The migration of one object, with an open connection to its etcd.
+    """Executes the migration of one StorageCompressionConfiguration, over an open connection to its etcd.
 
-    `framed`, `settled`, `selected`: as for `MigrationPlan`. `allowed`: whether the operator may create
-    StorageVersionMigrations. `confirm` checks again that the policy is current, and loaded by all API servers.
-    `sizes` keeps what was measured between steps; the status must not tell it. `risks` keeps why a resource
-    gets no StorageVersionMigration. `stuck_after` is in seconds.
+    - `framed`: the resources whose encrypted values may contain frames.
+    - `settled`: the resources whose encrypted values are known to follow the policy.
+    - `selected`: what earlier policies have compressed. What this one leaves out may still contain frames.
+    - `allowed`: whether the operator may create StorageVersionMigrations for this object.
+    - `confirm`: checks again that the spec is current, and that all API servers have loaded its policy.
+    - `sizes`: each resource's last scan, by its StorageVersionMigration's name. The status must not show it.
+    - `risks`: why a resource gets no StorageVersionMigration, by the same name.
+    - `stuck_after`: the seconds after which a migration that writes nothing is reported.
     """
 
     deps: Dependencies
@@ -133,9 +144,12 @@ class Migration:
         return seen
 
     async def step(self, status: MigrationStatus) -> MigrationStatus:
-        """Take one step without a controller, while all API servers follow the policy. Raises as `act`."""
+        """Advance the migration as far as it goes now, and return its new status. Raises EtcdmaintError.
+
+        This is for callers without a controller, and assumes that all API servers follow the policy.
+        """
         metadata = self.obj["metadata"]
-        seen = Observation(
+        facts = Observation(
             ref=ObjectRef(COMPRESSIONS, metadata["namespace"], metadata.get("name", "")),
             obj=self.obj,
             file=replace(NOT_READ, policy=self.policy),
@@ -145,20 +159,21 @@ class Migration:
             stuck_seconds=self.stuck_after,
         )
         while True:
-            new, action = next_step(seen, status)
+            new_status, action = next_step(facts, status)
             if action is None:
-                return new
-            seen = (await self.act(action, seen, status)).after(action)
+                return new_status
+            facts = (await self.act(action, facts, status)).after(action)
 
     async def fits(self) -> Condition:
-        """The condition Fits. Raises EtcdmaintError."""
+        """Return the condition Fits: whether etcd has room for the values that grow. Raises EtcdmaintError."""
+        # Values grow only when they are stored uncompressed again, so scan only if there may be frames.
         rows = await self._scan() if self.framed or selects_less(self.policy, self.selected) else []
         if not any(row.growth for row in rows):
             return FITS
         return fits(rows, await measured_usage(self.cluster, self.target.quota_bytes))
 
     async def withdraw(self, status: MigrationStatus) -> None:
-        """Delete our StorageVersionMigrations that this status does not wait for."""
+        """Delete our unfinished StorageVersionMigrations that this status does not wait for: all, if paused."""
         awaited = [*status.pending[:1], *(r for r in status.pending if r not in status.deferred)]
         await self._delete_all_but(status, () if pause_of(self.obj, self.target) else awaited)
 
@@ -243,6 +258,7 @@ class Migration:
         return replace(seen, defrag=read_state(run))
 
     async def _delete_all_but(self, status: MigrationStatus, awaited: Iterable[str]) -> None:
+        """Delete our unfinished StorageVersionMigrations, except those of the `awaited` resources."""
         wanted = [child_name(self.obj, status, each) for each in awaited]
         for name in await unfinished(self.deps.api, ours=True) if self.allowed else ():
             if name not in wanted:
@@ -250,6 +266,7 @@ class Migration:
                 await delete_migration(self.deps.api, name)
 
     async def _list_migrations(self) -> dict[str, Json] | None:
+        """Return all StorageVersionMigrations by name if `allowed`, or None if the kind is not served."""
         try:
             listed = await self.deps.api.list(MIGRATIONS) if self.allowed else ()
         except NotFound:
@@ -257,36 +274,45 @@ class Migration:
         return {each["metadata"]["name"]: each for each in listed}
 
     async def _measure_room(self) -> QuotaUsage:
+        """Return how much of the quota is in use, and how much history is not compacted yet."""
         sampler = self.sampler or ValueSizeSampler(self.deps.clock)
         usage = await sampler.usage(self.cluster, self.target.quota_bytes, self._keyspace)
-        # The regular compactor takes the earlier history together with the migration's.
+        # The earlier history counts too, because the regular compactor drops it together with the migration's.
         return replace(usage, history=(await read_voter_history(self.cluster, _TIMEOUT)).kept)
 
     async def _find_candidates(self, status: MigrationStatus) -> tuple[ResourcePlan, ...]:
-        """Check the resources after the next one as that one was, up to the first large one."""
-        found, size = [], 0
+        """Return the possible companions: the small resources after the next one that are safe to migrate.
+
+        The search ends at the first resource with many objects, or when their bytes add up to the limit.
+        """
+        candidates = []
+        total_bytes = 0
         for name in status.pending[1:]:
             if name in status.deferred or not await self._find_served([name]):
                 continue
             if await self._count(name) >= MANY_OBJECTS:
                 break
             rows = await self._scan(name, status.revision)
-            size += sum(row.now.bytes for row in rows)
-            if size > MAX_COMPANION_BYTES:
+            total_bytes += sum(row.now.bytes for row in rows)
+            if total_bytes > MAX_COMPANION_BYTES:
                 break
             if rows and not await self._find_risk(name):
-                found += [row for row in rows if row.name == name]
-        return tuple(found)
+                candidates += [row for row in rows if row.name == name]
+        return tuple(candidates)
 
     async def _count(self, name: str) -> int:
+        """Return how many objects of a resource etcd stores."""
         start = self._keyspace.prefix(*group_and_plural(name))
-        _, found = await ask_any(
+        _, result = await ask_any(
             self.cluster, lambda member: member.range(start, prefix_end(start), count_only=True)
         )
-        return found.count
+        return result.count
 
     async def _find_risk(self, name: str) -> Condition | None:
-        """Say why a StorageVersionMigration could change objects of this resource."""
+        """Return why a StorageVersionMigration could change objects of this resource, or None if it is safe.
+
+        The causes are a CRD's versions, admission, and stored fields that do not match a CRD's schema.
+        """
         api = self.deps.api
         resource = await served_resource(api, *group_and_plural(name))
         if resource is None:
@@ -302,10 +328,13 @@ class Migration:
         return check.risk
 
     async def _has_stale_frame(self, resource: str, name: str) -> bool:
-        """Scan the resource, unless the frame that the last scan has found is still there."""
-        if (known := self.sizes.get(name)) and (key := known.stale_frame):
-            _, found = await ask_any(self.cluster, lambda member: member.range(key))
-            if any(map(is_frame, found.kvs)):
+        """Return whether the resource still has a frame, although the policy stores it uncompressed.
+
+        The frame that the last scan has found is checked first, which can save a new scan.
+        """
+        if (last_scan := self.sizes.get(name)) and (key := last_scan.stale_frame):
+            _, result = await ask_any(self.cluster, lambda member: member.range(key))
+            if any(map(is_frame, result.kvs)):
                 return True
         for row in await self._scan(resource):
             if row.stale_frame:
@@ -314,6 +343,10 @@ class Migration:
         return False
 
     async def _is_compacted(self, status: MigrationStatus) -> bool:
+        """Return whether the history up to the end of the rewrite is compacted.
+
+        If so, also check that the members have the same data, and wait until they have finished compacting.
+        """
         _, compacted = await ask_any(self.cluster, read_compacted)
         if compacted < (status.migrated_revision or 0):
             return False
@@ -322,6 +355,7 @@ class Migration:
         return True
 
     async def _find_served(self, names: Iterable[str]) -> frozenset[str]:
+        """Return those of the resources that the API server serves."""
         api = self.deps.api
         return frozenset([n for n in names if await served_resource(api, *group_and_plural(n))])
 
@@ -344,13 +378,14 @@ class Migration:
         )
 
     async def _scan(self, resource: str = "", since: int | None = None) -> list[ResourcePlan]:
+        """Scan one resource, or with "" all. Return a row for each that may disagree with the policy."""
         plan = self._new_plan(since)
         scanner = background_scanner(self.deps, self.cluster, self.bytes_per_second, _TIMEOUT)
         await scanner.feed(plan.scan_of(resource), plan.add)
         return plan.rows
 
     async def _count_written(self, resource: str, since: int) -> tuple[int, int]:
-        """Count the objects that existed at a revision and were written since, and all that existed."""
+        """Count the objects that existed at the revision `since`: those written after it, and all."""
         written = values = 0
 
         def count(entries: Iterable[KeyValue]) -> None:

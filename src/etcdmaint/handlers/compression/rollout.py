@@ -1,4 +1,9 @@
-"""Reads the API servers and measures etcd for one spec, and keeps what is too costly for each reconcile."""
+"""Checks the API servers and runs the migration of one StorageCompressionConfiguration, with a cache.
+
+`CompressionController` calls `RolloutCache.observe` once in a reconcile, and `RolloutCache.act` for each action
+on the API servers or the migration. The *fleet* is all API servers. It has *converged* once each has loaded the
+current policy file. The condition *Fits* says whether etcd has room for the values that would grow under it.
+"""
 
 from __future__ import annotations
 
@@ -22,14 +27,17 @@ from etcdmaint.rollout.observation import Observation
 from etcdmaint.rollout.plan import ResourcePlan
 from etcdmaint.storage.value_sizes import ValueSizeSampler
 
-# Measuring reads all that etcd stores.
+# Computing the condition Fits reads all that etcd stores, so it is done rarely.
 _MEASURE_EVERY_SECONDS: Final = 1800.0
 
 __getattr__ = moved_names(__name__)
 
 
 class RolloutCache:
-    """A restart may lose all of this. The API servers are asked again after `ask_every` seconds."""
+    """Keeps the API servers' answers and the measurements of etcd between reconciles, for one spec.
+
+    Nothing here needs to survive a restart. The API servers are asked again after `ask_every` seconds.
+    """
 
     def __init__(self, deps: Dependencies, ask_every: float) -> None:
         self.observer = FleetObserver(deps.api, deps.clock, ask_every)
@@ -41,10 +49,13 @@ class RolloutCache:
         self._expires_at = 0.0
 
     async def observe(self, seen: Observation, *, ask: bool) -> Observation:
-        """Add the API servers, as they last answered unless told to `ask`. Raises KubeError."""
-        # Unless they were just read, `survives_upgrade` reads the Pods.
+        """Return the observation `seen` with the fleet, and the cached condition Fits. Raises KubeError.
+
+        Without `ask`, the API servers' last answers are used.
+        """
+        # Drop cached Pods, so that `survives_upgrade` reads them anew.
         fleet = await self.observer.refresh() if ask else replace(self.observer.fleet, pods=())
-        # Without an answer, it is not known whether any has a file.
+        # Whether the file survives an upgrade can be judged only if an API server has said what it loaded.
         is_known = any(each.loaded for each in fleet.servers)
         upgrade = (
             await survives_upgrade(self._deps.api, fleet, seen.file.policy) if is_known else None
@@ -60,8 +71,14 @@ class RolloutCache:
     async def act(
         self, action: Action, seen: Observation, status: MigrationStatus, cluster: ClusterClient
     ) -> Observation:
-        """Carry out an action for the API servers or the migration. Its failure is observed too."""
-        spec, target, policy = seen.spec, seen.target, seen.file.policy
+        """Carry out one action, and return the observation `seen` with its result or its error.
+
+        CHECK_CONVERGED and CHECK_FITS are handled here, and all other actions by `Migration.act`. Unavailable
+        and LeadershipLost are raised, so that the reconcile is retried.
+        """
+        spec = seen.spec
+        target = seen.target
+        policy = seen.file.policy
         migration = Migration(
             deps=self._deps,
             obj=seen.obj,
@@ -92,20 +109,23 @@ class RolloutCache:
         except EtcdmaintError as error:
             return replace(seen, migration_error=error)
 
-    async def _measure_again(self, seen: Observation, migration: Migration) -> None:
-        begun = self._deps.clock.monotonic()
+    async def _measure_again(self, facts: Observation, migration: Migration) -> None:
+        """Drop the cached sizes and risks, and compute the condition Fits anew if it still matters."""
+        started_at = self._deps.clock.monotonic()
         self._sizes.clear()
         self._risks.clear()
-        # Fits is for the administrator who is about to install the file.
-        if not (seen.converged and seen.converged.status and self._fits and self._fits.status):
+        # Fits warns the administrator who is about to install the file. Once all API servers have it, a True
+        # needs no new scan.
+        if not (facts.converged and facts.converged.status and self._fits and self._fits.status):
             try:
                 self._fits = await migration.fits()
             except ClusterNotHealthy as error:
                 self._fits = Condition(None, error.reason, str(error))
-        self._expires_at = begun + _MEASURE_EVERY_SECONDS
+        self._expires_at = started_at + _MEASURE_EVERY_SECONDS
 
-    async def _is_still_converged(self, seen: Observation) -> bool:
+    async def _is_still_converged(self, facts: Observation) -> bool:
+        """Return whether the spec is unchanged and all API servers have its file, by reading both anew."""
         fleet = await self.observer.refresh(now=True)
-        newest = await read_exactly(self._deps.api, seen.ref)
-        same = generation_of(newest) == seen.generation
-        return same and bool(converged(fleet, seen.file.policy).status)
+        newest = await read_exactly(self._deps.api, facts.ref)
+        has_same_spec = generation_of(newest) == facts.generation
+        return has_same_spec and bool(converged(fleet, facts.file.policy).status)

@@ -16,16 +16,17 @@ __getattr__ = moved_names(__name__)
 def show_statuses(objects: Iterable[Tracked]) -> None:
     """Fill the gauges from the stored statuses."""
     conditions: Counter[tuple[str, str]] = Counter()
-    for it in objects:
-        status, labels = StorageCompressionStatus.of(it.obj), (it.ref.namespace, it.ref.name)
+    for tracked in objects:
+        status = StorageCompressionStatus.of(tracked.obj)
+        labels = (tracked.ref.namespace, tracked.ref.name)
         conditions.update((str(c.get("type")), str(c.get("status"))) for c in status.conditions)
-        for found in status.conditions:
-            words = (str(found.get(key)) for key in ("type", "status", "reason"))
-            metrics.COMPRESSION_CONDITION.show(1, *labels, *words)
+        for condition in status.conditions:
+            condition_labels = (str(condition.get(key)) for key in ("type", "status", "reason"))
+            metrics.COMPRESSION_CONDITION.show(1, *labels, *condition_labels)
         if status.last_audit is not None:
             metrics.STORAGE_LAST_AUDIT.show(status.last_audit.completed_at, *labels)
-            for each in status.last_audit.forms:
-                metrics.STORAGE_VALUES.show(each.values, *labels, each.form)
-                metrics.STORAGE_VALUES_BYTES.show(each.bytes, *labels, each.form)
-    for said, count in conditions.items():
-        metrics.COMPRESSION_CONFIGURATIONS.show(count, *said)
+            for form_count in status.last_audit.forms:
+                metrics.STORAGE_VALUES.show(form_count.values, *labels, form_count.form)
+                metrics.STORAGE_VALUES_BYTES.show(form_count.bytes, *labels, form_count.form)
+    for type_and_status, count in conditions.items():
+        metrics.COMPRESSION_CONFIGURATIONS.show(count, *type_and_status)
