@@ -1,16 +1,16 @@
-"""The kinds that the operator reconciles: a file or a folder for each, and their loop in `runtime`.
+"""Reconciles the operator's custom resources. Each kind has a file or a folder here.
 
-Where to look for what:
+Begin with `runtime.controller`. Its `watch_kind` registers one kopf handler for each kind, and its `Controller`
+calls `reconcile` for each object. `etcdmaint.operator` builds and starts all controllers.
 
-- Where are kopf's handlers? `runtime.controller` registers one for each kind, which feeds that kind's reconcile
-  loop. `runtime.kopf_setup` has kopf's settings and login.
-- What happens to an EtcdDefrag? `defrag`. The run itself is in `etcdmaint.defrag`.
-- When does an EtcdDefragPolicy create one? `policy`, with `policy_runs`.
-- What happens to a StorageCompressionConfiguration? `compression.controller`.
-- How is an EtcdConnection measured? `clusters.connection`. Cozystack's EtcdCluster? `clusters.cluster`.
-- What starts and stops the compaction daemon? `clusters.compaction`.
-- What runs quota protection? `clusters.protection`, with `clusters.floods` and `clusters.brakes`.
-- Is a run ours, or another operator's? `runtime.authority`. How is a status written? `runtime.status`.
+- An EtcdDefrag: `defrag`. The work in etcd is in the package `etcdmaint.defrag`.
+- An EtcdDefragPolicy, which creates EtcdDefrags: `policy`, with `policy_runs`.
+- A StorageCompressionConfiguration: `compression.controller`.
+- The status of an EtcdConnection: `clusters.connection`. Cozystack's EtcdCluster: `clusters.cluster`.
+- Starting and stopping regular compaction: `clusters.compaction`.
+- Quota protection: `clusters.protection`, with `clusters.floods` and `clusters.brakes`.
+- Whether an object is left to another operator: `runtime.authority`.
+- kopf's settings and login: `runtime.kopf_setup`.
 """
 
 import etcdmaint  # noqa: F401  # It refuses `kopf run FILE`, which runs this file without its package.

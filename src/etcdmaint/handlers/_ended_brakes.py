@@ -1,4 +1,8 @@
-"""Tells of EtcdBrakes that have ended and were not deleted. The operator has no right to a person's brakes."""
+"""Reports EtcdBrakes that have ended but were not deleted. The leading operator runs this in the background.
+
+An EtcdBrake denies new objects for a limited time. The operator has no right to delete one that a person has
+created, so it can only count them and log advice.
+"""
 
 from __future__ import annotations
 
@@ -15,7 +19,7 @@ from etcdmaint.observability import metrics
 log = logging.getLogger(__name__)
 
 _COUNT_SECONDS: Final = 300.0
-_RETELL_SECONDS: Final = 86400.0
+_LOG_AGAIN_SECONDS: Final = 86400.0
 
 
 async def count_ended(api: KubeApi) -> int:
@@ -25,8 +29,9 @@ async def count_ended(api: KubeApi) -> int:
 
 
 async def warn_of_ended_brakes(api: KubeApi, clock: Clock) -> None:
-    """Export their number until cancelled. Log it when it grows, and once a day."""
-    before, told_at = 0, -math.inf
+    """Export the number of ended brakes until cancelled. Log a warning when it grows, and once a day."""
+    previous_count = 0
+    logged_at = -math.inf
     try:
         while True:
             await clock.sleep(_COUNT_SECONDS)
@@ -36,9 +41,11 @@ async def warn_of_ended_brakes(api: KubeApi, clock: Clock) -> None:
                 log.debug("cannot list the brakes", extra={"error": str(error)})
                 continue
             metrics.ENDED_BRAKES.set(count)
-            if count > before or (count and clock.monotonic() - told_at >= _RETELL_SECONDS):
+            if count > previous_count or (
+                count and clock.monotonic() - logged_at >= _LOG_AGAIN_SECONDS
+            ):
                 log.warning("%s", deletion_advice(count))
-                told_at = clock.monotonic()
-            before = count
+                logged_at = clock.monotonic()
+            previous_count = count
     finally:
         metrics.ENDED_BRAKES.set(0)

@@ -12,21 +12,25 @@ T = TypeVar("T", bound=Tracked)
 
 
 class PolicyIndex(Generic[T]):
-    """Policies by the namespace and name in their clusterRef. Not by its kind, which discovery can change."""
+    """Indexes policies by the namespace and name in their clusterRef.
+
+    The kind is left out, because its meaning can change when the CRD of EtcdCluster is installed or removed.
+    """
 
     def __init__(self) -> None:
         self._policies: dict[tuple[str, str], list[T]] = {}
         self._names: dict[T, tuple[str, str]] = {}
 
     def note(self, policy: T, exists: bool) -> None:
-        """A policy is new, has changed, or is gone."""
+        """Update the index for a policy that is new, has changed, or no longer `exists`."""
         name = cluster_of(policy.obj)[:2] if exists else None
         if self._names.get(policy) == name:
-            return  # It keeps its place: of two policies with the same cause, the first creates the run.
-        if (before := self._names.pop(policy, None)) is not None:
-            self._policies[before].remove(policy)
-            if not self._policies[before]:
-                del self._policies[before]
+            # Keep the order: of two policies with the same cause, the first creates the run.
+            return
+        if (old_name := self._names.pop(policy, None)) is not None:
+            self._policies[old_name].remove(policy)
+            if not self._policies[old_name]:
+                del self._policies[old_name]
         if name is not None:
             self._names[policy] = name
             self._policies.setdefault(name, []).append(policy)

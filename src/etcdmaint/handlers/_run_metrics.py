@@ -1,6 +1,7 @@
-"""What a scrape shows of the EtcdDefrags.
+"""Computes the gauges about EtcdDefrags at each scrape. `DefragController` calls it.
 
-Each policy keeps twenty finished runs, which no longer change. So each version of a run is parsed once.
+Each policy keeps twenty finished runs, which no longer change. So each version of a run is parsed only once,
+into a `_Summary`. A *turn* is the defragmentation of one member.
 """
 
 from __future__ import annotations
@@ -30,13 +31,13 @@ _CLOCK_SKEW = timedelta(minutes=1)
 
 @dataclass(frozen=True, slots=True)
 class _Summary:
-    """What the gauges need of one version of a run."""
+    """Holds what the gauges need to know of one version of an EtcdDefrag."""
 
     obj: Json
     phase: Phase
     running_since: datetime | None
     ended_at: datetime | None
-    """None while it is not over, and for a dry run."""
+    """None while the run is unfinished, and for a dry run."""
     longest_turn: timedelta | None
     members: tuple[tuple[str, bool], ...]
     """Each member's ID, and whether the run defragmented it or found it below its rule."""
@@ -44,60 +45,64 @@ class _Summary:
     """Whether it failed because it did not find its cluster."""
 
     def end(self, now: datetime) -> datetime | None:
-        """Return when the run has ended. If a clock put that into the future, its creation stands in."""
+        """Return when the run has ended. If a wrong clock put that into the future, return its creation."""
         if self.ended_at and self.ended_at - now > _CLOCK_SKEW:
             return datetime.fromisoformat(self.obj["metadata"]["creationTimestamp"])
         return self.ended_at
 
 
 class RunMetrics:
-    """Fills the gauges of runs."""
+    """Sets the gauges about EtcdDefrags."""
 
     def __init__(self, deps: Dependencies) -> None:
         self._deps = deps
         self._summaries: dict[str, _Summary] = {}
-        """By the UIDs of their objects."""
+        """The latest summary of each EtcdDefrag, by its UID."""
         self._successes: dict[ClusterKey, datetime] = {}
-        """When the newest run on a cluster succeeded, of those that are deleted."""
+        """For each cluster, the end of the newest successful run that has been deleted."""
 
-    def on_delete(self, it: Tracked) -> None:
-        """Remember a success: it ends the alert for a failed run that is kept for longer."""
-        run = self._summary(it)
-        del self._summaries[it.ref.uid]
+    def on_delete(self, tracked: Tracked) -> None:
+        """Remember a deleted run's success. It must still end the alert for a failed run that is kept."""
+        run = self._summary(tracked)
+        del self._summaries[tracked.ref.uid]
         if run.phase is Phase.COMPLETE and (ended := run.end(self._deps.api.server_now())):
-            _keep_greatest(self._successes, self._deps.resolver.key(it.obj), ended)
+            _keep_greatest(self._successes, self._deps.resolver.key(tracked.obj), ended)
 
     def show(self, runs: Controller[Any], clusters: Sequence[Controller[Any]]) -> None:
-        """Show how many there are in each phase, and of each cluster the last results and the longest turn."""
+        """Set the gauges: the runs in each phase, and each cluster's last results and longest turn."""
         phases: Counter[Phase] = Counter()
         orphans = 0
         by_cluster: dict[ClusterKey, list[_Summary]] = {}
-        for it in runs:
-            run = self._summary(it)
+        for tracked in runs:
+            run = self._summary(tracked)
             phases[run.phase] += 1
-            by_cluster.setdefault(self._deps.resolver.key(it.obj), []).append(run)
+            by_cluster.setdefault(self._deps.resolver.key(tracked.obj), []).append(run)
             if not run.phase.terminal:
-                orphans += runs.listed and it.task is None and not it.deleting
-                metrics.RUN_START.show(run.running_since, it.ref.namespace, it.ref.name, DEFRAGMENT)
-        kinds = {each.resource.kind for each in clusters if each.listed}
-        existing = {it.ref.key for each in clusters for it in each}
-        for cluster, its_runs in by_cluster.items():
-            is_gone = cluster[-1] in kinds and cluster not in existing
-            self._show_cluster(cluster, its_runs, is_gone=is_gone)
+                # An orphan is an unfinished run that no task is working on.
+                orphans += runs.listed and tracked.task is None and not tracked.deleting
+                metrics.RUN_START.show(
+                    run.running_since, tracked.ref.namespace, tracked.ref.name, DEFRAGMENT
+                )
+        listed_kinds = {controller.resource.kind for controller in clusters if controller.listed}
+        existing = {tracked.ref.key for controller in clusters for tracked in controller}
+        for cluster, cluster_runs in by_cluster.items():
+            is_gone = cluster[-1] in listed_kinds and cluster not in existing
+            self._show_cluster(cluster, cluster_runs, is_gone=is_gone)
         for phase in Phase:
-            # Also where there is none: "none failed" must differ from "not scraped".
+            # Export a count of 0 too, because "none failed" must differ from "not scraped".
             if phase is not Phase.NEW or phases[phase]:
                 metrics.RUNS.show(phases[phase], DEFRAGMENT, phase)
         metrics.ORPHANED_RUNS.show(orphans)
         metrics.ACTIVE_RUNS.show(self._deps.queue.running, DEFRAGMENT)
 
     def _show_cluster(self, cluster: ClusterKey, runs: list[_Summary], *, is_gone: bool) -> None:
+        """Set the gauges of one cluster. `is_gone`: its EtcdConnection or EtcdCluster does not exist."""
         now = self._deps.api.server_now()
         newest: dict[Phase, datetime] = {}
         by_member: dict[str, float] = {}
         for run in runs:
             if is_gone and run.phase is Phase.FAILED and not run.lacked_cluster:
-                continue  # no later run can end its alert
+                continue  # no later run could end this failure's alert
             if ended := run.end(now):
                 _keep_greatest(newest, run.phase, ended)
                 seconds = ended.timestamp()
@@ -112,12 +117,13 @@ class RunMetrics:
         if turns := [run.longest_turn for run in runs if run.longest_turn is not None]:
             metrics.LONGEST_TURN.show(max(turns).total_seconds(), *cluster, DEFRAGMENT)
 
-    def _summary(self, it: Tracked) -> _Summary:
-        known = self._summaries.get(it.ref.uid)
-        if known is None or known.obj is not it.obj:
-            known = _summarize(it.obj)
-            self._summaries[it.ref.uid] = known
-        return known
+    def _summary(self, tracked: Tracked) -> _Summary:
+        """Return the summary of the run's current version, and cache it."""
+        summary = self._summaries.get(tracked.ref.uid)
+        if summary is None or summary.obj is not tracked.obj:
+            summary = _summarize(tracked.obj)
+            self._summaries[tracked.ref.uid] = summary
+        return summary
 
 
 def _summarize(obj: Json) -> _Summary:
@@ -143,10 +149,10 @@ def _summarize(obj: Json) -> _Summary:
 
 @lru_cache(maxsize=256)
 def _with_labels(members: tuple[tuple[int, bool], ...]) -> tuple[tuple[str, bool], ...]:
-    """Cached to save memory: most runs of a cluster share one result."""
+    """Format the member IDs as label values. The cache saves memory: most runs of a cluster have one result."""
     return tuple((format_id(member_id), passed) for member_id, passed in members)
 
 
-def _keep_greatest(found: dict[Any, Any], key: object, value: datetime | float) -> None:
-    if key not in found or found[key] < value:
-        found[key] = value
+def _keep_greatest(greatest: dict[Any, Any], key: object, value: datetime | float) -> None:
+    if key not in greatest or greatest[key] < value:
+        greatest[key] = value

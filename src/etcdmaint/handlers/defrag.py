@@ -1,7 +1,15 @@
-"""Has every EtcdDefrag carried out, keeps a deleted one while a member is in flight, and retires finished ones.
+"""Reconciles EtcdDefrag objects: executes each one's run, and deletes the object when its TTL has passed.
 
-Nothing cuts a run off: it is asked to stop, and ends after its member (D7). What to do to etcd is the sweep's
-business.
+A *run* defragments the members of one etcd cluster, one at a time. An EtcdDefrag takes this path:
+
+1. kopf's event reaches `DefragController.on_update`, through `watch_kind` in `runtime/controller.py`.
+2. The loop in that file calls `DefragController.reconcile`, which adds the finalizer and calls `_execute`.
+3. `_execute` has `_build_sweep` build a `Sweep`, and calls `Sweep.run` in `defrag/sweep.py`. That does the work
+   in etcd. It finds the cluster and writes the status through `DefragEnvironment`.
+
+If its object is deleted or the operator shuts down, a run is not cancelled but asked to stop. It first waits
+for the member that is *in flight*: one that may be defragmenting now. The finalizer keeps a deleted object
+until then (D7).
 """
 
 from __future__ import annotations
@@ -48,253 +56,294 @@ from etcdmaint.observability._reclaimed import count_reclaimed
 
 log = logging.getLogger(__name__)
 
-_AGAIN = 5.0
+_RETRY_SECONDS = 5.0
+"""The delay before the next reconcile of a run that has returned unfinished."""
 
 
 @dataclass(slots=True)
-class _Run:
-    """A run that is carried out."""
+class _ActiveRun:
+    """Holds the signals of a run that this process is executing."""
 
     stop: asyncio.Event = field(default_factory=asyncio.Event)
-    """Asks it to end after the member in flight: its object is deleted, or this process ends."""
-    left: asyncio.Event = field(default_factory=asyncio.Event)
+    """Set to ask the run to stop after the member in flight."""
+    returned: asyncio.Event = field(default_factory=asyncio.Event)
+    """Set once this process no longer executes the run, finished or not."""
 
 
 class DefragController(Controller[SharedObject]):
-    """Knows all EtcdDefrags."""
+    """Reconciles all EtcdDefrags. The parameter `it` of the inherited methods is one tracked EtcdDefrag."""
 
     resource = ETCD_DEFRAGS
 
     def __init__(self, deps: Dependencies) -> None:
         super().__init__(deps)
         self.holds_burst: Callable[[ClusterKey], bool] = lambda cluster: False
-        """Whether early compaction is holding a burst of writes to a cluster."""
+        """Returns whether early compaction is absorbing a burst of writes to a cluster."""
         self.clusters: Sequence[Controller[Any]] = ()
-        """The controllers that know which clusters exist."""
+        """The controllers that know which clusters exist, for the metrics."""
         self._draining = False
-        self._correcting = asyncio.Lock()
-        self._under_way: dict[str, _Run] = {}
-        """By the UIDs of their objects."""
+        self._status_fix_lock = asyncio.Lock()
+        self._active_runs: dict[str, _ActiveRun] = {}
+        """The runs that this process is executing, by the UID of their EtcdDefrag."""
         self._metrics = RunMetrics(deps)
 
     def track(self, ref: ObjectRef, obj: Json) -> SharedObject:
-        """All that a run must know is in its status."""
+        """Return the in-memory state for a new EtcdDefrag. The run's progress is only in the status."""
         return SharedObject(ref, obj)
 
     def on_update(self, obj: Json) -> SharedObject:
-        """Look for another controller, and ask the run of an object that is deleted to stop."""
-        it = super().on_update(obj)
+        """Store a new version of an EtcdDefrag, and ask its run to stop if the object is being deleted.
+
+        Also notice whether another controller has written the status. The base class has `reconcile` called.
+        """
+        tracked = super().on_update(obj)
         if status_writer(obj):
-            deps, over = self._deps, phase_of(it.obj).terminal
-            # A watch that begins anew shows every finished run, and old ones need no second warning.
-            recent = not over or deps.api.age(it.obj) < deps.timing.deadline_floor
-            if (recent and it.note_writer(obj, deps.events)) or (over and it.deferral):
-                it.changed.set()
-        if it.deleting and (run := self._under_way.get(it.ref.uid)):
+            deps = self._deps
+            finished = phase_of(tracked.obj).terminal
+            # A restarted watch lists every finished run again, and old runs need no second warning.
+            recent = not finished or deps.api.age(tracked.obj) < deps.timing.deadline_floor
+            if (recent and tracked.note_writer(obj, deps.events)) or (
+                finished and tracked.deferral
+            ):
+                tracked.changed.set()
+        if tracked.deleting and (run := self._active_runs.get(tracked.ref.uid)):
             run.stop.set()
-        return it
+        return tracked
 
     def on_delete(self, uid: str) -> None:
-        """The object is gone, but its result may still count in a metric."""
-        if (it := self._tracked.get(uid)) is not None:
-            self._metrics.on_delete(it)
+        """Forget a deleted EtcdDefrag, but let the metrics keep its result."""
+        if (tracked := self._tracked.get(uid)) is not None:
+            self._metrics.on_delete(tracked)
         super().on_delete(uid)
 
     def stop(self, it: Tracked) -> None:
-        """Also where the object is gone by force, a member may be in flight: the run ends by itself."""
-        if run := self._under_way.get(it.ref.uid):
+        """Ask the run of an object that is gone to stop, instead of cancelling its task.
+
+        If the finalizer was removed by force, a member may still be in flight.
+        """
+        if run := self._active_runs.get(it.ref.uid):
             run.stop.set()
         it.changed.set()
 
     def is_settled(self, it: Tracked) -> bool:
-        """Whether the run is over, and its object stays until a person deletes it."""
-        kept = phase_of(it.obj).terminal and not has_finalizer(it.obj) and _due(it.obj) is None
-        return kept and corrected_status(it.obj, self._deps.clock.now()) is None
+        """Return whether the run is finished, and has no finalizer, no TTL and no status to fix."""
+        stays = (
+            phase_of(it.obj).terminal and not has_finalizer(it.obj) and _expiry_time(it.obj) is None
+        )
+        return stays and corrected_status(it.obj, self._deps.clock.now()) is None
 
     async def drain(self, timeout: float) -> bool:
-        """Ask every run to stop after its member in flight; whether all have within the seconds."""
+        """Ask every run to stop after its member in flight. Return whether all did within `timeout` seconds."""
         self._draining = True
-        for run in self._under_way.values():
+        for run in self._active_runs.values():
             run.stop.set()
         try:
             async with asyncio.timeout(timeout):
-                while self._under_way:
-                    await next(iter(self._under_way.values())).left.wait()
+                while self._active_runs:
+                    await next(iter(self._active_runs.values())).returned.wait()
         except TimeoutError:
             return False
         return True
 
     async def reconcile(self, it: SharedObject) -> float | None:
-        """Carry the run on to its end, then let the object go when its time has come."""
+        """Execute the run (`_execute`) under a finalizer, then remove the finalizer and apply the TTL.
+
+        Return the seconds until the next reconcile, or None to wait until the object changes.
+        """
         if phase_of(it.obj).terminal and not has_finalizer(it.obj):
             it.deferral = None
-            # Nothing of it changes any more: a thousand of these are not read anew at each start.
-            return await self._retire(it)
+            # A finished run no longer changes. Skip the GET, of which each start could need a thousand.
+            return await self._apply_ttl(it)
         if not await self.refresh(it):
             return None
-        if await self._defer(it):
+        if await self._leave_to_other_controller(it):
             if has_finalizer(it.obj):
                 self._deps.leadership.assert_held()
                 await set_finalizer(self._deps.api, it.ref, present=False)
             return it.deferral.seconds if it.deferral else None
         if _is_unfinished(it):
             if self._draining:
-                return None  # whoever leads next carries it on
+                return None  # the next leader resumes the run
             warn_of_sizes(it, self._deps.events, how_to_change_spec(it.obj))
             if not (it.deleting or has_finalizer(it.obj)):
                 self._deps.leadership.assert_held()
                 await set_finalizer(self._deps.api, it.ref, present=True)
-            await self._carry_on(it)
+            await self._execute(it)
             if not await self.refresh(it):
                 return None
             if _is_unfinished(it):
-                return _AGAIN
+                return _RETRY_SECONDS
         if has_finalizer(it.obj):
             self._deps.leadership.assert_held()
             await set_finalizer(self._deps.api, it.ref, present=False)
             if not await self.refresh(it):
                 return None
-        return await self._retire(it)
+        return await self._apply_ttl(it)
 
-    async def _defer(self, it: SharedObject) -> bool:
-        """Whether the run is left to another controller, for now or for good. No status is written then."""
-        deps, deferral = self._deps, None
-        if _is_unfinished(it):
-            with contextlib.suppress(Unavailable):  # the run asks again before it begins
-                await deps.resolver.resolve(it.obj)
-            deferral = await deps.authority.defer_run(it.obj, it.other_writer)
-        if it.defer(deferral, deps.events):
+    async def _leave_to_other_controller(self, tracked: SharedObject) -> bool:
+        """Return whether the run is left to another controller of EtcdDefrags, for now or for good.
+
+        This operator then writes no status. Each new reason is reported in an Event.
+        """
+        deps = self._deps
+        deferral = None
+        if _is_unfinished(tracked):
+            with contextlib.suppress(Unavailable):  # the run tries again before it begins
+                await deps.resolver.resolve(tracked.obj)
+            deferral = await deps.authority.defer_run(tracked.obj, tracked.other_writer)
+        if tracked.defer(deferral, deps.events):
             deps.instrumentation.deferred(OTHER_CONTROLLER)
             for listener in self.listeners:
-                listener(it, self.knows(it.ref.uid))
+                listener(tracked, self.knows(tracked.ref.uid))
         return deferral is not None
 
-    async def _carry_on(self, it: Tracked) -> None:
-        """Carry the run on until it is over, or has stopped because it was asked to."""
-        run = self._under_way[it.ref.uid] = _Run()
-        if it.deleting or self._draining or not self.knows(it.ref.uid):
+    async def _execute(self, tracked: Tracked) -> None:
+        """Start or resume the run with `Sweep.run`, and return when it finishes or stops on request."""
+        run = self._active_runs[tracked.ref.uid] = _ActiveRun()
+        if tracked.deleting or self._draining or not self.knows(tracked.ref.uid):
             run.stop.set()
-        about = {"object": str(it.ref)}
+        log_fields = {"object": str(tracked.ref)}
         try:
-            defrag = EtcdDefrag.parse(it.obj)
-            cluster = self._deps.resolver.reference(it.obj)
-            failed = partial(self.failing.note_attempt, it.ref.uid)
-            environment = DefragEnvironment(self._deps, it.ref, defrag, cluster, failed)
-            ids = await self._member_ids(it, environment) if rows_lack_ids(it.obj) else {}
-            sweep = self._sweep(it, defrag, environment, run.stop)
-            state = (await sweep.run(read_state(it.obj, ids))).state
-            ended = "a run has ended" if state.phase.terminal else "a run is left for later"
-            log.info(ended, extra={**about, "phase": state.phase, "reason": state.reason})
+            defrag = EtcdDefrag.parse(tracked.obj)
+            cluster = self._deps.resolver.reference(tracked.obj)
+            record_failure = partial(self.failing.note_attempt, tracked.ref.uid)
+            environment = DefragEnvironment(
+                self._deps, tracked.ref, defrag, cluster, record_failure
+            )
+            ids = await self._member_ids(tracked, environment) if rows_lack_ids(tracked.obj) else {}
+            sweep = self._build_sweep(tracked, defrag, environment, run.stop)
+            state = (await sweep.run(read_state(tracked.obj, ids))).state
+            message = "a run has ended" if state.phase.terminal else "a run is left for later"
+            log.info(message, extra={**log_fields, "phase": state.phase, "reason": state.reason})
         except InvalidInput as error:
-            await self._refuse(it, error)
+            await self._fail_invalid(tracked, error)
         except RunGone as gone:
-            log.info("the run is gone", extra={**about, "why": str(gone)})
+            log.info("the run is gone", extra={**log_fields, "why": str(gone)})
         finally:
-            del self._under_way[it.ref.uid]
-            run.left.set()
+            del self._active_runs[tracked.ref.uid]
+            run.returned.set()
 
-    def _sweep(
-        self, it: Tracked, defrag: EtcdDefrag, environment: DefragEnvironment, stop: asyncio.Event
+    def _build_sweep(
+        self,
+        tracked: Tracked,
+        defrag: EtcdDefrag,
+        environment: DefragEnvironment,
+        stop: asyncio.Event,
     ) -> Sweep:
-        own, spec, cluster = self._deps, defrag.spec, environment.cluster_ref
+        """Build the `Sweep` that does what this EtcdDefrag asks for."""
+        operator = self._deps
+        spec = defrag.spec
+        cluster = environment.cluster_ref
         request = RunRequest(
-            name=str(it.ref),
-            uid=it.ref.uid,
+            name=str(tracked.ref),
+            uid=tracked.ref.uid,
             rule=Rule(**dict(spec.rule)),
             leader_transfer=spec.leader_transfer,
             max_turn=spec.max_turn,
             dry_run=defrag.dry_run,
             allow_unsafe_version=defrag.allow_unsafe_version,
             created=defrag.created.isoformat(),
-            cluster_ref=f"{it.ref.namespace}/{cluster.kind}/{cluster.name}",
-            age=own.api.age(it.obj),
+            cluster_ref=f"{tracked.ref.namespace}/{cluster.kind}/{cluster.name}",
+            age=operator.api.age(tracked.obj),
             unattended=True,
-            waits_for_room=bool(controller_of(it.obj)),
+            # A policy's run waits while the writes during a defragmentation may fill etcd.
+            waits_for_room=bool(controller_of(tracked.obj)),
         )
-        key = (it.ref.namespace, cluster.name, cluster.kind)
-        start = RoutineJob(own.precedence, own.clock)
+        key = (tracked.ref.namespace, cluster.name, cluster.kind)
+        start_job = RoutineJob(operator.precedence, operator.clock)
         deps = RunDependencies(
             request=request,
             environment=environment,
-            leadership=own.leadership,
+            leadership=operator.leadership,
             recorder=environment,
-            clock=own.clock,
+            clock=operator.clock,
             stop=stop,
-            timing=own.timing,
-            instrumentation=own.instrumentation,
+            timing=operator.timing,
+            instrumentation=operator.instrumentation,
             count_reclaimed=partial(count_reclaimed, key),
             holds_burst=partial(self.holds_burst, key),
-            yields_to_rescue=lambda: start.delay(key) > 0,
-            waits_for_writes=lambda: waits_for_writes(it.obj["metadata"].get("annotations")),
+            yields_to_rescue=lambda: start_job.delay(key) > 0,
+            waits_for_writes=lambda: waits_for_writes(tracked.obj["metadata"].get("annotations")),
         )
-        return Sweep(deps, queue=own.queue, observer=own.observer)
+        return Sweep(deps, queue=operator.queue, observer=operator.observer)
 
-    async def _member_ids(self, it: Tracked, environment: DefragEnvironment) -> dict[str, int]:
-        """The IDs of members by name, for rows that were written through the older CRD.
+    async def _member_ids(self, tracked: Tracked, environment: DefragEnvironment) -> dict[str, int]:
+        """Return the members' IDs by name, for status rows that were written through the older CRD.
 
-        Where the cluster cannot be looked up, none: its members are then gone to us. Raises what may pass.
+        If the cluster cannot be looked up, return no IDs, so that its members count as gone. But until the
+        object is `deadline_floor` old, an hour by default, ClusterNotReady and CredentialsUnavailable are
+        raised for a retry.
         """
         try:
             names = (await environment.look()).member_names
         except ClusterNotFound:
             return {}
         except (ClusterNotReady, CredentialsUnavailable):
-            if self._deps.api.age(it.obj) < self._deps.timing.deadline_floor:
+            if self._deps.api.age(tracked.obj) < self._deps.timing.deadline_floor:
                 raise
             return {}
         return {name: member_id for member_id, name in names.items()}
 
-    async def _refuse(self, it: Tracked, error: InvalidInput) -> None:
-        """A spec that cannot be read ends the run at once, naming the field (D52)."""
-        deps, reason = self._deps, error.reason
+    async def _fail_invalid(self, tracked: Tracked, error: InvalidInput) -> None:
+        """Fail a run whose spec is invalid, with a message that names the field (D52)."""
+        deps = self._deps
+        reason = error.reason
         state = replace(
-            read_state(it.obj),
+            read_state(tracked.obj),
             phase=Phase.FAILED,
             reason=reason,
             message=str(error),
             completed_at=deps.clock.now(),
         )
-        await write_record(deps, it.ref, state)
-        deps.events.post(it.ref, Severity.WARNING, "DefragFailed", f"{reason}: {error}")
+        await write_record(deps, tracked.ref, state)
+        deps.events.post(tracked.ref, Severity.WARNING, "DefragFailed", f"{reason}: {error}")
         deps.instrumentation.run_finished(Phase.FAILED, reason)
 
     def show_metrics(self) -> None:
-        """How many there are in each phase, and of each cluster the last results and the longest turn."""
+        """Set the gauges: the runs in each phase, and each cluster's last results and longest member time."""
         self._metrics.show(self, self.clusters)
 
-    async def _correct(self, it: Tracked) -> None:
-        """One at a time, because an upgrade can find a thousand finished runs."""
-        wanted = partial(corrected_status, now=self._deps.clock.now())
-        if wanted(it.obj) is None:
+    async def _fix_status(self, tracked: Tracked) -> None:
+        """Fix the status of a finished run where it would mislead Helm, Flux or `kubectl get`.
+
+        Objects are fixed one at a time, because an upgrade can find a thousand finished runs.
+        """
+        correct = partial(corrected_status, now=self._deps.clock.now())
+        if correct(tracked.obj) is None:
             return
-        async with self._correcting:
+        async with self._status_fix_lock:
             with contextlib.suppress(NotFound):
-                obj = await self._deps.update_status(it.ref, it.obj, wanted)
-                if self.knows(it.ref.uid):
+                obj = await self._deps.update_status(tracked.ref, tracked.obj, correct)
+                if self.knows(tracked.ref.uid):
                     self.on_update(obj)
 
-    async def _retire(self, it: Tracked) -> float | None:
-        """Delete the object once its time to live is over; the seconds until then, None if it is kept (D5)."""
-        due = None if it.deleting else _due(it.obj)
-        left = None if due is None else (due - self._deps.api.server_now()).total_seconds()
-        if left is None or left > 0:
-            await self._correct(it)
-            return left
+    async def _apply_ttl(self, tracked: Tracked) -> float | None:
+        """Delete a finished EtcdDefrag whose TTL has passed (D5), or else fix its status.
+
+        Return the seconds that are left of the TTL, or None if no deletion is left to do.
+        """
+        expiry = None if tracked.deleting else _expiry_time(tracked.obj)
+        seconds_left = (
+            None if expiry is None else (expiry - self._deps.api.server_now()).total_seconds()
+        )
+        if seconds_left is None or seconds_left > 0:
+            await self._fix_status(tracked)
+            return seconds_left
         self._deps.leadership.assert_held()
         with contextlib.suppress(NotFound):
-            version = it.obj["metadata"]["resourceVersion"]
-            await self._deps.api.delete(it.ref, resource_version=version)
-        log.info("deleted, its time to live is over", extra={"object": str(it.ref)})
+            version = tracked.obj["metadata"]["resourceVersion"]
+            await self._deps.api.delete(tracked.ref, resource_version=version)
+        log.info("deleted, its time to live is over", extra={"object": str(tracked.ref)})
         return None
 
 
-def _is_unfinished(it: Tracked) -> bool:
-    """Whether its run is to be carried on: of a deleted one, only as long as a member may be in flight."""
-    return member_at_stake(it.obj) if it.deleting else not phase_of(it.obj).terminal
+def _is_unfinished(tracked: Tracked) -> bool:
+    """Return whether the run must go on. That of a deleted object must only while a member is in flight."""
+    return member_at_stake(tracked.obj) if tracked.deleting else not phase_of(tracked.obj).terminal
 
 
-def _due(obj: Json) -> datetime | None:
-    """When a finished EtcdDefrag is to be deleted (D5); None where it is kept."""
+def _expiry_time(obj: Json) -> datetime | None:
+    """Return when `ttlSecondsAfterFinished` ends (D5), or None for an unfinished run or without a valid TTL."""
     ttl = part_of(obj, "spec").get("ttlSecondsAfterFinished")
     if not isinstance(ttl, int) or isinstance(ttl, bool) or ttl < 0:
         return None

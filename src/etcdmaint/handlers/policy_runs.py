@@ -1,6 +1,6 @@
-"""The EtcdDefrags of EtcdDefragPolicies: which there are, and how one is made.
+"""Indexes all EtcdDefrags (*runs*), and creates the run of an EtcdDefragPolicy. `policy.py` uses both.
 
-Fed by the controller of EtcdDefrags, so nothing is asked of the API server to know them.
+The index is fed by the controller of EtcdDefrags, so a policy knows its runs without a request.
 """
 
 from __future__ import annotations
@@ -47,37 +47,44 @@ _RESOURCES: Final = {
 
 @dataclass(slots=True)
 class RunIndex:
-    """All EtcdDefrags by the UID of the policy that controls them, and those that are not over by cluster."""
+    """Indexes all EtcdDefrags by their UIDs: which policy controls each, and which are unfinished."""
 
     own: dict[str, dict[str, OwnRun]] = field(default_factory=dict)
+    """The runs of each policy, by the policy's UID and then the run's."""
     unfinished: dict[str, ClusterKey] = field(default_factory=dict)
+    """The cluster of each unfinished run, with or without a policy."""
     fresh: set[str] = field(default_factory=set)
-    """Those that nobody has looked at yet: they may begin at any moment."""
+    """The runs that have no phase yet. They may begin at any moment."""
     paused: set[str] = field(default_factory=set)
-    """Those whose status says that they have stopped for a pause."""
+    """The runs whose status says that they have stopped for a pause."""
 
     def put(self, obj: Json, cluster: ClusterKey | None = None) -> None:
-        """The EtcdDefrag exists, as it is. `cluster` is what its clusterRef means."""
-        uid, status = obj["metadata"]["uid"], EtcdDefragStatus.of(obj)
+        """Add or update an EtcdDefrag. `cluster` is its resolved clusterRef."""
+        uid = obj["metadata"]["uid"]
+        status = EtcdDefragStatus.of(obj)
         phase = status.phase or Phase.NEW
         if phase.terminal:
             self.unfinished.pop(uid, None)
         else:
             self.unfinished[uid] = cluster or cluster_of(obj)
         (self.fresh.discard if phase else self.fresh.add)(uid)
-        waits = find_condition(status.conditions, DefragCondition.PROGRESSING) or {}
-        (self.paused.add if waits.get("reason") == PAUSED else self.paused.discard)(uid)
+        progressing = find_condition(status.conditions, DefragCondition.PROGRESSING) or {}
+        (self.paused.add if progressing.get("reason") == PAUSED else self.paused.discard)(uid)
         if policy := controller_of(obj):
             ended = format_time(status.completed_at) if status.completed_at else ""
             run = OwnRun(obj["metadata"]["name"], phase, ended, obj)
             self.own.setdefault(policy, {})[uid] = run
-        else:  # a person may have taken the ownerReference away
+        else:  # a person may have removed the ownerReference
             for runs in self.own.values():
                 runs.pop(uid, None)
 
     def remove(self, obj: Json, *, counted: bool) -> None:
-        """The EtcdDefrag is gone; its result is kept until `forget` where that is not counted yet."""
-        uid, policy = obj["metadata"]["uid"], controller_of(obj)
+        """Remove an EtcdDefrag that is gone.
+
+        A finished run stays in `own` until `forget`, unless its policy's status has `counted` its result.
+        """
+        uid = obj["metadata"]["uid"]
+        policy = controller_of(obj)
         self.unfinished.pop(uid, None)
         self.fresh.discard(uid)
         self.paused.discard(uid)
@@ -88,13 +95,16 @@ class RunIndex:
             self.own.pop(policy, None)
 
     def forget(self, policy: str, uids: Iterable[str]) -> None:
-        """The results of these runs are counted, and they are gone."""
+        """Drop deleted runs of a policy, once its status has counted their results."""
         for uid in uids:
             self.own.get(policy, {}).pop(uid, None)
 
 
 def controller_of(obj: Mapping[str, Any]) -> str:
-    """The UID of the policy that controls an EtcdDefrag, "" for none: a label proves nothing (P12)."""
+    """Return the UID of the policy that controls an EtcdDefrag, or "" if there is none.
+
+    Only the ownerReference counts, because a label proves nothing (P12).
+    """
     for owner in part_of(obj, "metadata").get("ownerReferences") or ():
         if owner.get("controller") and owner.get("kind") == DEFRAG_POLICIES.kind:
             return str(owner.get("uid"))
@@ -102,22 +112,22 @@ def controller_of(obj: Mapping[str, Any]) -> str:
 
 
 def manifest(policy: EtcdDefragPolicy, spec: Mapping[str, Any], run: NewRun) -> Json:
-    """The EtcdDefrag of a policy with that spec (P10).
+    """Build the EtcdDefrag for a policy's run (P10). `spec` is the policy's spec as it was written.
 
-    What is at its default is left out: an older CRD, which lacks the field, would refuse it (P33).
+    Fields at their defaults are left out, because an older CRD that lacks such a field would refuse it (P33).
     """
     reference = policy.spec.cluster_ref
-    wanted: Json = {"clusterRef": {"name": reference.name}}
+    run_spec: Json = {"clusterRef": {"name": reference.name}}
     if reference.kind is not ClusterKind.ETCD_CLUSTER:
-        wanted["clusterRef"]["kind"] = reference.kind.value
+        run_spec["clusterRef"]["kind"] = reference.kind.value
     if rule := {**(spec.get("rule") or {}), **run.shares}:
-        wanted["rule"] = rule
+        run_spec["rule"] = rule
     if policy.spec.ttl_seconds_after_finished is not None:
-        wanted["ttlSecondsAfterFinished"] = policy.spec.ttl_seconds_after_finished
+        run_spec["ttlSecondsAfterFinished"] = policy.spec.ttl_seconds_after_finished
     if policy.spec.leader_transfer is not LeaderTransfer.ALWAYS:
-        wanted["leaderTransfer"] = policy.spec.leader_transfer.value
+        run_spec["leaderTransfer"] = policy.spec.leader_transfer.value
     if policy.dry_run:
-        wanted["dryRun"] = True
+        run_spec["dryRun"] = True
     labels = {POLICY_LABEL: policy.metadata.name}
     if len(reference.name) <= _MAX_LABEL:
         labels[CLUSTER_LABEL] = reference.name
@@ -134,19 +144,19 @@ def manifest(policy: EtcdDefragPolicy, spec: Mapping[str, Any], run: NewRun) -> 
         "labels": labels,
         "ownerReferences": [owner],
     }
-    # Only from the policy itself: the author of the cluster's object may have no right to ask for runs.
+    # Copy this only from the policy: the author of the cluster's object may have no right to ask for runs.
     if allowed := allowed_unsafe_version(policy.metadata.annotations):
         metadata["annotations"] = {ALLOW_UNSAFE_VERSION_ANNOTATION: allowed}
     return {
         "apiVersion": ETCD_DEFRAGS.api_version,
         "kind": ETCD_DEFRAGS.kind,
         "metadata": metadata,
-        "spec": wanted,
+        "spec": run_spec,
     }
 
 
 def is_same_run(found: Json, wanted: Json) -> bool:
-    """Whether an EtcdDefrag that exists is the one that was to be made, defaults filled in (P11)."""
+    """Return whether the EtcdDefrag `found` has the same policy and spec as `wanted`, with defaults (P11)."""
     if controller_of(found) != controller_of(wanted):
         return False
     try:
@@ -163,9 +173,10 @@ async def make(
     run: NewRun,
     made: Callable[[Json], object],
 ) -> Attempt:
-    """Look the cluster up (P30), make the run (P11), and hand it to `made`: the watch may take a while.
+    """Check that the cluster exists and is not paused (P30), create the run (P11), and return the outcome.
 
-    `spec` is the policy's, as it was written. Raises KubeError where it is not known what came of it.
+    `spec` is the policy's spec as it was written. The new EtcdDefrag is passed to `made` at once, because the
+    watch may take a while to show it. Raises KubeError if the outcome is not known.
     """
     try:
         if fault := await _cluster_fault(deps, policy):
@@ -173,28 +184,32 @@ async def make(
         wanted = manifest(policy, spec, run)
         deps.leadership.assert_held()
         try:
-            found = await deps.api.create(
+            created = await deps.api.create(
                 ETCD_DEFRAGS, policy.metadata.namespace, wanted, strict=True
             )
         except Conflict:
-            found = await deps.api.get(ETCD_DEFRAGS, policy.metadata.namespace, run.name)
-            if not is_same_run(found, wanted):
-                told = f"EtcdDefrag {run.name} exists already, and this policy did not create it."
-                return Attempt(run, PolicyResult.STAMP_FAILED, told)
+            # An earlier attempt may have created the run without getting an answer.
+            created = await deps.api.get(ETCD_DEFRAGS, policy.metadata.namespace, run.name)
+            if not is_same_run(created, wanted):
+                message = (
+                    f"EtcdDefrag {run.name} exists already, and this policy did not create it."
+                )
+                return Attempt(run, PolicyResult.STAMP_FAILED, message)
     except (Forbidden, Rejected, NotFound) as error:
-        if error.status == 401:  # who this operator is is not known for the moment
+        if error.status == 401:  # a failed authentication may pass, so have it retried
             raise
-        told = f"EtcdDefrag {run.name} could not be created: {error}"
-        return Attempt(run, PolicyResult.STAMP_FAILED, told)
-    made(found)
+        message = f"EtcdDefrag {run.name} could not be created: {error}"
+        return Attempt(run, PolicyResult.STAMP_FAILED, message)
+    made(created)
     return Attempt(run, PolicyResult.CREATED, f"Created EtcdDefrag {run.name} ({run.cause}).")
 
 
 async def _cluster_fault(
     deps: Dependencies, policy: EtcdDefragPolicy
 ) -> tuple[PolicyResult, str] | None:
-    """As `cluster_fault`, by what the API server has now."""
-    reference, namespace = policy.spec.cluster_ref, policy.metadata.namespace
+    """Read the policy's cluster from the API server, and return the result of `cluster_fault` for it."""
+    reference = policy.spec.cluster_ref
+    namespace = policy.metadata.namespace
     cluster: Json | None = None
     with suppress(NotFound):
         cluster = await deps.api.get(_RESOURCES[reference.kind], namespace, reference.name)
@@ -204,13 +219,16 @@ async def _cluster_fault(
 def cluster_fault(
     key: ClusterKey, cluster: Mapping[str, Any] | None
 ) -> tuple[PolicyResult, str] | None:
-    """Why no run is made for a cluster: its object, None for none, is missing or paused (P30)."""
+    """Return the reason and message if a cluster gets no run, because it is missing or paused (P30).
+
+    `cluster` is the EtcdConnection or EtcdCluster, or None if there is none.
+    """
     namespace, name, kind = key
     hint = namespace_hint(namespace, name)
     name = f"{kind} {namespace}/{name}"
     if cluster is None:
         return PolicyResult.CLUSTER_NOT_FOUND, f"No run is made: there is no {name}{hint}."
     if is_paused(cluster["metadata"].get("annotations")):
-        told = f"No run is made until the annotation {PAUSED_ANNOTATION} is removed from {name}."
-        return PolicyResult.CLUSTER_PAUSED, told
+        message = f"No run is made until the annotation {PAUSED_ANNOTATION} is removed from {name}."
+        return PolicyResult.CLUSTER_PAUSED, message
     return None

@@ -102,11 +102,11 @@ async def test_a_run_whose_status_is_refused_shows_until_it_goes_on():
     spec = {"clusterRef": {"name": "etcd", "kind": "EtcdConnection"}}
     it = controller.on_update(api.put(ETCD_DEFRAGS, {"metadata": metadata, "spec": spec}))
     api.disturb = Mock(side_effect=Forbidden("no"))
-    controller._sweep = lambda it, defrag, environment, stop: Mock(
+    controller._build_sweep = lambda it, defrag, environment, stop: Mock(
         run=lambda state: environment.record(RunState(phase=Phase.PENDING))
     )
     with pytest.raises(Forbidden):
-        await controller._carry_on(it)
+        await controller._execute(it)
     assert failing(controller, "reconcile", "Forbidden") == 1
     await api.clock.advance(300)
     assert failing(controller, "reconcile", "Forbidden") is None
