@@ -169,7 +169,6 @@ class _Term:
         compactors: Compactors,
     ) -> None:
         deps = replace(deps, queue=RunQueue(options.max_concurrent_runs))
-        # EtcdDefrags.
         self.defrags = DefragController(deps)
         self.defrags.holds_burst = lambda key: any(each.holds_burst(key) for each in protections)
         # Policies create EtcdDefrags, by the measurements of EtcdConnections and EtcdClusters.

@@ -50,7 +50,8 @@ class SharedObject(Tracked):
 
     def defer(self, deferral: Deferral | None, events: EventSink) -> bool:
         """Record why the object is left alone, or None. For a new reason, post an Event and return True."""
-        before, self.deferral = self.deferral, deferral
+        before = self.deferral
+        self.deferral = deferral
         if deferral is None or (before and before.message == deferral.message):
             return False
         severity = Severity.WARNING if deferral.seconds is None else Severity.NORMAL
