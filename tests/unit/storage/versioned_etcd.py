@@ -14,6 +14,9 @@ from etcdmaint.errors import RevisionCompacted
 from etcdmaint.etcd.types import Header, KeyValue, RangeResult
 from etcdmaint.storage.usage import size_of
 
+# So few neighboring keys are looked up one by one.
+_STRETCH = 16
+
 
 class VersionedEtcd:
     """`loads` has the bytes that each request has loaded. `before_request` lets a test act meanwhile."""
@@ -82,6 +85,18 @@ class VersionedEtcd:
             first += size
         return total
 
+    def _entries(self, first, stop, revision):
+        """Yield the keys between two places. Stretches of deleted keys are skipped by their count."""
+        while first < stop:
+            end = min(first + (first & -first or _STRETCH), stop)
+            if end - first <= _STRETCH:
+                yield from filter(None, (self._at(key, revision) for key in self._keys[first:end]))
+            elif self._count(first, end, revision):
+                middle = (first + end) // 2
+                yield from self._entries(first, middle, revision)
+                yield from self._entries(middle, end, revision)
+            first = end
+
     async def range(
         self, key, end=b"", *, limit=0, revision=0, keys_only=False, count_only=False, **_
     ):
@@ -96,7 +111,7 @@ class VersionedEtcd:
         first = bisect_left(self._keys, key)
         stop = len(self._keys) if end == b"\0" else bisect_left(self._keys, end or key + b"\0")
         total = self._count(first, stop, revision)
-        entries = filter(None, (self._at(self._keys[at], revision) for at in range(first, stop)))
+        entries = self._entries(first, stop, revision)
         entries = list(islice(entries, 0 if count_only else min(limit or total, total)))
         self.loads.append(sum(len(each.value) for each in entries))
         if keys_only:
