@@ -68,6 +68,8 @@ class Inventory:
         self.picks = ValueSample(in_use, keyspace, decrypt_for)
         self.old: Sample = []
         self.old_bytes = 0
+        self.stand_ins = set[bytes]()
+        """The keys in `old` that stand for many others, and must not be blamed themselves."""
         self.deletions = DeletionHistory(keyspace, decrypt_for, compacted)
         self.estimated = self.old_sampled = self.cut_short = self.mixed = False
         self.half_recounted = False
@@ -222,6 +224,7 @@ class Inventory:
             # Also if the caller's deadline ends it: the finished rounds are an estimate too.
             self.old = estimate.rounds.sample
             self.old_bytes = estimate.rounds.bytes
+            self.stand_ins = history.stand_ins(self.old)
             self.old_sampled = not estimate.is_exact
             self.has_unread_history = estimate.may_have_missed_keys
             self.has_clear_leader = estimate.has_clear_leader

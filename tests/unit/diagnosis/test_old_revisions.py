@@ -1,6 +1,8 @@
 """Who `diagnose` says wrote the old revisions, in workloads with a known truth. The member is a fake."""
 
+import asyncio
 from collections import Counter
+from functools import partial
 from itertools import count
 from random import Random
 from types import SimpleNamespace
@@ -10,6 +12,7 @@ import pytest
 from etcdmaint.compression.resources import Keyspace
 from etcdmaint.diagnosis._measuring.contents import ContentsReader
 from etcdmaint.diagnosis._old_revisions.draws import KeptHistory, WeightedRows
+from etcdmaint.diagnosis._old_revisions.past_reader import PastReader
 from etcdmaint.diagnosis.findings import Facts
 from etcdmaint.etcd._link import Link
 from tests.sampling import soak
@@ -205,4 +208,72 @@ def test_a_writer_that_is_easy_to_count_is_not_named_before_a_larger_one_that_is
         result = examine(member)
         assert [each.name for each in result.rows[:1]] in ([], ["/shop/results/*"])
         doubts.append(result.unknown)
-    assert any("a sample cannot tell who wrote most" in each for each in doubts)
+    doubt = next(each for each in doubts if "a sample cannot tell who wrote most" in each)
+    assert "/shop/results/*" in doubt
+    assert "/shop/state/cart" in doubt
+
+
+def test_a_share_that_comes_from_a_sample_says_so():
+    member = VersionedEtcd()
+    write_and_delete(member, b"/shop/results", 400, bytes(30_000))
+    assert str(examine(member).rows[0]).startswith("/shop/results/*: 100% of a sample, about")
+
+
+def test_a_key_that_stands_for_others_is_not_given_their_bytes():
+    member = VersionedEtcd()
+    for number in range(8):
+        for _ in range(4):
+            member.write(b"/shop/state/cart", bytes(1_400_000))
+        member.write(b"/shop/results/%d" % number, LARGE)
+        member.write(b"/shop/results/%d" % number, None)
+        beat(member, 2000)
+    first, second = examine(member).rows
+    assert first.name == "/shop/state/cart"
+    assert second.name.endswith("/*")
+
+
+def test_no_drawn_key_is_blamed_for_thousands_that_have_no_folder():
+    member = VersionedEtcd()
+    keys = [Random(number).randbytes(8).replace(b"/", b"-") for number in range(2000)]
+    for value in (bytes(3000), None):
+        for key in keys:
+            member.write(key, value)
+    assert examine(member).rows == ()
+
+
+def test_a_key_that_is_created_again_and_again_is_named():
+    member = VersionedEtcd()
+    for _ in range(400):
+        member.write(b"/shop/locks/stock", bytes(30_000))
+        member.write(b"/shop/locks/stock", None)
+    assert [each.name for each in examine(member).rows] == ["/shop/locks/stock"]
+
+
+def test_large_deleted_values_behind_a_small_one_are_listed_in_small_pages():
+    member = VersionedEtcd()
+    keys = [b"/shop/results/%d" % number for number in range(150)]
+    member.write(b"/shop/results/-index", b"x")
+    for value in (LARGE, None):
+        for key in keys:
+            member.write(key, value)
+    member.write(b"/shop/results/-index", None)
+    assert examine(member).rows[0].name == "/shop/results/*"
+    assert max(member.loads) < 25 * MIB
+
+
+@pytest.mark.parametrize(("count_seconds", "most_at_once"), [(0.002, 6), (0.05, 1)])
+def test_counts_that_hold_up_writes_do_not_overlap(count_seconds, most_at_once):
+    open_counts = [0]
+
+    async def answer(*_, count_only=False, **__):
+        open_counts.append(open_counts[-1] + count_only)
+        await asyncio.sleep(count_seconds if count_only else 0.001)
+        open_counts.append(open_counts[-1] - count_only)
+        return SimpleNamespace(count=0, kvs=())
+
+    async def count_often():
+        reader = PastReader(SimpleNamespace(range=answer), Link(0.001))
+        await reader.link.each(partial(reader.count, (b"a", b"b")), range(1, 20))
+
+    timeless(count_often())
+    assert max(open_counts) == most_at_once

@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass
+from collections import Counter, defaultdict
+from dataclasses import dataclass, field
 from math import isqrt
 from random import Random
 from typing import NamedTuple
@@ -40,6 +41,23 @@ class KeyHistory:
     kept: KeptHistory
     deletions: DeletionHistory
     random: Random
+    _last_versions: dict[tuple[bytes, int], int] = field(default_factory=dict)
+    """How often each sampled key was written, by its name and the revision that created it."""
+
+    def stand_ins(self, sample: Sample) -> set[bytes]:
+        """Return the keys whose revisions in a sample mostly stand for those of other keys.
+
+        A name that was met in several lives is none: it is created again and again.
+        """
+        numbers = defaultdict[bytes, float](float)
+        for entry, number in sample:
+            numbers[entry.key] += number if entry.version else 0
+        lives = Counter(key for key, _ in self._last_versions)
+        return {
+            key
+            for (key, _), writes in self._last_versions.items()
+            if lives[key] == 1 and numbers[key] > 2 * writes
+        }
 
     async def follow(
         self, entry: KeyValue, seen_at: int, usual_life: int, *, exactly: bool
@@ -76,6 +94,7 @@ class KeyHistory:
         A key's version counts its writes, so their number is exact. Its values are read because they may have
         grown, and because writers may have taken turns.
         """
+        self._last_versions[last.key, last.create_revision] = last.version
         start = max(last.create_revision, self.kept.oldest)
         if last.mod_revision <= start:
             return []

@@ -13,6 +13,8 @@ _MIN_CHANCE = 0.1
 _SEARCH_REQUESTS = 4
 # Before 3.7, etcd loads the value of each key that it lists. Pages stay small until sizes are known.
 _CAREFUL_PAGE_KEYS = 8
+# Live keys may be far smaller than the deleted ones beside them.
+_UNTRIED_PAGE_KEYS = 16
 _PAGE_KEYS = 64
 _PAGE_BYTES = 8 << 20
 _REQUEST_BYTES = 1 << 20
@@ -56,7 +58,8 @@ class KeyRange:
         """The number of its keys that one request may list."""
         if not self.largest_value:
             return _CAREFUL_PAGE_KEYS
-        return max(min(_PAGE_BYTES // self.largest_value, _PAGE_KEYS), 2)
+        limit = _PAGE_KEYS if self.old_bytes or self.is_still else _UNTRIED_PAGE_KEYS
+        return max(min(_PAGE_BYTES // self.largest_value, limit), 2)
 
     def lives_from(self, age: int) -> list[int]:
         """Return the latest lives that a key of this age may have, or a guess if it is older than those."""

@@ -9,11 +9,21 @@ from typing import Any
 from etcdmaint.etcd._link import Link
 from etcdmaint.etcd.client import MemberClient
 from etcdmaint.etcd.types import KeyValue, RangeResult
-from etcdmaint.storage.scan import Span
+from etcdmaint.storage.scan import EVERYTHING, Span
+
+# A span is narrow if etcd has passed its keys within this time.
+_NARROW_SECONDS = 0.003
+# From afar, one more request for a wide span may be open for each of these seconds of round trip.
+_WIDE_SPACING = 0.03
 
 
 class PastReader:
-    """Reads one member at any kept revision, without a quorum. Its methods raise EtcdError."""
+    """Reads one member at any kept revision, without a quorum. Its methods raise EtcdError.
+
+    To count or list a span, etcd passes all its keys, also the deleted ones, and writes nothing meanwhile.
+    If such requests overlap, only one write gets through between two of them. So they wait for each other,
+    unless the span has proved to be narrow.
+    """
 
     def __init__(self, member: MemberClient, link: Link) -> None:
         self.member = member
@@ -22,6 +32,8 @@ class PastReader:
         """The least time that a request has taken. A count that takes far longer keeps etcd busy."""
         # Before 3.7, etcd loads the value of each key that it lists. So near by, one list is open at a time.
         self._list_slots = link.slots
+        self._wide_slots = asyncio.Semaphore(1 + int(link.round_trip / _WIDE_SPACING))
+        self._narrow_spans: list[Span] = []
 
     async def key(self, key: bytes, revision: int, *, keys_only: bool = False) -> KeyValue | None:
         """Return a key as it was at a revision, or None if it did not exist."""
@@ -30,14 +42,33 @@ class PastReader:
 
     async def count(self, span: Span, revision: int) -> tuple[int, float]:
         """Return the number of keys in a span, and the seconds that the request took."""
-        answer, seconds = await self._range(self.link.slots, span, revision, count_only=True)
+        answer, seconds = await self._pass(self.link.slots, span, revision, count_only=True)
         return answer.count, seconds
 
     async def page(self, span: Span, revision: int, limit: int) -> RangeResult:
         """List the first keys of a span, without their values. Revision 0 is the present."""
         options = {"limit": limit, "keys_only": True}
-        answer, _ = await self._range(self._list_slots, span, revision, **options)
+        answer, _ = await self._pass(self._list_slots, span, revision, **options)
         return answer
+
+    async def _pass(
+        self, slots: asyncio.Semaphore, span: Span, revision: int, **options: Any
+    ) -> tuple[RangeResult, float]:
+        """Send a request for which etcd passes all keys of a span."""
+        if self.quickest_seconds == math.inf:
+            await self.key(span[0], revision, keys_only=True)  # Something to compare with.
+        if not self._is_narrow(span):
+            async with self._wide_slots:
+                # The request before this one may have shown it.
+                if not self._is_narrow(span):
+                    answer, seconds = await self._range(slots, span, revision, **options)
+                    if seconds < self.quickest_seconds + _NARROW_SECONDS:
+                        self._narrow_spans.append(span)
+                    return answer, seconds
+        return await self._range(slots, span, revision, **options)
+
+    def _is_narrow(self, span: Span) -> bool:
+        return any(_is_within(span, narrow) for narrow in self._narrow_spans)
 
     async def _range(
         self, slots: asyncio.Semaphore, span: Span, revision: int, **options: Any
@@ -49,3 +80,9 @@ class PastReader:
             seconds = clock() - began
         self.quickest_seconds = min(self.quickest_seconds, seconds)
         return answer, seconds
+
+
+def _is_within(inner: Span, outer: Span) -> bool:
+    no_end = EVERYTHING[1]
+    ends_within = outer[1] == no_end or (inner[1] != no_end and inner[1] <= outer[1])
+    return outer[0] <= inner[0] and ends_within
