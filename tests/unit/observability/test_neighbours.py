@@ -76,6 +76,21 @@ async def test_a_renamed_job_raises_nothing(tmp_path, happens, target, change):
     assert not firing(tmp_path, story, DAY + 3 * HOUR, every=20)
 
 
+@pytest.mark.parametrize(
+    ("label", "expected"), [("node", set()), ("cluster", {ABSENT, NOT_SCRAPED})]
+)
+async def test_a_new_label_raises_alerts_only_if_it_is_cluster(tmp_path, label, expected):
+    """The series without `cluster` look like a cluster that is gone. The manual says what to silence."""
+    before = labelled(await page(), **TARGET)
+    after = labelled(before, **{label: "new"})
+
+    def story(minute):
+        return before if minute < HOUR else after
+
+    found = firing(tmp_path, story, DAY + 3 * HOUR, only={ABSENT, NOT_SCRAPED}, every=20)
+    assert found == expected
+
+
 async def test_the_pods_of_a_pod_monitor_may_be_replaced_after_its_job_is_renamed(tmp_path):
     before = labelled(await page(), **POD_MONITOR_TARGET)
     renamed = labelled(before, job="renamed")
