@@ -1,4 +1,4 @@
-"""Warns at the operator's start if --active-deadline is below the shortest deadline of a run (D4)."""
+"""Words the operator's warning that --active-deadline is too short for a run on three members (D4)."""
 
 from __future__ import annotations
 

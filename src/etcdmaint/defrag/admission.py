@@ -155,7 +155,7 @@ class RunQueue:
             return True
         taken = Counter(each.namespace for each in self._tickets if each.has_place or each.crowded)
         taken.update(coming)
-        # Another namespace counts for at most 7 of 8 slots, since the next free one would go to this one.
+        # Another namespace counts for at most `limit - 1` slots, since the next free one would go to this one.
         own_count = taken.pop(namespace, 0)
         namespace_cap = max(1, self._limit - 1)
         return own_count + sum(min(count, namespace_cap) for count in taken.values()) < self._limit

@@ -1,8 +1,8 @@
 """Lists every check of a defragmentation run in its order. The first whose verdict is not GO decides.
 
 The comment beside a check says what happens if it does not pass. A member is *due* if it needs and can take a
-defragmentation, and *ready* if this is a good moment. `Admission` and `Steps` run the lists. A dry run, which
-the rescue's plan and the advice of `diagnose` also use, takes BEFORE_RUN and `check_member`.
+defragmentation, and *ready* if this is a good moment. `Admission`, `Steps` and `Defragmenter` run the lists. A
+dry run, which the rescue's plan and the advice of `diagnose` also use, takes BEFORE_RUN and `check_member`.
 
 Some checks set fields of the context for later ones, and must stay before them:
 

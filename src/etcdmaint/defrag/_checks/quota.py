@@ -5,7 +5,7 @@ may be a backup, and, for the leader, expiring keys. A change of leader restarts
 Events then pile up for another TTL. *Room* is the bytes that can be written after the turn: the quota less
 those in use.
 
-The functions are pure. `member.py` calls them for a run, and `diagnose` for its advice.
+The functions are pure. A run's checks and `Admission` call them, and so does `diagnose` for its advice.
 """
 
 from __future__ import annotations

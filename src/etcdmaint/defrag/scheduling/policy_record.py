@@ -204,7 +204,7 @@ def _parse_condition(condition: Mapping[str, Any]) -> Condition:
 
 
 def was_before(sample: Sample, run_end: datetime | None) -> bool:
-    """Return whether the sample was taken before `run_end`. A gap of ten minutes is taken for a wrong clock."""
+    """Return whether the sample was taken before `run_end`, by under ten minutes. More means a wrong clock."""
     # The end has whole seconds, rounded down.
     earliest = timedelta(seconds=-1)
     latest = timedelta(minutes=10)

@@ -28,7 +28,7 @@ class CompactionWait:
         self.awaited = self._inherited
         self.is_overdue = False
         self._interval = interval
-        # The status has this condition only if compaction was asked for before. A new request needs no wait.
+        # Only a restart, a failover or the end of a pause begins a wait. The status then has this condition.
         self._must_begin = bool(find_condition(status.conditions, ConnectionCondition.COMPACTING))
 
     async def update(self, progress: Progress, cluster: ClusterClient) -> bool:

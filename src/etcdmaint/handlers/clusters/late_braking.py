@@ -142,7 +142,7 @@ class LateBraking:
         size = await read_flood_size(cluster, member_id, keyspace, source.scope)
         await outage.sampler.read(cluster, keyspace)
         live = outage.sampler.live.size.within(in_use)
-        # Under NOSPACE, `decide` takes the rate as infinite, and all that the scope stores as added.
+        # No growth can be measured, so `decide` gets an infinite rate, and all stored bytes as `added`.
         flood = Flood(source, math.inf, live.most, quota, size.bytes)
         facts = BrakeInputs(quota, live, flood=flood, is_growing=True, is_full=True)
         decision = decide(facts)

@@ -213,7 +213,7 @@ class ProtectionController(Controller[ProtectedCluster]):
         )
 
     def holds_burst(self, key: ClusterKey) -> bool:
-        """Return whether early compaction is absorbing a burst of writes to a cluster, or was a minute ago."""
+        """Return whether early compaction has absorbed a burst of writes to a cluster in the last minute."""
         if (tracked := self.find(key)) is None:
             return False
         return (
@@ -246,7 +246,8 @@ class ProtectionController(Controller[ProtectedCluster]):
         self._set_condition(it, condition if is_protected else None)
         if _is_in_burst(it):
             it.burst_at = self._deps.clock.monotonic()
-        # Without a pause, the next step is urgent, and must not wait for the Kubernetes API.
+        # The pause is 0 only right after a rescue. The next step then refills the lock's tickets, which must
+        # not wait for the Kubernetes API: the writer may fill etcd again within seconds.
         if pause:
             await it.incidents.write(it.protector.incidents)
         return pause

@@ -242,7 +242,7 @@ class GatewayPublisher:
             )
             return Condition(False, "PolicyOwned", message)
         if stored and policy and stored.value == policy.render():
-            # The policy is unchanged. It needs no write as long as its etcd lease lasts.
+            # The policy is unchanged. It is written again only if its etcd lease is missing or short.
             await mark(cluster, keys, policy.compress)
             if (await ask_any(cluster, partial(_renew_lease, lease=stored.lease)))[1]:
                 return stored.mod_revision

@@ -53,7 +53,7 @@ class RolloutCache:
 
         Without `ask`, the API servers' last answers are used.
         """
-        # Drop cached Pods, so that `survives_upgrade` reads them anew.
+        # Without `ask`, drop the cached Pods, so that `survives_upgrade` reads them anew.
         fleet = await self.observer.refresh() if ask else replace(self.observer.fleet, pods=())
         # Whether the file survives an upgrade can be judged only if an API server has said what it loaded.
         is_known = any(each.loaded for each in fleet.servers)

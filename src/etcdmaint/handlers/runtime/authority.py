@@ -202,7 +202,7 @@ class Authority:
     async def _wait_for_first_status(self, obj: Json) -> Deferral | None:
         """Defer a new object while the other operator holds its Lease, so that it can write the first status.
 
-        The wait is limited, because the Lease does not prove that this operator serves the kind.
+        The wait is limited, because the Lease does not prove that its holder serves the kind.
         """
         if has_status(obj) or not self._is_shared(obj):
             return None
