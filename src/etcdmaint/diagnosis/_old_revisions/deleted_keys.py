@@ -72,7 +72,7 @@ class DeletionSampler:
         # Each count of a wider range would pass all keys of a large resource again.
         by_keys = sorted(self._index.live.sampled, key=lambda each: -each.values)
         resources = by_keys[:_LARGE_RESOURCES]
-        self._ranges += await self._link.each(self._range_of_resource, resources)
+        await self._link.each(self._add_resource, resources)
         large = sorted(each.span for each in resources)
         edges = [EVERYTHING[0], *(edge for span in large for edge in span), EVERYTHING[1]]
         between = [span for span in zip(edges[::2], edges[1::2], strict=True) if span[0] != span[1]]
@@ -80,19 +80,20 @@ class DeletionSampler:
             lambda span: self._divide(span, revisions), between if large else [EVERYTHING]
         )
         self._ranges.sort(key=lambda each: each.span)
-        await self._link.each(
-            self._try_folder,
-            [each for each in self._ranges if each.is_folder and not each.is_still],
-        )
+        await self._link.each(self._try_folder, [each for each in self._ranges if each.is_folder])
 
-    async def _range_of_resource(self, resource: ResourceSample) -> KeyRange:
+    async def _add_resource(self, resource: ResourceSample) -> None:
+        """Make a sampled resource a range, unless it shows no new keys and has lost none.
+
+        A search there would list only live keys, with the longest counts of all.
+        """
         oldest = self._kept.oldest
         folder = self._new_folder(resource.span)
         folder.first_surplus = await self._visit(folder, oldest)
         keys_then = folder.first_surplus + self._index.count_at(resource.span, oldest)
         has_new_keys = any(entry.create_revision > oldest for entry in resource.entries)
-        folder.is_still = keys_then <= resource.values and not has_new_keys
-        return folder
+        if has_new_keys or keys_then > resource.values:
+            self._ranges.append(folder)
 
     async def _try_folder(self, folder: KeyRange) -> None:
         if folder.first_surplus is None:

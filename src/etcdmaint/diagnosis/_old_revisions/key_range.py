@@ -31,8 +31,6 @@ class KeyRange:
 
     span: Span
     is_folder: bool = False
-    is_still: bool = False
-    """Whether it is a sampled resource that shows no new keys, and has lost none."""
     largest_value: int = 0
     old_bytes: float = 0.0
     lives: list[int] = field(default_factory=list)
@@ -58,7 +56,7 @@ class KeyRange:
         """The number of its keys that one request may list."""
         if not self.largest_value:
             return _CAREFUL_PAGE_KEYS
-        limit = _PAGE_KEYS if self.old_bytes or self.is_still else _UNTRIED_PAGE_KEYS
+        limit = _PAGE_KEYS if self.old_bytes else _UNTRIED_PAGE_KEYS
         return max(min(_PAGE_BYTES // self.largest_value, limit), 2)
 
     def lives_from(self, age: int) -> list[int]:
@@ -78,8 +76,6 @@ class KeyRange:
         """Return its chance to be part of a round that has so many `requests` for it."""
         if self.old_bytes or not self.hits:
             return 1.0
-        if self.is_still:
-            return _MIN_CHANCE
         least_cost = self.visit_cost(request_seconds) + 2 * self.search_cost(request_seconds)
         return min(max(requests / least_cost, _MIN_CHANCE), 1.0)
 
