@@ -183,6 +183,11 @@ SHAPES = {
         Writer("cedar", _PODS, "updates", 900, 15_000, 0, batch=100),
         _STEADY,
     ],
+    "short lives among too many to list": [
+        Writer("amber", "/registry/pods/ci", "jobs", 50_000, 3, 3000),
+        Writer("cedar", _PODS, "updates", 900, 50_000, 0, batch=100),
+        _STEADY,
+    ],
     "a key that was busy among many": [
         Writer("amber", _PODS, "updates", 100_000, 1, 1500, [(0, 0.5)]),
         Writer("cedar", _PODS, "updates", 900, 15_000, 0, batch=100),

@@ -110,7 +110,7 @@ def test_no_wrong_writer_is_named_in_a_hundred_drawn_workloads(one_resource, mos
 
 QUICK_SHAPES = ["a busy key among too many to list", "a key that was busy among many"]
 QUICK_SHAPES += ["a few large keys beside more bytes in small ones", "jobs with values of 1 MB"]
-QUICK_SHAPES += ["many serial keys are replaced"]
+QUICK_SHAPES += ["many serial keys are replaced", "short lives among too many to list"]
 
 
 @pytest.mark.parametrize("shape", [*QUICK_SHAPES, *soak(*sorted(SHAPES.keys() - QUICK_SHAPES))])
@@ -277,3 +277,20 @@ def test_counts_that_hold_up_writes_do_not_overlap(count_seconds, most_at_once):
 
     timeless(count_often())
     assert max(open_counts) == most_at_once
+
+
+def test_a_large_resource_without_changes_is_not_searched():
+    workload = two_writers()
+    still = Writer("cedar", "/registry/pods/web", "updates", 3000, 45_000, 0, batch=100)
+    member = member_with(Workload([*workload.writers, still], Random(1)))
+    read = member.range
+    past_reads = []
+
+    def record(key, *span, revision=0, **options):
+        if revision and key.startswith(b"/registry/pods/"):
+            past_reads.append(key)
+        return read(key, *span, revision=revision, **options)
+
+    member.range = record
+    assert examine(member).rows[0].resource == "/app/amber/"
+    assert len(past_reads) == 1

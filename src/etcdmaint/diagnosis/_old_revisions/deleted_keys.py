@@ -83,17 +83,25 @@ class DeletionSampler:
         await self._link.each(self._try_folder, [each for each in self._ranges if each.is_folder])
 
     async def _add_resource(self, resource: ResourceSample) -> None:
-        """Make a sampled resource a range, unless it shows no new keys and has lost none.
+        """Add the ranges of a sampled resource, in which most keys that a search meets are still alive.
 
-        A search there would list only live keys, with the longest counts of all.
+        So the part that has just lost keys is a range of its own. The rest is left out if the resource shows no
+        new keys, and has no fewer than before: a search there finds nothing, with the longest counts of all.
         """
+        start, end = resource.span
         oldest = self._kept.oldest
-        folder = self._new_folder(resource.span)
-        folder.first_surplus = await self._visit(folder, oldest)
-        keys_then = folder.first_surplus + self._index.count_at(resource.span, oldest)
-        has_new_keys = any(entry.create_revision > oldest for entry in resource.entries)
-        if has_new_keys or keys_then > resource.values:
-            self._ranges.append(folder)
+        turnover = self._index.live.turnover_in(resource.span)
+        spans = [turnover] if turnover else []
+        has_changed = any(entry.create_revision > oldest for entry in resource.entries)
+        if not has_changed:
+            keys_then, _ = await self._history.reader.count(resource.span, oldest)
+            has_changed = keys_then > resource.values
+        if has_changed and turnover:
+            sides = [(start, turnover[0]), (turnover[1], end)]
+            spans += [side for side in sides if side[0] != side[1]]
+        elif has_changed:
+            spans = [resource.span]
+        self._ranges += map(self._new_folder, spans)
 
     async def _try_folder(self, folder: KeyRange) -> None:
         if folder.first_surplus is None:

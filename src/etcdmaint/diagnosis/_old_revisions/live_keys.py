@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import re
 from collections.abc import Sequence
 from contextlib import aclosing, suppress
 from itertools import pairwise
@@ -11,7 +12,7 @@ from typing import Final, NamedTuple
 from etcdmaint.diagnosis._old_revisions.draws import WeightedRows
 from etcdmaint.diagnosis._old_revisions.key_history import KeyHistory, Sample, scaled
 from etcdmaint.diagnosis._old_revisions.past_reader import PastReader
-from etcdmaint.etcd.types import KeyValue
+from etcdmaint.etcd.types import KeyValue, common_prefix, prefix_end
 from etcdmaint.storage._sampling.parts import SampledRange
 from etcdmaint.storage._watch_cost import present_revision
 from etcdmaint.storage.latest_changes import latest_changes
@@ -34,6 +35,7 @@ _MIN_DRAWS = 8
 # A key with this share of all guessed bytes is read anew in each round, at so many points of its life.
 _HEAVY_SHARE = 0.1
 _HEAVY_READS = 2
+_LAST_WORD = re.compile(rb"[0-9A-Za-z]+\Z")
 
 
 class LiveKey(NamedTuple):
@@ -50,6 +52,7 @@ class LiveKeys:
     def __init__(self, sampled: Sequence[ResourceSample] = ()) -> None:
         self.known: dict[bytes, LiveKey] = {}
         self.sampled = [each for each in sampled if any(part.unread for part in each.parts)]
+        self._just_deleted: list[bytes] = []
 
     def add(self, entry: KeyValue, number: int = 1) -> None:
         """Note a key that was read with its value, and stands for `number` keys."""
@@ -60,11 +63,23 @@ class LiveKeys:
         """Whether a key is in a resource of which only a sample is known."""
         return any(_contains(each.span, key) for each in self.sampled)
 
+    def turnover_in(self, span: Span) -> Span | None:
+        """Return the part of a sampled resource in which `complete` has seen deletions, if it saw any."""
+        deleted = [key for key in self._just_deleted if _contains(span, key)]
+        if not deleted:
+            return None
+        # Earlier keys had other serial numbers, so the last word that these share is dropped.
+        prefix = _LAST_WORD.sub(b"", common_prefix(min(deleted), max(deleted)))
+        if prefix <= span[0]:
+            return span
+        end = prefix_end(prefix)
+        return prefix, end if _contains(span, end) else span[1]
+
     async def complete(self, reader: PastReader, seconds: float, revisions: int) -> None:
         """Learn more keys of the sampled resources: a sample misses a few keys that have most writes.
 
         Small resources are listed. For the others, up to `revisions` of the latest revisions show the busiest
-        keys. Raises EtcdError.
+        keys, and where keys are deleted. Raises EtcdError.
         """
         if not self.sampled:
             return
@@ -88,6 +103,7 @@ class LiveKeys:
         finally:
             watching.cancel()
             await asyncio.gather(watching, return_exceptions=True)
+        self._just_deleted = [each.key for each in changes if not each.version]
         for entry in {each.key: each for each in changes}.values():
             if entry.version and self.is_sampled(entry.key):
                 self.add(entry)
