@@ -1,7 +1,7 @@
 """Keeps the chart's Job from applying the values of an upgrade that was withdrawn or refused.
 
 Each revision of the release puts a hash of its values on its Job, on a ConfigMap and on the operator's
-Deployment. The Job goes on only if all three agree.
+Deployment. The Job compares its own hash with the other two before it writes.
 """
 
 from __future__ import annotations
@@ -41,7 +41,8 @@ async def is_release_at_job_revision(api: KubeApi, log: JobLog, values: ChartVal
                 f"This Job applies no values: Job {part_of(wanted, 'data').get('job')} has superseded it."
             )
             return False
-        # kustomize updates a ConfigMap's name in the Job's Role, but not a Deployment's. So it cannot be read.
+        # kustomize updates a ConfigMap's name in the Job's Role, but not a Deployment's. So the Job has no
+        # right to read a renamed Deployment.
         if prefix or suffix:
             return True
         deployment = await api.get(DEPLOYMENTS, revision.namespace, revision.name)

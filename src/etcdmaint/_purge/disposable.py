@@ -94,7 +94,7 @@ FindOwner = Callable[[str, Owner], Ancestor | MissingOwner]
 
 
 def has_finished(outline: Outline) -> bool:
-    """Return whether a workflow run is over. Argo can set the final phase while it still waits for Pods."""
+    """Return whether an object has finished. Argo can set the final phase while it still waits for Pods."""
     is_completing = outline.labels.get("workflows.argoproj.io/completed") == "false"
     return bool(outline.ending) and not is_completing
 
@@ -129,9 +129,10 @@ def _when_helm_has_superseded(at: Location, outline: Outline, _find: FindOwner) 
 
 
 def _when_renewed(at: Location, outline: Outline, find: FindOwner) -> Reason | None:
-    """Let a CertificateRequest go if its Certificate has a later revision, or is gone.
+    """Let a CertificateRequest go if its Certificate has a later revision.
 
-    In the second case the garbage collector would delete it too, but that stops when etcd is full.
+    A finished one also goes if that Certificate was its only owner, and is gone. The garbage collector would
+    delete it too, but that stops when etcd is full.
     """
     owner = outline.controller
     if owner and (owner.group, owner.kind) == CERTIFICATE:
@@ -310,7 +311,7 @@ SCHEDULES: Final = {
 They go by the clock, or count only what still runs.
 """
 
-# The built-in kinds that create objects. With any other built-in owner, a client has created the object itself.
+# The built-in kinds that create Pods or Jobs. With any other built-in owner, a client has created the object.
 _CONTROLLERS: Final = frozenset(
     ("CronJob", "DaemonSet", "Job", "ReplicaSet", "ReplicationController", "StatefulSet")
 )
@@ -356,7 +357,7 @@ def why_it_stays(
 
 
 def _by_owners(at: Location, outline: Outline, find: FindOwner) -> Objection | None:
-    """Object if an owner at any level is a custom resource that may still act, or cannot be read.
+    """Return an objection if an owner at any level cannot be read, or is a custom resource that may still act.
 
     Every owner counts, because k3s marks none as a controller.
     """
@@ -377,7 +378,7 @@ def _by_owners(at: Location, outline: Outline, find: FindOwner) -> Objection | N
 
 
 def _by_creator(outline: Outline, creator: str) -> Objection | None:
-    """Object to an object without a controller, unless its creator is the one that the person has named.
+    """Return an objection if the object has no controller, unless `--creator` names its creator.
 
     Only that client knows whether it would create the object again.
     """

@@ -45,7 +45,7 @@ class LabelCounts:
                     self._values[name] = None
 
     def dividing(self) -> list[LabelBreakdown]:
-        """Return the three labels whose commonest values cover the most objects."""
+        """Return up to three labels whose commonest values cover the most objects."""
         ranked = sorted(self._divisions(), key=lambda each: (each.others + each.without, each.name))
         return ranked[:_SHOWN]
 

@@ -1,8 +1,8 @@
-"""Keeps about a hundred of the values that `diagnose` reads, and finds out from them what a purge would take.
+"""Keeps up to about a hundred of the values that `diagnose` reads, and finds out what a purge would take.
 
 A *pick* is a kept value. Values are picked at even steps of bytes, so a large value is picked more often than a
 small one. `diagnose` fills `ValueSample` while it reads a member or a file. It then asks what the objects of
-the largest resource have in common, such as an owner.
+a large resource have in common, such as an owner.
 """
 
 from __future__ import annotations
@@ -135,8 +135,9 @@ class ValueSample:
     ) -> Kin | None:
         """Correct a subgroup's share by etcd's count of the keys with its name prefix.
 
-        Picks from a few ranges of keys can share a prefix by chance. If the subgroup does not keep over half,
-        return that of the finished objects, or None. Raises EtcdError and KmsUnavailable.
+        Picks from a few ranges of keys can share a prefix by chance. If the subgroup has no prefix, or does not
+        keep over half, return the subgroup of the finished objects, or None. Raises EtcdError and
+        KmsUnavailable.
         """
         picks = self.of_resource(resource, namespace)
         with_prefix = [

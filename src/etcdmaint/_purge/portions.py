@@ -164,7 +164,7 @@ class PortionedPurge(Portions[PendingDeletion]):
         return self._round.room_after(self._usage, size, end - first, copied)
 
     async def _make_room(self, left: Sequence[PendingDeletion]) -> bool:
-        """End the batch: wait for removals, or compact. Return False to give up."""
+        """Wait for a removal, or else end the batch with a compaction. Return False to give up."""
         if await self._wait_for_removal(self.round_patience):
             await self._refresh()
             return True

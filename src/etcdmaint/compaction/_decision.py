@@ -3,9 +3,10 @@
 A compaction *copies* each page from which it deletes a revision, so the file can grow before any page is free.
 The *room* is the space for those copies: in the quota, or on the disks once etcd is full.
 
-`compact` and its advice, purges, migrations, early compaction and the rescue all call `decide_room`. Each
-chooses how much room to offer, and whether to wait, warn or refuse. A caller can first leave out what is costly
-to measure: if all fits without it, the measurement is not needed. All sizes are in bytes.
+The rounds of `protect`, `compact` and its advice, purges, migrations, early compaction and the rescue all use
+`decide_room`. Each chooses how much room to offer, and whether to wait, warn or refuse. A caller can first
+leave out what is costly to measure: if all fits without it, the measurement is not needed. All sizes are in
+bytes.
 """
 
 from __future__ import annotations

@@ -61,8 +61,8 @@ class Backlog:
 def first_reserve(usage: QuotaUsage) -> int:
     """Return the bytes of the quota that a compaction in steps leaves free for other clients.
 
-    That is at most half of what is left. As a purge, a compaction is the way to a smaller file, so it may use
-    a part of the usual reserve.
+    That is at most half of what is left. Like a purge, a compaction leads to a smaller file, so it may use a
+    part of the usual reserve.
     """
     return min(purge_reserve(usage), max(0, usage.spare) // 2)
 

@@ -207,8 +207,8 @@ class SteppedCompaction:
         Return why the rest may not fit, or "". It returns "" too once that round will compact nothing: if
         compact_rev_key no longer has this version, or etcd was restored or compacted that far.
         """
-        # The loop first waits for earlier compactions, which can block writes behind a long read. So it is
-        # skipped if no step is needed.
+        # The loop first waits for earlier compactions. That wait can block writes behind a long read, so the
+        # loop is skipped if no step is needed.
         if not self.steps and (await self.preview(is_sure=True)).is_all:
             return ""
         waits_for_backup = True

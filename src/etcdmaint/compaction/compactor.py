@@ -92,7 +92,7 @@ class Compactor:
 
     @property
     def in_use(self) -> Participant:
-        """The participant whose connection is used: the newest, until an error moves it to the front."""
+        """The participant whose connection is used: the newest, until an error makes another take over."""
         return self.participants[-1]
 
     def settle_interval(self) -> None:

@@ -93,7 +93,7 @@ class Progress:
         first = self.key_revision == 0
         self.key_version = version
         self.key_revision = key_revision
-        # When the key was written is not known, so this is no sign that the election still goes on.
+        # The first read does not show when the key was written, so it is no sign that the election goes on.
         if first:
             if revision > self.revision:
                 self.revision = revision

@@ -2,9 +2,9 @@
 
 Each function gets `seen`, the observation of one reconcile of a StorageCompressionConfiguration.
 
-Before Kubernetes 1.38, only *gateways* compress: proxies between the API servers and etcd. An API server sees
-no stale value through a gateway, so a StorageVersionMigration writes nothing, and the `compression` commands
-refuse. The operator does not rewrite etcd unattended. It names the `gateway` command that does, and sees the
+Before Kubernetes 1.38, the `compression` commands refuse, and only *gateways* compress: proxies between the API
+servers and etcd. An API server sees no stale value through a gateway, so a StorageVersionMigration writes
+nothing. The operator does not rewrite etcd unattended. It names the `gateway` command that does, and sees the
 result in its next *audit*, a count of the stored values by their form.
 """
 
@@ -70,7 +70,7 @@ def is_for_gateways(seen: Observation) -> bool:
 
 
 def migrated_by_command(seen: Observation, gateways: Condition | None) -> Condition:
-    """Return the condition Migrated where only gateways compress. `gateways` is their condition Converged."""
+    """Return the condition Migrated where `is_for_gateways`. `gateways` is their condition Converged."""
     if gateways is None and seen.file.policy.compresses:
         return Condition(False, "NotLoaded", _begin_with_gateways(seen))
     if gateways and not gateways.status:

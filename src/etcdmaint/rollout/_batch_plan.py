@@ -20,7 +20,10 @@ _MAX_SIMULATED_BATCHES: Final = 100
 
 
 def may_shrink(work: Worklist, usage: QuotaUsage, done: int) -> bool:
-    """Return whether a defragmentation may make the file smaller. It can pack values less tightly."""
+    """Return whether a defragmentation may make the file smaller.
+
+    It need not, because it packs some values less tightly than writes do.
+    """
     return work.defragmented(done) < usage.quota - usage.spare
 
 

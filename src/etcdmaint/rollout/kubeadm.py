@@ -82,7 +82,7 @@ def _find_missing(settings: KubeadmSettings, fleet: Fleet) -> Condition | None:
     if any(version.startswith(_NEEDS_VERSION_FLAG) for version in versions):
         needed.append(VERSION_FLAG)
     missing = [flag for flag in needed if not settings.flags.get(flag)]
-    # Only our own folder needs a volume. Any other may be one that kubeadm mounts by itself.
+    # Only our own folder is checked for a volume. Any other may be one that kubeadm mounts by itself.
     file = PurePosixPath(settings.flags.get(FILE_FLAG, ""))
     if file.parent.name == VOLUME and not any(map(file.is_relative_to, settings.mount_paths)):
         missing.append(f"a volume for {file.parent}")

@@ -1,7 +1,7 @@
 """Renders a StorageCompressionConfiguration as the file that API servers load, and checks that they can. Pure.
 
-An API server does not start with a file that its release does not understand. So a file is published in its
-ConfigMap only if the release is known to be new enough (R116 to R119).
+An API server does not start with a file that its release does not understand. So a file that compresses is
+published in its ConfigMap only if the release is known to be new enough (R116 to R119).
 """
 
 from __future__ import annotations

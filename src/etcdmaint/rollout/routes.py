@@ -1,8 +1,8 @@
 """Checks whether each API server reads a resource through a gateway, or directly from etcd.
 
-A *gateway* is a proxy that compresses values for API servers before Kubernetes 1.38. One that *bypasses* it
-cannot read them. To find out, an API server is asked for an object that does not exist. Each gateway counts
-such *probes* in its *record*, a key in etcd.
+A *gateway* is a proxy that compresses values for API servers before Kubernetes 1.38. Such an API server cannot
+read them if it *bypasses* the gateway. To find out, each API server is asked for an object that does not exist.
+Each gateway counts such *probes* in its *record*, a key in etcd.
 """
 
 from __future__ import annotations

@@ -20,7 +20,7 @@ had is left alone: if it is missing, the user has removed it with null.
 {{- include "etcdmaint.fill" (list .Values.serviceMonitor (pick $added.serviceMonitor "job")) -}}
 {{- include "etcdmaint.fill" (list .Values.prometheusRule (pick $added.prometheusRule "excludeAlerts")) -}}
 {{- include "etcdmaint.fill" (list .Values (dict "compression" (pick $added.compression "probedResources" "configMaps"))) -}}
-{{- /* No chart up to 0.11.0 has this one. */ -}}
+{{- /* No chart up to 0.11.0 has this one, and null means its default. */ -}}
 {{- include "etcdmaint.fill" (list .Values.serviceMonitor (pick $added.serviceMonitor "relabelings")) -}}
 {{- end -}}
 

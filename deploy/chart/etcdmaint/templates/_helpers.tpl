@@ -107,7 +107,7 @@ annotations: {{- toYaml . | nindent 2 }}
 {{- ceil $seconds | int -}}
 {{- end -}}
 
-{{/* A warning for the notes, if brakes are on and Kubernetes lacks the fix of kubernetes/kubernetes#135359, which 1.30 and 1.31 did not get. */}}
+{{/* A warning, if brakes are on and Kubernetes lacks the fix of kubernetes/kubernetes#135359, which 1.30 and 1.31 did not get. */}}
 {{- define "etcdmaint.brakeWarning" -}}
 {{- $version := .Capabilities.KubeVersion.Version -}}
 {{- if and .Values.brake.enabled (semverCompare "<1.32.11-0 || >=1.33.0-0 <1.33.7-0 || >=1.34.0-0 <1.34.3-0" $version) -}}

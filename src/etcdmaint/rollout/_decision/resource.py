@@ -50,7 +50,7 @@ def migrate(seen: Observation, status: MigrationStatus) -> Step:
     name = child_name(seen.obj, status, resource)
     started = _started_companions(seen, status)
     if started and name not in (seen.migrations or ()):
-        # Companions are still running, and need the room. They go first, before a command or another migration.
+        # Companions have started, and their writes take the room. So no command or other migration may begin.
         pending = (*started, *(each for each in status.pending if each not in started))
         fields = {"pending": pending, "written": None, "written_at": None}
         message = f"StorageVersionMigrations migrate {format_list(started)}"
