@@ -100,7 +100,8 @@ def test_a_persons_rescue_ends_a_hold_also_if_protection_is_gone(tmp_path, stack
 
 
 def test_a_persons_rescue_warns_of_the_log_and_goes_on(tmp_path, stack, etcdmaint, monkeypatch):
-    monkeypatch.setattr(_log_warning, "_SECONDS", 60)  # A busy member is not one that is down.
+    # A busy member is not one that is down.
+    monkeypatch.setattr(_log_warning, "_TIMEOUT_SECONDS", 60)
     scene = AgedScene(count=3000, quota=320 * MIB, volume=1024 * MIB)
     with protect(cluster := scene.start(tmp_path, stack)) as service:  # It only writes the tickets.
         wait_said(service, "The rescue is on")

@@ -1,4 +1,9 @@
-"""Lets a rescue outlast Pods that restart, and says how to stop the probes that restart them."""
+"""Lets `rescue --statefulset` outlast Pods that restart, and says how to stop the probes that restart them.
+
+Under NOSPACE, a liveness or startup probe may fail, so that the kubelet restarts each member again and again.
+It waits longer before each restart: the *back-off*. A *cycle* is the longest time for which a member may then
+not answer. `CrashLoop` lengthens the rescue's waits to a cycle, and repeats a part that restarts have ended.
+"""
 
 from __future__ import annotations
 
@@ -28,10 +33,10 @@ from etcdmaint.quantities import rough_duration
 BACK_OFF = 360.0
 """Seconds: the kubelet's longest back-off, and a minute for etcd to start."""
 _RETRIES = 3
-# Seconds that a rescue takes beside its defragmentations, on a busy machine.
-_CHECKS = 40.0
-_PAUSE = 2.0
-_PASSING = (Ending.DEFERRED, Ending.FAILED)
+# Seconds that a rescue takes apart from its defragmentations, on a busy machine.
+_CHECK_SECONDS = 40.0
+_POLL_SECONDS = 2.0
+_TRANSIENT_ENDINGS = (Ending.DEFERRED, Ending.FAILED)
 _T = TypeVar("_T")
 
 
@@ -42,26 +47,28 @@ class CrashLoop:
     connection: ConnectionOptions
     pods: EtcdInPods
     accept_down: Collection[str]
-    _fault: str = ""
-    _seen: bool = False
+    _last_error: str = ""
+    _has_seen_restarts: bool = False
     _advised: bool = False
-    _met: Sequence[MemberStatus] = ()
-    """The members that have answered for the plan."""
+    _earlier_statuses: Sequence[MemberStatus] = ()
+    """The members that have answered in the last part of the rescue, which has made its plan."""
 
-    async def _patient(self, deps: RunDependencies) -> RunDependencies:
-        """Give a member as long to come back as the kubelet may take, if Pods restart."""
+    async def _with_longer_waits(self, deps: RunDependencies) -> RunDependencies:
+        """Return `deps`, with waits that are as long as a cycle if Pods restart."""
         if not await self._restarting():
             return deps
-        cycle, presence = self._cycle, deps.presence
+        cycle = self._cycle
+        presence = deps.presence
         if self.pods.uptime_when_full and presence is None:
-            # All may never run together, so each has its turn while it runs. Only the disarm waits for all.
+            # The members may never all run together, so each is defragmented while it runs. Only the disarm of
+            # NOSPACE waits for all.
             presence = Presence(deps.clock, cycle, grace=0.0)
-            presence.seen = {each.header.member_id: each for each in self._met}
+            presence.seen = {each.header.member_id: each for each in self._earlier_statuses}
         timing = replace(
             deps.timing,
             absence_limit=cycle,
-            settle_limit=2 * cycle if self._met else cycle,
-            gate_interval=_PAUSE,
+            settle_limit=2 * cycle if self._earlier_statuses else cycle,
+            gate_interval=_POLL_SECONDS,
         )
         request = replace(deps.request, patience=cycle)
         return replace(deps, timing=timing, request=request, presence=presence)
@@ -69,93 +76,113 @@ class CrashLoop:
     async def outlast(
         self, rescue: Rescue, attempt: Callable[[], Awaitable[_T]], terminal: TerminalRun
     ) -> _T:
-        """Repeat a part of the rescue that restarts have ended. The rescue waits for single members."""
+        """Return the result of `attempt`, a part of the rescue. Repeat it if restarts have ended it.
+
+        It is repeated three times at most. The rescue itself waits for a single member that restarts.
+        """
 
         async def is_worth_repeating(reason: str, began: float) -> bool:
             if rescue.harms or terminal.asked_to_stop.is_set():
                 return False
             has_waited = terminal.clock.monotonic() - began > self._cycle
-            wanted = len(self.pods.statefulset.pods) - len(self.accept_down)
-            if has_waited and len(rescue.statuses) < wanted:
-                return False  # The next cycle has the same order.
+            needed_members = len(self.pods.statefulset.pods) - len(self.accept_down)
+            if has_waited and len(rescue.statuses) < needed_members:
+                # A whole cycle has not brought enough members together, and the next has the same order.
+                return False
             # The first restarts have no back-off, so the members may be back already.
-            return await self._comes_back(terminal) or (
+            return await self._wait_for_majority(terminal) or (
                 reason in RESTART_REASONS
                 and not has_waited
                 and bool(await self._restarting(unready=True))
             )
 
-        await self._comes_back(terminal)
-        left = _RETRIES
+        await self._wait_for_majority(terminal)
+        retries_left = _RETRIES
         while True:
-            rescue.deps, began = await self._patient(rescue.deps), terminal.clock.monotonic()
+            rescue.deps = await self._with_longer_waits(rescue.deps)
+            began = terminal.clock.monotonic()
             try:
                 result = await attempt()
             except (EtcdError, RunOver) as error:
-                passing = (
-                    error.ending in _PASSING if isinstance(error, RunOver) else error.retryable
+                is_transient = (
+                    error.ending in _TRANSIENT_ENDINGS
+                    if isinstance(error, RunOver)
+                    else error.retryable
                 )
-                if not (passing and left and await is_worth_repeating(error.reason, began)):
+                if not (
+                    is_transient and retries_left and await is_worth_repeating(error.reason, began)
+                ):
                     if error.reason in RESTART_REASONS:
                         self.advise_of_restarts()
                     raise
             else:
                 reason = (
                     result.reason
-                    if isinstance(result, Rescued) and result.ending in _PASSING
+                    if isinstance(result, Rescued) and result.ending in _TRANSIENT_ENDINGS
                     else ""
                 )
-                if not (reason and left and await is_worth_repeating(reason, began)):
-                    self._met = rescue.statuses
+                if not (reason and retries_left and await is_worth_repeating(reason, began)):
+                    self._earlier_statuses = rescue.statuses
                     return result
-            left -= 1
+            retries_left -= 1
 
-    async def _comes_back(self, terminal: TerminalRun) -> bool:
-        """Wait if etcd has no majority because Pods restart. Returns whether it has waited with success."""
+    async def _wait_for_majority(self, terminal: TerminalRun) -> bool:
+        """Wait up to a cycle if etcd has no majority because Pods restart. Return whether it has waited.
+
+        Raises ClusterNotHealthy if no majority answers in that time, and StopRequested after Ctrl-C.
+        """
         clock = terminal.clock
-        answers, pods = await self._answers(), await self._restarting(unready=True)
+        answers = await self._answers()
+        pods = await self._restarting(unready=True)
         # Back-offs drift apart, so the wait can be long. NOSPACE fails the probes of all Pods.
         if len(pods) == len(self.pods.statefulset.pods) and any(
-            it.backs_off for it in pods.values()
+            pod_state.backs_off for pod_state in pods.values()
         ):
             self.advise_of_restarts()
         if answers or not pods:
             return False
-        limit, deadline = rough_duration(self._cycle), clock.monotonic() + self._cycle
+        limit = rough_duration(self._cycle)
+        deadline = clock.monotonic() + self._cycle
         name, state = next(iter(pods.items()))
         terminal.say(f"waiting up to {limit} for a majority to start: Pod {name} {state.text}")
         while not await self._answers():
             if clock.monotonic() > deadline:
-                fault = f"no majority has answered within {limit}: {self._fault}"
+                fault = f"no majority has answered within {limit}: {self._last_error}"
                 self.advise_of_restarts()
                 raise ClusterNotHealthy("MemberUnreachable", fault)
-            if await wait_for_event(clock, _PAUSE, terminal.asked_to_stop):
+            if await wait_for_event(clock, _POLL_SECONDS, terminal.asked_to_stop):
                 raise StopRequested("stopped while the Pods restart")
         return True
 
     async def _answers(self) -> bool:
-        """Whether a majority answers, or waiting would not help."""
+        """Return whether a majority answers. Also return True for an error that no wait would end."""
         try:
             async with await self.connection.open() as cluster:
                 timeout = self.connection.command_timeout
                 await ask_any(cluster, lambda voter: voter.range(b"\0", timeout=timeout))
         except EtcdError as error:
-            self._fault = str(error)
-            no_way = len(self.pods.tunnels.broken) == len(self.pods.statefulset.pods)
-            return no_way or isinstance(error, TLSFailed) or not error.retryable
+            self._last_error = str(error)
+            has_no_tunnel = len(self.pods.tunnels.broken) == len(self.pods.statefulset.pods)
+            return has_no_tunnel or isinstance(error, TLSFailed) or not error.retryable
         return True
 
     async def _restarting(self, *, unready: bool = False) -> dict[str, PodState]:
+        """Return the states of the Pods that restart. `unready` adds those that a probe may soon restart."""
         # A Pod is still Running for a while after a probe has ended its container.
-        found = await self.pods.restarting(
+        states = await self.pods.restarting(
             self.accept_down, unready=unready and bool(self.pods.uptime_when_full)
         )
-        self._seen |= any(each.restarting and not each.out_of_memory for each in found.values())
-        return found
+        self._has_seen_restarts |= any(
+            each.restarting and not each.out_of_memory for each in states.values()
+        )
+        return states
 
     @property
     def _cycle(self) -> float:
-        """The longest silence of a member. After its back-off, it answers only when a majority runs."""
+        """The most seconds for which a member does not answer.
+
+        That is its back-off, and then its uptime, in which it answers only if a majority runs too.
+        """
         return BACK_OFF + min(self.pods.uptime_when_full or 0.0, BACK_OFF)
 
     async def recorded_turns(self) -> tuple[Turn, ...]:
@@ -168,28 +195,36 @@ class CrashLoop:
 
     def advise_before(self, rows: Sequence[MemberRow], recorded: Sequence[Turn] = ()) -> None:
         """Warn if a probe may restart the members before the rescue has ended."""
-        turns = [
+        defrag_seconds = [
             RESERVE * predict(row.member_id, row.db_size_in_use_before or 0, (), recorded).seconds
             for row in rows
         ]
-        life, limit = self.pods.uptime_when_full, self.pods.probe_limit
-        if life and (_CHECKS + sum(turns) > life or any(each > (limit or life) for each in turns)):
+        uptime = self.pods.uptime_when_full
+        probe_limit = self.pods.probe_limit
+        if uptime and (
+            _CHECK_SECONDS + sum(defrag_seconds) > uptime
+            or any(each > (probe_limit or uptime) for each in defrag_seconds)
+        ):
             self._advise(
-                f"warning: a probe may restart each member {rough_duration(life)} after its start. "
+                f"warning: a probe may restart each member {rough_duration(uptime)} after its start. "
                 "That may be too soon for the rescue. Each restart can then add five minutes"
             )
 
     def advise_of_restarts(self, *, too_long: bool = False) -> None:
-        """Say how to relax the probes, if they may be what holds up the rescue."""
+        """Say how to relax the probes, if they may be what delays the rescue.
+
+        `too_long` says that a defragmentation is expected to outlast the liveness probe's limit.
+        """
         if too_long and self.pods.probe_limit:
             self._advise("the liveness probe leaves too little time for a defragmentation")
-        elif self._seen and self.pods.uptime_when_full:
+        elif self._has_seen_restarts and self.pods.uptime_when_full:
             self._advise(
                 "if etcd is full, a probe may restart each member "
                 f"{rough_duration(self.pods.uptime_when_full)} after its start"
             )
 
     def _advise(self, why: str) -> None:
+        """Print how to rescue without probes, once in a rescue."""
         if not self._advised:
             self._advised = True
             advise_rescue_without_probes(why, self.connection, self.pods, self.accept_down)

@@ -1,4 +1,7 @@
-"""Warns a person whose compaction of a full etcd could fill a disk. It refuses nothing."""
+"""Warns before a command compacts a full etcd, if that could fill a disk. It refuses nothing.
+
+A compaction copies the values next to the revisions that it deletes, so etcd's file can grow.
+"""
 
 from __future__ import annotations
 
@@ -29,8 +32,8 @@ async def disk_warning(
     counting_seconds: float = _COUNTING_SECONDS,
 ) -> str:
     """Return why a compaction could fill a known volume of a full etcd, or "". Times are in seconds."""
-    seen = await read_members(cluster, timeout if target.volume_size else _LOCAL_SECONDS)
-    if not seen.is_full:
+    survey = await read_members(cluster, timeout if target.volume_size else _LOCAL_SECONDS)
+    if not survey.is_full:
         return ""
 
     async def count() -> ValueSizes | None:
@@ -40,4 +43,4 @@ async def disk_warning(
                 return await LiveData(SystemClock(), timeout).count_values(member)
         return None
 
-    return await why_disk_may_fill(target, seen, count)
+    return await why_disk_may_fill(target, survey, count)

@@ -1,4 +1,4 @@
-"""What `compact` and `storage purge` check before they begin. `diagnose` asks the same."""
+"""The checks that `compact` and `storage purge` make first. `diagnose` makes them before it advises those."""
 
 from __future__ import annotations
 
@@ -22,21 +22,24 @@ def require_unpaused(target: Target) -> None:
 
 
 async def state_before_round(cluster: ClusterClient, timeout: float) -> State:
-    """Read the election's state. Raises EtcdError, and MembersDiffer."""
+    """Check that the members have the same data, and read the state of the compactors' election.
+
+    Raises EtcdError, and MembersDiffer.
+    """
     from etcdmaint.compaction.election import KEY, State
     from etcdmaint.etcd.cluster import ask_any
     from etcdmaint.health.consistency import require_same_data
 
     await require_same_data(cluster, timeout=timeout, thorough=False)
-    _, found = await ask_any(cluster, lambda client: client.range(KEY, timeout=timeout))
-    return State(found.kvs[0].version if found.kvs else 0, found.header.revision)
+    _, response = await ask_any(cluster, lambda client: client.range(KEY, timeout=timeout))
+    return State(response.kvs[0].version if response.kvs else 0, response.header.revision)
 
 
 async def require_served(api: KubeApi, group: str, plural: str) -> Resource:
     """Return the resource as the API server serves it. Raises InvalidInput, and KubeError."""
     from etcdmaint.kube.api_servers import served_resource
 
-    found = await served_resource(api, group, plural)
-    if found is None:
+    resource = await served_resource(api, group, plural)
+    if resource is None:
         raise InvalidInput("RESOURCE", f"{named(group, plural)} is not served by the API server")
-    return found
+    return resource

@@ -1,4 +1,12 @@
-"""Compacts in steps for a command: waits for the history to age, and measures for the steps."""
+"""Compacts in steps for a command, so that the compaction itself does not fill etcd's quota.
+
+A compaction copies the values next to the revisions that it deletes, so the file can grow. `SteppedCompaction`
+therefore compacts a range of revisions at a time, a *step*. This file measures etcd for it, retries, and prints
+its progress.
+
+`compact_after` serves purges and rewrites, which have stopped their own writes. `StepsBeforeRound` serves
+`etcdmaint compact`, whose last step is a *round*: the election in which API servers decide who compacts.
+"""
 
 from __future__ import annotations
 
@@ -35,7 +43,7 @@ _POLL_SECONDS: Final = 2.0
 # Before its first step, `compact` has no reason yet to wait long for a measurement.
 _FEW_FAILURES: Final = 2
 # The share of the free quota that other clients may fill while `compact` takes steps or measures for them.
-_MOST_FILLED: Final = 0.25
+_MAX_FILLED_SHARE: Final = 0.25
 
 
 async def compact_after(
@@ -44,7 +52,11 @@ async def compact_after(
     interval: float,
     bytes_per_second: int | None,
 ) -> None:
-    """Do what `compact_until_now` says, on an open cluster."""
+    """Wait `interval` seconds, and then compact in steps up to the revision at which the wait began.
+
+    The wait ends early if another client has compacted that far. Transient errors are retried. This is
+    `compact_until_now` on an open cluster.
+    """
     timeout = connection.command_timeout
     clock = SystemClock()
     store = _Store(connection, cluster, bytes_per_second=bytes_per_second)
@@ -57,17 +69,20 @@ async def compact_after(
         f"etcd is at revision {revision}; waiting {format_duration(interval)}, so that other clients can "
         "compact first and watchers can keep up"
     )
-    # The values that stay are those of now, also if they are deleted during the wait.
+    # Sample the values now. The compaction keeps them, and may copy them, also if they are deleted meanwhile.
     await store.usage()
-    compaction, failures = SteppedCompaction(cluster, revision, store, timeout), 0
+    compaction = SteppedCompaction(cluster, revision, store, timeout)
+    failures = 0
     with suppress(EtcdmaintError):
         await _warn_of_slow_steps(compaction, revision)
     with working(lambda: f"compacting to revision {revision}: at {compaction.compacted}"):
         while True:
-            before = compaction.compacted
+            compacted_before = compaction.compacted
             try:
-                while (left := due - clock.monotonic()) > 0 and not await compaction.is_done():
-                    await clock.sleep(min(left, _POLL_SECONDS))
+                while (
+                    remaining_seconds := due - clock.monotonic()
+                ) > 0 and not await compaction.is_done():
+                    await clock.sleep(min(remaining_seconds, _POLL_SECONDS))
                 # Members may have come and gone meanwhile.
                 await cluster.refresh()
                 await require_same_data(cluster, timeout=timeout)
@@ -75,7 +90,8 @@ async def compact_after(
             except ClusterNotHealthy:
                 raise
             except PASSING:
-                failures = failures + 1 if compaction.compacted == before else 1
+                # Count only failures without progress between them.
+                failures = failures + 1 if compaction.compacted == compacted_before else 1
                 if failures > MOST_FAILURES:
                     raise
             await clock.sleep(1.0)
@@ -89,10 +105,11 @@ def describe_fill_risk(reason: str) -> str:
 
 
 async def _warn_of_slow_steps(compaction: SteppedCompaction, revision: int) -> None:
+    """Warn if the steps will take long because a backup may be running, and say what is quicker."""
     if await compaction.is_full() or (slow := await compaction.predict_slow_steps()) is None:
         return
     duration = format_duration(60 * round(slow.seconds / 60))
-    doubt = (
+    cause = (
         f"member {slow.member} shows an open read, which may be a backup"
         if slow.shows_read
         else f"the /metrics of member {slow.member} cannot be read, so a backup is not ruled out"
@@ -105,7 +122,7 @@ async def _warn_of_slow_steps(compaction: SteppedCompaction, revision: int) -> N
     )
     print_note(
         f"warning: this may take {duration}, in {format_count(slow.steps, 'step', 'steps')}. "
-        f"They are small because {doubt}. {quicker}"
+        f"They are small because {cause}. {quicker}"
     )
 
 
@@ -120,7 +137,10 @@ async def why_steps_cannot_help(
 
 
 class StepsBeforeRound:
-    """The steps of `compact` before its round of the election. What fails here does not keep it from that."""
+    """Takes the steps of `compact` before its round of the election.
+
+    If they fail, the round is still run, unless the members' data differs.
+    """
 
     def __init__(self, connection: ConnectionOptions, cluster: ClusterClient, state: State) -> None:
         self._cluster = cluster
@@ -140,12 +160,16 @@ class StepsBeforeRound:
             await _warn_of_slow_steps(self._compaction, self._state.revision)
 
     async def take(self) -> None:
-        """Return when the rest fits, or warn that it may not. Raises MembersDiffer."""
-        compaction, goal = self._compaction, self._state.revision
+        """Take steps until the rest fits into one compaction, or warn that it may not fit.
+
+        Raises MembersDiffer.
+        """
+        compaction = self._compaction
+        goal = self._state.revision
         self._store.watch_writes()
         try:
             with working(lambda: f"compacting to revision {goal}: at {compaction.compacted}"):
-                reason = await self._approach()
+                reason = await self._take_steps()
         except MembersDiffer:
             raise
         except _Outrun:
@@ -163,10 +187,12 @@ class StepsBeforeRound:
         if reason:
             print_note(f"warning: this compaction {describe_fill_risk(reason)}")
 
-    async def _approach(self) -> str:
-        compaction, failures = self._compaction, 0
+    async def _take_steps(self) -> str:
+        """Take all steps but the last, with retries. Return why the rest may not fit, or ""."""
+        compaction = self._compaction
+        failures = 0
         while True:
-            before = compaction.steps
+            steps_before = compaction.steps
             try:
                 if failures:
                     await self._cluster.refresh()
@@ -175,14 +201,17 @@ class StepsBeforeRound:
             except MembersDiffer:
                 raise
             except PASSING:
-                failures = failures + 1 if compaction.steps == before else 1
+                failures = failures + 1 if compaction.steps == steps_before else 1
                 if failures > (MOST_FAILURES if compaction.steps else _FEW_FAILURES):
                     raise
             await asyncio.sleep(1.0)
 
 
 class _Store:
-    """Implements `Store` of a compaction in steps. Its scans read at most `bytes_per_second`."""
+    """Measures etcd for `SteppedCompaction`: implements its protocol `Store`.
+
+    Its scans read at most `bytes_per_second`. `tell` prints its notes.
+    """
 
     def __init__(
         self,
@@ -198,9 +227,13 @@ class _Store:
         self._keyspace = Keyspace(connection.target.kubernetes_prefix.encode())
         self._sampler = ValueSizeSampler(SystemClock())
         self._knows_quota = True
-        self._told_of_snapshot = False
+        self._has_noted_snapshot = False
 
     async def usage(self) -> QuotaUsage:
+        """Return etcd's usage, with a sample of its values if steps may be needed.
+
+        If the quota is not known, it warns once, and from then on returns the default `QuotaUsage`.
+        """
         usage = QuotaUsage()
         if self._knows_quota:
             try:
@@ -213,27 +246,31 @@ class _Store:
         return replace(usage, values=await self._sampler.read(self._cluster, self._keyspace))
 
     async def wait_for_snapshot(self) -> None:
-        if not self._told_of_snapshot:
-            self._told_of_snapshot = True
+        """Wait a moment while a snapshot is read, and say so once."""
+        if not self._has_noted_snapshot:
+            self._has_noted_snapshot = True
             self._tell(
                 "waiting until no snapshot of etcd is read: until then, a compaction frees no page"
             )
         await asyncio.sleep(_POLL_SECONDS)
 
     async def read_beside(self, compacted: int, revision: int, deleted_keys: float) -> ValueSizes:
-        found = AdjacentValues(compacted, revision)
+        """Scan etcd at both revisions, and return the values that a compaction between them can copy."""
+        adjacent = AdjacentValues(compacted, revision)
         scope = Scope(self._keyspace, bytes_per_second=self._bytes_per_second)
-        for at, take in ((compacted, found.take_before), (revision, found.take)):
-            progress = ScanProgress(revisions=[at])
+        for scan_revision, take in ((compacted, adjacent.take_before), (revision, adjacent.take)):
+            progress = ScanProgress(revisions=[scan_revision])
             async with (
-                reading_cluster(self._connection, scope, keys_only=at == compacted) as etcd,
+                reading_cluster(
+                    self._connection, scope, keys_only=scan_revision == compacted
+                ) as etcd,
                 watched(progress, "measuring what a compaction copies: "),
             ):
                 await etcd.scanner.feed(progress, take, exact=True)
-        return await asyncio.to_thread(self._copied, found, deleted_keys)
+        return await asyncio.to_thread(self._copied, adjacent, deleted_keys)
 
-    def _copied(self, found: AdjacentValues, deleted_keys: float) -> ValueSizes:
-        return found.sizes(deleted_keys)
+    def _copied(self, adjacent: AdjacentValues, deleted_keys: float) -> ValueSizes:
+        return adjacent.sizes(deleted_keys)
 
 
 class _Outrun(Exception):
@@ -241,29 +278,41 @@ class _Outrun(Exception):
 
 
 class _HurriedStore(_Store):
-    """The `Store` of `compact`, which has no writes of its own to hold back while it takes its time."""
+    """The `Store` of `compact`. It raises _Outrun if other clients fill etcd during the steps.
 
-    _most_in_use: float | None = math.inf
+    A purge or a rewrite pauses its own writes while it compacts. `compact` cannot pause any.
+    """
+
+    # The bytes in use above which it raises. Infinite until `watch_writes`; None until the next measurement.
+    _max_in_use: float | None = math.inf
 
     def watch_writes(self) -> None:
-        """From the next measurement on, raise _Outrun once etcd is much fuller than then."""
-        self._most_in_use = None
+        """Raise _Outrun from now on if writes take a quarter of the quota that is free when next measured."""
+        self._max_in_use = None
 
     async def usage(self) -> QuotaUsage:
         usage = await super().usage()
-        if self._most_in_use is None:
-            self._most_in_use = usage.in_use + _MOST_FILLED * max(0, usage.quota - usage.in_use)
-        elif usage.in_use > self._most_in_use and not needs_no_steps(usage):
+        if self._max_in_use is None:
+            # With 1,600 MB of 2,000 in use, the limit is 1,600 + 400 / 4 = 1,700 MB.
+            self._max_in_use = usage.in_use + _MAX_FILLED_SHARE * max(0, usage.quota - usage.in_use)
+        elif usage.in_use > self._max_in_use and not needs_no_steps(usage):
             raise _Outrun
         return usage
 
     async def wait_for_snapshot(self) -> None:
-        """What is written meanwhile is no reason to hurry: a compaction would take room, and free none."""
+        """Wait a moment while a snapshot is read, and then set the limit for writes anew.
+
+        What is written meanwhile is no reason to hurry: a compaction would take room, and free none.
+        """
         await super().wait_for_snapshot()
         self.watch_writes()
 
     async def read_beside(self, compacted: int, revision: int, deleted_keys: float) -> ValueSizes:
-        """The sample has to do if the scan fails, or waits for the cluster's lock. Steps are then smaller."""
+        """Scan as `_Store` does, and keep checking the writes meanwhile.
+
+        If the scan fails, or would wait for the cluster's lock, return a sample of all values. Steps are then
+        smaller.
+        """
         reading = asyncio.ensure_future(super().read_beside(compacted, revision, deleted_keys))
         try:
             while not (await asyncio.wait([reading], timeout=_POLL_SECONDS))[0]:
@@ -279,8 +328,13 @@ class _HurriedStore(_Store):
             await asyncio.gather(reading, return_exceptions=True)
         return await self._sampler.read(self._cluster, self._keyspace)
 
-    def _copied(self, found: AdjacentValues, deleted_keys: float) -> ValueSizes:
-        """Large values that are spread over a long history fit at once, and would take thousands of steps."""
-        values, densest = found.sizes(deleted_keys), found.densest(deleted_keys)
+    def _copied(self, adjacent: AdjacentValues, deleted_keys: float) -> ValueSizes:
+        """Return the values that can be copied, or only their densest stretch if that is less.
+
+        Large values that are spread over a long history fit at once, and would otherwise take thousands of
+        steps.
+        """
+        values = adjacent.sizes(deleted_keys)
+        densest = adjacent.densest(deleted_keys)
         is_spread = 0 < densest < copied_by_compaction(values, math.inf)
         return ValueSizes.of([(densest, 1)]) if is_spread else values

@@ -1,4 +1,8 @@
-"""Sets a brake for a person: at once, or as the last step of a rescue."""
+"""Checks a brake that a person asks for, and prepares one as the last step of a rescue.
+
+A *brake* is an EtcdBrake: until it expires, an admission policy denies new objects of one resource. That stops
+a client that fills etcd. A *late brake* is set right after a rescue, because a full etcd cannot store it.
+"""
 
 from __future__ import annotations
 
@@ -35,7 +39,10 @@ _SERVICE_ACCOUNTS: Final = Resource("", "v1", "serviceaccounts", "ServiceAccount
 
 @dataclass(frozen=True, slots=True)
 class BrakeRequest:
-    """A brake as flags ask for it. `prefix` is how those flags begin."""
+    """A brake as the flags ask for it.
+
+    `prefix` is how those flags begin, so that errors name the right flag.
+    """
 
     scope: BrakeScope
     seconds: float
@@ -107,18 +114,18 @@ class BrakeRequest:
 
     async def _check_names(self, api: KubeApi) -> None:
         """Refuse a misspelt namespace or ServiceAccount, as far as this user may read them."""
-        wanted = [("namespace", NAMESPACES, "", self.scope.namespace)]
-        # Advice has USER where a person must name one.
+        names_to_check = [("namespace", NAMESPACES, "", self.scope.namespace)]
+        # Printed advice has the placeholder USER. Refuse it if it was pasted unchanged.
         if self.scope.user == "USER" or self.scope.user.startswith(_ACCOUNT_PREFIX):
             namespace, _, name = self.scope.user.removeprefix(_ACCOUNT_PREFIX).partition(":")
             if not (namespace and name):
                 raise InvalidInput(f"{self.prefix}user", f"is not {_ACCOUNT_PREFIX}NAMESPACE:NAME")
-            wanted.append(("user", _SERVICE_ACCOUNTS, namespace, name))
+            names_to_check.append(("user", _SERVICE_ACCOUNTS, namespace, name))
         elif self.scope.user:
             print_note(
                 f"this user is no ServiceAccount. Those are named {_ACCOUNT_PREFIX}NAMESPACE:NAME"
             )
-        for flag, resource, namespace, name in (each for each in wanted if each[-1]):
+        for flag, resource, namespace, name in (each for each in names_to_check if each[-1]):
             try:
                 await api.get(resource, namespace, name)
             except NotFound:
@@ -132,7 +139,11 @@ class BrakeRequest:
 async def prepare_late_brake(
     request: BrakeRequest, connection: ConnectionOptions, keyspace: Keyspace
 ) -> tuple[LateBrake, str]:
-    """Check all that a rescue needs in order to end with this brake. Return it, and a step for the plan."""
+    """Check that a rescue can end with this brake. Return the brake, and a step of the rescue's plan.
+
+    The late brake has a function that sets it, and the share of the quota up to which NOSPACE may be disarmed.
+    That share can be higher than usual, because the brake stops the client that has filled etcd.
+    """
     from etcdmaint.cli.source.apiserver import check_etcd
     from etcdmaint.etcd.cluster import ask_any
     from etcdmaint.health._member_room import quota_of
@@ -152,7 +163,7 @@ async def prepare_late_brake(
         await check_etcd(connection, cluster, api, keyspace)
         await request.check(api)
         await set_brake(api, request.brake(api), dry_run=True)
-        earlier = [
+        earlier_brakes = [
             each
             for each in await list_brakes(api)
             if each.after_rescue and api.server_now() < each.until
@@ -164,10 +175,8 @@ async def prepare_late_brake(
     quota = quota_of(status, metrics, connection.target.quota_bytes)
     step = f"deny new {request.scope} at once"
     limit = HEADROOM_LIMIT
-    if earlier:
-        step += (
-            f". etcd has filled up under the brake {earlier[0].name}, so it needs the usual room"
-        )
+    if earlier_brakes:
+        step += f". etcd has filled up under the brake {earlier_brakes[0].name}, so it needs the usual room"
     elif quota > 0:
         limit = disarm_limit(size, metrics, quota, SystemClock().now().timestamp())
         if limit == HEADROOM_LIMIT:

@@ -1,4 +1,9 @@
-"""Compacts history for a command, by the election that kube-apiservers use."""
+"""Compacts etcd's history for a command.
+
+`hold_round` is `etcdmaint compact`. It runs one *round* of the election by which kube-apiservers decide who
+compacts. `compact_until_now` is for purges and rewrites that need room. A compaction can make etcd's file grow,
+so both may compact in several smaller *steps*; see `_stepping`.
+"""
 
 from __future__ import annotations
 
@@ -31,14 +36,14 @@ class CompactResult(CommandResult):
     revision: int
 
     def tell(self, *, wide: bool) -> None:
-        """One sentence, on standard error where nothing came of it."""
+        """Print the message, on standard error if the round has failed."""
         (print_line if self.exit_code == ExitCode.DONE else print_note)(self.message)
 
 
 async def hold_round(connection: ConnectionOptions, interval: float) -> CompactResult:
-    """Wait for an interval (seconds) and compact what is older, unless another client has. Raises EtcdError.
+    """Run one round: wait `interval` seconds, and compact what is older, unless another client has.
 
-    Where the whole would not fit into the quota, steps come before the round.
+    If the whole compaction would not fit into the quota, steps come before the round. Raises EtcdError.
     """
     from etcdmaint.cli.runs._disk_warning import disk_warning
     from etcdmaint.cli.runs._stepping import StepsBeforeRound
@@ -62,28 +67,31 @@ async def hold_round(connection: ConnectionOptions, interval: float) -> CompactR
         await require_same_data(cluster, timeout=timeout)
         await steps.take()
         voters = list(voters_of(cluster).values())
-        held = await ask_until_sent(voters, state, timeout=timeout, once=True)
-        # Under NOSPACE, the round itself has waited.
-        if held.revision and not (held.error or held.nospace):
-            with working(f"compacting to revision {held.revision}"):
+        finished_round = await ask_until_sent(voters, state, timeout=timeout, once=True)
+        # Under NOSPACE, the round itself has waited until the pages are free.
+        if finished_round.revision and not (finished_round.error or finished_round.nospace):
+            with working(f"compacting to revision {finished_round.revision}"):
                 await _wait_until_freed(cluster, timeout)
-        return _after_steps(result_of(held, state), steps.compacted)
+        return _after_steps(result_of(finished_round, state), steps.compacted)
 
 
 def _after_steps(result: CompactResult, compacted: int) -> CompactResult:
-    """Count in the steps, which a round that has compacted less does not undo."""
+    """Return the result, corrected if the steps have compacted further than the round."""
     if compacted <= result.revision:
         return result
     message = result.message.replace("nothing was compacted", "nothing more was compacted")
     if result.reason == "lost":
         message += " The rest may not fit into that client's next compaction. Run this again."
-    # A restored store does not have their compactions.
+    # A store that was restored meanwhile does not have the steps' compactions.
     revision = result.revision if result.reason == "restored" else compacted
     return replace(result, message=message, revision=revision)
 
 
 async def _wait_until_freed(cluster: ClusterClient, timeout: float) -> None:
-    """Wait for each voter that answers, and warn of the others. etcd frees the pages in the background."""
+    """Wait until each voter has freed the compacted pages, which etcd does in the background.
+
+    Warns of a voter that does not answer, streams a snapshot, or has reached its quota.
+    """
     from etcdmaint.compaction.election import PHYSICAL_TIMEOUT, wait_for_compaction
     from etcdmaint.health._backups import BackupState, backup_of
 
@@ -95,10 +103,10 @@ async def _wait_until_freed(cluster: ClusterClient, timeout: float) -> None:
         except EtcdmaintError as error:
             print_note(f"warning: etcd member {member} may not have freed the pages yet: {error}")
             return
-        page = await cluster.metrics(member.id, timeout)
-        if backup_of(page) is BackupState.YES:
+        metrics = await cluster.metrics(member.id, timeout)
+        if backup_of(metrics) is BackupState.YES:
             print_note(f"warning: etcd member {member} frees no page while its snapshot is read")
-        if page and 0 < (page.quota or 0) <= (page.file_bytes or 0):
+        if metrics and 0 < (metrics.quota or 0) <= (metrics.file_bytes or 0):
             print_note(
                 f"warning: the file of etcd member {member} has reached its quota, so writes are refused. "
                 "Run `etcdmaint defrag --all`"
@@ -113,10 +121,11 @@ async def compact_until_now(
     *,
     bytes_per_second: int | None = DEFAULT_BYTES_PER_SECOND,
 ) -> None:
-    """Wait for an interval (seconds), and then compact the old revisions of now, in steps that fit.
+    """Wait `interval` seconds, and then compact up to the revision at which the wait began.
 
-    To find the size of the steps, it may read all of etcd, at `bytes_per_second`. None is no limit.
-    It returns when members have freed the pages. Raises EtcdError, and ClusterNotHealthy if no step fits.
+    It compacts in steps that fit into the quota. To find their size, it may read all of etcd, at
+    `bytes_per_second`. None is no limit. It returns when members have freed the pages. Raises EtcdError, and
+    ClusterNotHealthy if no step fits.
     """
     from etcdmaint.cli.runs._stepping import compact_after
 
@@ -125,14 +134,19 @@ async def compact_until_now(
 
 
 def result_of(held: Round, state: State) -> CompactResult:
-    """Say how a round of the election ended that began in this state."""
+    """Return the exit code and the message for the finished round `held`, which began in `state`."""
     from etcdmaint.compaction.election import Result as Outcome
 
-    code, reason, text = ExitCode.DONE, str(held.result), ""
+    code = ExitCode.DONE
+    reason = str(held.result)
+    text = ""
     if held.error is not None:
-        code, reason, text = code_for(held.error), held.error.reason, sentence(held.error)
+        code = code_for(held.error)
+        reason = held.error.reason
+        text = sentence(held.error)
     elif held.new_world:
-        code, reason = ExitCode.FAILED, "restored"
+        code = ExitCode.FAILED
+        reason = "restored"
         text = (
             f"etcd was at revision {state.revision} before and is younger now, perhaps restored from a "
             "snapshot: nothing was compacted. Run this again."

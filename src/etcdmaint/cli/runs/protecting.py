@@ -31,9 +31,11 @@ async def serve(
     listen_address: str | None,
     name: str,
 ) -> bool:
-    """Protect the cluster until a signal comes; False if a second one cut a rescue off.
+    """Protect the cluster until a signal comes. Return False if a second signal has cut a rescue off.
 
-    Raises EtcdError if etcd cannot be reached at the start, which usually means a wrong option.
+    `allowed` says what protection may do, and `name` labels the logs and metrics. With `listen_address`, it
+    serves /metrics and probes. Raises EtcdError if etcd cannot be reached at the start, which usually means a
+    wrong option.
     """
     host = TerminalRun(connection, limits, quiet=True)
     stop = host.asked_to_stop
@@ -60,6 +62,7 @@ async def serve(
 
 
 def _counter(listen_address: str | None) -> Count:
+    """Return the function that counts compaction rounds. Without /metrics, it does nothing."""
     if listen_address is None:
         return lambda *_: None
     from etcdmaint.observability.observers import count_round
@@ -68,6 +71,7 @@ def _counter(listen_address: str | None) -> Count:
 
 
 def _with_counters(deps: RunDependencies, name: str) -> RunDependencies:
+    """Return `deps` with the metrics that count rescues and reclaimed bytes."""
     from etcdmaint.observability._reclaimed import count_reclaimed
     from etcdmaint.observability._rescues import RescueCounter
 
@@ -82,6 +86,7 @@ async def _serve_metrics(
     listen_address: str,
     name: str,
 ) -> int:
+    """Serve /metrics and the probes until `stack` closes, and return the port."""
     # Only /metrics needs aiohttp and the Prometheus client, which take long to load.
     from etcdmaint.observability.http import application, serving
     from etcdmaint.observability.metrics import StateCollector

@@ -1,6 +1,7 @@
-"""The options of a defragmentation run: which members, by which rule, and which risks are accepted.
+"""Declares the options of a defragmentation run: which members, by which rule, and which risks are accepted.
 
-An EtcdDefrag has the same rule (D20), but it never goes on without a member that is down (D28).
+A *run* is one pass of defragmentation over the members. Its *rule* says which of them are worth it. An
+EtcdDefrag has the same rule (D20), but it never goes on without a member that is down (D28).
 """
 
 from __future__ import annotations
@@ -36,7 +37,11 @@ ALLOW_UNSAFE_VERSION = click.option(
 
 @dataclass(frozen=True, slots=True)
 class RunOptions:
-    """`limits` are fields of `defrag.run.Target`: what etcd does not tell of the members' machines."""
+    """The parsed options of a run.
+
+    `limits` are fields of `Target`: facts about the members' machines that etcd may not report, such as the
+    size of their volumes.
+    """
 
     rule: Rule
     limits: dict[str, Any]
@@ -50,14 +55,15 @@ class RunOptions:
         from etcdmaint.defrag.run import RunRequest
 
         name = f"etcdmaint {command} by {shown(process_holder())}"
-        uid, accept_down = str(uuid.uuid4()), self.accept_down
+        uid = str(uuid.uuid4())
+        accept_down = self.accept_down
         return RunRequest(name=name, uid=uid, rule=self.rule, accept_down=accept_down, **more)
 
     async def risk(self, connection: ConnectionOptions, *, compacts: bool = False) -> str:
-        """Say what may happen while a member is down and the others are defragmented; "" if none is down.
+        """Return a warning of what may happen because a member of --accept-down is down, or "".
 
-        `compacts`: whether history is dropped first.
-        Raises InvalidInput for a name that no member has, and EtcdError.
+        `compacts` says whether history is dropped before the defragmentations. Raises InvalidInput if
+        --accept-down or --member names no member, and EtcdError.
         """
         from etcdmaint.defrag._duration.turn_limit import predict, still_valid, time_blocked
         from etcdmaint.defrag._member.turns import read_turns
@@ -70,16 +76,19 @@ class RunOptions:
         timeout = connection.command_timeout
         async with await connection.open() as cluster:
             members = cluster.members
-            known = set(map(str, members))
-            strange = {n for n in self.accept_down if not any(m.is_among([n]) for m in members)}
-            named = (("--accept-down", strange), ("--member", self.rule.members))
-            for which, names in named:
-                if unknown := sorted(names - known):
-                    there = ", ".join(sorted(known))
-                    fault = f"{unknown[0]!r} is no member of this cluster; its members are {there}"
-                    raise InvalidInput(which, fault)
+            member_names = set(map(str, members))
+            unknown_down = {
+                n for n in self.accept_down if not any(m.is_among([n]) for m in members)
+            }
+            named = (("--accept-down", unknown_down), ("--member", self.rule.members))
+            for flag, names in named:
+                if unknown := sorted(names - member_names):
+                    listed = ", ".join(sorted(member_names))
+                    fault = f"{unknown[0]!r} is no member of this cluster; its members are {listed}"
+                    raise InvalidInput(flag, fault)
             statuses = await cluster.statuses(timeout)
             up = {n: status for n, status in statuses.items() if isinstance(status, MemberStatus)}
+            # A member that is being defragmented may not answer, but is not down.
             running = {*up, *await find_defragmenting(cluster, statuses)}
             down = sorted(
                 str(m) for m in members if m.is_among(self.accept_down) and m.id not in running
@@ -100,11 +109,11 @@ class RunOptions:
 def with_run_options(
     *, choice: bool = False, quota_usage_above: str | None = None
 ) -> Callable[[Command], Command]:
-    """Give a click command what is said of a run, as argument `options`.
+    """Return a decorator that gives a click command the options of a run, as argument `options`.
 
-    With a `choice` that may be members by their names, or all of them. The other argument is a default.
+    `choice` adds --member and --all. `quota_usage_above` is the default of that option.
     """
-    chosen = (
+    member_options = (
         option(
             "--member",
             "Defragment only this member, however little space is free. Can be repeated.",
@@ -123,7 +132,7 @@ def with_run_options(
     return grouped(
         "options",
         _options,
-        *(chosen if choice else ()),
+        *(member_options if choice else ()),
         option(
             "--free-space-above",
             "Defragment a member that has more free space than this.",
@@ -193,7 +202,7 @@ _OPTIONS = (
 
 
 def with_limits(command: Command) -> Command:
-    """Give a click command only what etcd does not tell of the members' machines, as argument `limits`."""
+    """Give a click command only the options about the members' machines, as argument `limits`."""
 
     def given(**values: Any) -> dict[str, Any]:
         return {name: value for name, value in values.items() if value is not None}

@@ -1,6 +1,8 @@
 """Runs a defragmentation for a person at a terminal: shows its progress and answers Ctrl-C.
 
-The record of the run is kept in memory: it ends with the process.
+The code in `defrag/` carries out the *run*, one pass over the members. It calls `TerminalRun` to learn about
+its environment, and to report. A *turn* is the defragmentation of one member. The record of the run is kept in
+memory: it ends with the process.
 """
 
 from __future__ import annotations
@@ -32,28 +34,28 @@ from etcdmaint.target import Fields, Target
 T = TypeVar("T")
 
 TOLD_OTHERWISE = frozenset({"MemberDefragmented", "MemberFailed", "Complete", "DefragFailed"})
-"""Reasons of events that are not worth a line of their own."""
+"""Reasons of events that get no line, because the progress or the result shows the same."""
 
 
 class TerminalRun:
-    """Implements the Protocols of `defrag.run` and `defrag.rescue` for one command.
+    """The environment, leadership check and recorder of one command's run or rescue.
 
-    `quiet`: shows no events.
+    `limits` override fields of the connection's `Target`. With `quiet`, it prints no lines about events.
     """
 
     def __init__(
         self, connection: ConnectionOptions, limits: dict[str, Any], *, quiet: bool = False
     ) -> None:
-        # A person at a terminal is told of options, also where an EtcdConnection has fields.
+        # With the default `Fields`, messages name the command's options, and not an EtcdConnection's fields.
         self._target = replace(connection.target, fields=Fields(), **limits)
         self._connection = connection
         self._quiet = quiet
-        self._progress = ProgressLine(self._line)
-        self._now = "checking the cluster"
+        self._progress = ProgressLine(self._progress_line)
+        self._activity = "checking the cluster"
         self._turn: MemberTurn | None = None
-        self._began = 0.0
-        self._left = False
-        self._is_silent = self._is_compacting = False
+        self._turn_began = 0.0
+        self._has_left = False
+        self._is_member_silent = self._is_compacting = False
         self.asked_to_stop = asyncio.Event()
         self.holder = process_holder()
         self.epoch = uuid.uuid4().hex
@@ -80,6 +82,7 @@ class TerminalRun:
             return await signals.finish(work, self._stop, self._leave)
 
     def _stop(self) -> None:
+        """Handle the first Ctrl-C: ask the run to stop after the current member."""
         self.asked_to_stop.set()
         what = "Stopping before the next member"
         if self._turn is not None:
@@ -87,6 +90,7 @@ class TerminalRun:
         self.say(f"{what}. Press Ctrl-C again to leave at once.")
 
     def _leave(self) -> None:
+        """Handle the second Ctrl-C: say whether a member may still be defragmenting."""
         what = "No member is being defragmented by this run."
         if (turn := self._turn) is not None:
             what = (
@@ -94,31 +98,34 @@ class TerminalRun:
                 "again. Start no other maintenance until `etcdmaint status` shows it idle."
             )
         self.say(f"Interrupted. {what}")
-        self._left = True
+        self._has_left = True
         self._progress.close()
 
     # What a run asks of its environment.
 
     async def look(self) -> Target:
-        """How to reach the cluster."""
+        """Return how to reach the cluster."""
         return self._target
 
     async def probes(self, target: Target, cluster: ClusterClient, member: Member) -> Probes:
-        """Read the liveness probes on this host if a member runs here: installers give all hosts the same.
+        """Return the member's liveness probes, which limit how long its defragmentation may take.
 
-        Else read them from the Kubernetes API, with --connection or --statefulset.
+        They come from its Pod with --statefulset, and from the host's files with a profile. Otherwise this
+        host's static Pods are read, if a member runs here: installers give all hosts the same probes. Failing
+        that, --connection reads them from the Kubernetes API.
         """
         if self._connection.pods is not None:
             return await self._connection.pods.probes(member, cluster.members)
         if self._connection.place is not None:
             return self._connection.host_probes
-        found = read_probes([url for each in cluster.members for url in each.client_urls])
-        if found.found is not None or self._connection.object_name is None:
-            return found
+        local_probes = read_probes([url for each in cluster.members for url in each.client_urls])
+        if local_probes.found is not None or self._connection.object_name is None:
+            return local_probes
         from etcdmaint.kube.client import KubeError
         from etcdmaint.kube.targets.probes import read_member_probes
 
-        timeout, namespace = self.timing.rpc_timeout, self._connection.object_name.namespace
+        timeout = self.timing.rpc_timeout
+        namespace = self._connection.object_name.namespace
         async with self._connection.kubernetes.api() as api:
             try:
                 return await read_member_probes(
@@ -128,18 +135,21 @@ class TerminalRun:
                 return Probes()
 
     def assert_held(self) -> None:
-        """This process may act as long as it lives; the lock in etcd does the rest (D63)."""
+        """Do nothing: a command has no leadership to lose. The lock in etcd keeps runs apart (D63)."""
 
-    # What it says.
+    # What a run reports.
 
     async def record(self, state: RunState) -> None:
-        """Show what the run waits for. The record is gone with the process, and so is the run."""
+        """Show what the run waits for, and warn once when the member in its turn stops answering.
+
+        Nothing is stored: the run ends with the process.
+        """
         if state.in_flight is None:
             self._turn = None
         self._is_compacting = state.reason == "Compacting"
-        was_silent = self._is_silent
-        self._is_silent = bool(self._turn and state.waiting and not state.member_at_work)
-        if self._turn and self._is_silent and not was_silent:
+        was_silent = self._is_member_silent
+        self._is_member_silent = bool(self._turn and state.waiting and not state.member_at_work)
+        if self._turn and self._is_member_silent and not was_silent:
             self.say(
                 f"{self._turn.row.name} stopped answering in its defragmentation. If it is down, start it "
                 "again. No other member is touched until it is back. Press Ctrl-C twice to leave."
@@ -148,7 +158,7 @@ class TerminalRun:
             if self._connection.pods is None:
                 diagnose = f"etcdmaint diagnose {self._connection.flags}".strip()
                 self.say(f"If it exits right after each start, leave, and run `{diagnose}`.")
-        self._now = f"waiting: {state.message}" if state.waiting else "checking the cluster"
+        self._activity = f"waiting: {state.message}" if state.waiting else "checking the cluster"
 
     def event(self, severity: Severity, reason: str, message: str) -> None:
         """Show an event, unless the progress or the result shows the same."""
@@ -160,51 +170,55 @@ class TerminalRun:
     def turn(self, turn: MemberTurn) -> None:
         """Say which member's turn begins, or how it went."""
         if turn.row.outcome is Outcome.PENDING:
-            self._began, self._turn = self.clock.monotonic(), turn
-            self.say(f"{_beginning(turn)}; {_next(turn)}")
+            self._turn_began = self.clock.monotonic()
+            self._turn = turn
+            self.say(f"{_describe_start(turn)}; {_next_action(turn)}")
         else:
             self._turn = None
-            self.say(_ended(turn.row))
+            self.say(_describe_end(turn.row))
 
     def say(self, text: str) -> None:
-        """One line that stays."""
+        """Print a line that the progress line does not overwrite, unless `quiet`."""
         if not self._quiet:
             self._progress.say(text)
 
     async def count_down(self, seconds: float, what: str) -> None:
         """Wait so many seconds, or until Ctrl-C."""
         until = self.clock.monotonic() + seconds
-        while (left := until - self.clock.monotonic()) > 0 and not self.asked_to_stop.is_set():
-            self._now = f"{what} in {format_duration(round(left))}; Ctrl-C leaves it as it is"
-            await wait_for_event(self.clock, min(1.0, left), self.asked_to_stop)
+        while (remaining := until - self.clock.monotonic()) > 0 and not self.asked_to_stop.is_set():
+            self._activity = (
+                f"{what} in {format_duration(round(remaining))}; Ctrl-C leaves it as it is"
+            )
+            await wait_for_event(self.clock, min(1.0, remaining), self.asked_to_stop)
 
-    def _line(self) -> str:
+    def _progress_line(self) -> str:
         """Return the progress line: elapsed and expected time, or how long the run waits for a late member."""
         turn = self._turn
-        if self._left or turn is None:
-            return "" if self._left else self._now
-        elapsed, expected = self.clock.monotonic() - self._began, turn.expected_seconds
+        if self._has_left or turn is None:
+            return "" if self._has_left else self._activity
+        elapsed = self.clock.monotonic() - self._turn_began
+        expected = turn.expected_seconds
         member = f"{turn.row.name} ({turn.position} of {turn.total})"
         limit = ""
         if turn.patience_seconds is not None:
             limit = f"; waiting up to {format_duration(round(max(turn.patience_seconds - elapsed, 0)))} more"
-        if self._is_silent:
+        if self._is_member_silent:
             return f"{member}: stopped answering{limit}"
         if elapsed > max(2 * expected, 1):
             return (
                 f"{member}: {rough_duration(elapsed)}, expected {rough_duration(expected)}{limit}"
             )
-        return f"{member}: {rough_duration(elapsed)} of about {rough_duration(expected)}; {_next(turn)}"
+        return f"{member}: {rough_duration(elapsed)} of about {rough_duration(expected)}; {_next_action(turn)}"
 
 
 def took(row: MemberRow) -> str:
-    """How long a member's turn took; empty where it had none."""
+    """Return how long a member's defragmentation took, as text; "" if it had none."""
     if not row.started_at or not row.finished_at:
         return ""
     return rough_duration((row.finished_at - row.started_at).total_seconds())
 
 
-def _beginning(turn: MemberTurn) -> str:
+def _describe_start(turn: MemberTurn) -> str:
     row = turn.row
     size = "" if row.db_size_before is None else f", {format_size(row.db_size_before)}"
     if row.db_size_in_use_before is not None:
@@ -216,14 +230,14 @@ def _beginning(turn: MemberTurn) -> str:
     )
 
 
-def _next(turn: MemberTurn) -> str:
-    left = turn.total - turn.position
-    if not left:
+def _next_action(turn: MemberTurn) -> str:
+    remaining = turn.total - turn.position
+    if not remaining:
         return "then the alarms are checked"
-    return f"then {left} more member{'s' if left > 1 else ''}"
+    return f"then {remaining} more member{'s' if remaining > 1 else ''}"
 
 
-def _ended(row: MemberRow) -> str:
+def _describe_end(row: MemberRow) -> str:
     if row.outcome is not Outcome.DEFRAGMENTED:
         return f"{row.name}: {row.outcome}, {row.reason}: {row.message}".rstrip(": ")
     seconds = f" in {took(row)}" if took(row) else ""
@@ -238,7 +252,7 @@ def _ended(row: MemberRow) -> str:
 async def compare_hashes_at(
     connection: ConnectionOptions, max_turn: float | None = None
 ) -> Comparison:
-    """Compare as `diagnosis._hashes` does. `max_turn` is how many seconds one member may take."""
+    """Compare the checksums of the members' data. `max_turn` is the seconds that one member may take."""
     request = RunRequest(
         name="a comparison of checksums", uid=str(uuid.uuid4()), rule=Rule(), max_turn=max_turn
     )
