@@ -1,4 +1,7 @@
-"""Shows what a purge has selected, what stays, and what the deletion sets off."""
+"""Shows what a purge has selected, what stays, and what the deletion sets off.
+
+`by_api` and `in_etcd` print this preview before their question, or as the result of a dry run.
+"""
 
 from __future__ import annotations
 
@@ -18,6 +21,7 @@ from etcdmaint.cli._purge.result import NAME_FORMAT, name_of
 from etcdmaint.compression.resources import Location, named
 from etcdmaint.quantities import format_count, format_duration, format_list
 
+# The keys are the age groups in the objects' descriptions: indexes into `AGES` of `_purge/count.py`.
 _AGES: Final = {
     0: "under an hour",
     1: "of 1 to 24 hours",
@@ -27,7 +31,7 @@ _AGES: Final = {
     UNKNOWN: "not known",
 }
 _UNDER_A_DAY: Final = frozenset({0, 1})
-_MOST_REASONS: Final = 3
+_MAX_REASONS: Final = 3
 _NO_STATE: Final = "without a phase or state"
 _LAST_GOOD_REVISION: Final = (
     "whether a Helm release is failed or pending. It may then lose its last good revision"
@@ -35,7 +39,7 @@ _LAST_GOOD_REVISION: Final = (
 
 
 class Preview:
-    """The description of the objects that are `going`, which a count has found."""
+    """Describes the objects that a count has found. `going` are those that are to be deleted."""
 
     def __init__(
         self, request: PurgeRequest, count: Count, going: Sequence[ObjectsToDelete]
@@ -50,6 +54,7 @@ class Preview:
         self._finalizers = Counter[str]()
         self._creators = Counter[str]()
         self._unread = 0
+        # Objects with the same description were counted together. Unreadable ones have none.
         for description, number in (item for each in going for item in each.descriptions.items()):
             if description is None:
                 self._unread += number
@@ -84,7 +89,7 @@ class Preview:
         return result.exit_code
 
     def before_deletion(self) -> None:
-        """Say what is about to be deleted. A script is only warned of what could not be read."""
+        """Print what is about to be deleted. A script only gets a warning of unreadable objects."""
         request = self._request
         result = self._result
         has_reader = not request.yes or result.in_etcd or request.selection.disposable
@@ -103,8 +108,8 @@ class Preview:
             )
 
     def _list_names(self) -> None:
-        for at in self._locations(*self._going):
-            console.print_line(name_of(at))
+        for location in self._locations(*self._going):
+            console.print_line(name_of(location))
         if self._result.no_match:
             console.print_note(f"nothing matches: {self._result.no_match}")
         if self._result.kept:
@@ -113,17 +118,19 @@ class Preview:
             console.print_note(f"{number} cannot be deleted now: {reason}")
 
     def _describe(self) -> None:
+        """Print the details of the objects to delete, and why --disposable keeps the others."""
         if self._result.to_delete:
             for line in (*self._what_is_selected(), *self._what_it_sets_off()):
                 console.print_detail(line)
         staying = self._result.not_disposable
-        for each in staying[:_MOST_REASONS]:
+        for each in staying[:_MAX_REASONS]:
             objects = format_count(each.objects, "that is", "that are")
             console.print_detail(f"Kept: {objects} {each.message}, such as {each.example}.")
-        if more := sum(each.objects for each in staying[_MOST_REASONS:]):
+        if more := sum(each.objects for each in staying[_MAX_REASONS:]):
             console.print_detail(f"Kept: {more} for other reasons, which --dry-run -o yaml lists.")
 
     def _what_is_selected(self) -> Iterator[str]:
+        """Yield the lines about the objects' states, ages and labels."""
         request = self._request
         selection = request.selection
         if replace(selection, disposable=False).by_key and not selection.name_prefix:
@@ -131,47 +138,49 @@ class Preview:
             which = "all disposable" if selection.disposable else "all"
             yield f"No condition is given: this takes {which} {self._result.resource} in {where}."
         if self._states.keys() - {_NO_STATE}:
-            yield f"State: {_listed(self._states, '{number} {name}')}."
+            yield f"State: {_format_counts(self._states, '{number} {name}')}."
         if self._ages.keys() - {UNKNOWN}:
             ages = (f"{self._ages[age]} {words}" for age, words in _AGES.items() if self._ages[age])
             yield f"Age: {', '.join(ages)}."
-        yield from map(_divided, self._labels)
+        yield from map(_describe_label, self._labels)
 
     def _what_it_sets_off(self) -> Iterator[str]:
+        """Yield the lines about finalizers, dependents and recreation, and about what was not checked."""
         request = self._request
         is_disposable = request.selection.disposable
-        row = ROWS.get(request.resource)
+        known_kind = ROWS.get(request.resource)
         owned, unreadable = self._count.relatives.of(self._locations(*self._going))
         if self._finalizers:
             risk = "" if is_disposable else " A finalizer can delete data outside the cluster."
-            yield f"Finalizers that run: {_listed(self._finalizers, '{name} ({number})')}.{risk}"
+            yield f"Finalizers that run: {_format_counts(self._finalizers, '{name} ({number})')}.{risk}"
         if owned:
-            yield f"Deleted with them, since they own these: up to {_by_resource(owned)}."
-        if row and row.is_made_anew:
+            yield f"Deleted with them, since they own these: up to {_list_resources(owned)}."
+        if known_kind and known_kind.is_made_anew:
             yield "Created again: their writer makes new reports until it is stopped."
         elif self._creators and not is_disposable:
-            yield f"May be created again: {_listed(self._creators, '{number} by {name}')}."
+            yield f"May be created again: {_format_counts(self._creators, '{number} by {name}')}."
         if self._unread:
             yield f"Not looked at: {self._unread} of them, which are encrypted or damaged."
         elif unreadable:
-            yield f"Not looked at: whether they own any of {_by_resource(unreadable)} that cannot be read."
+            yield f"Not looked at: whether they own any of {_list_resources(unreadable)} that cannot be read."
         if not is_disposable:
             yield "Not looked at: whether anything still uses them, or reacts to their deletion."
         elif request.resource == ("", "secrets"):
             yield f"Not looked at: {_LAST_GOOD_REVISION}."
-        elif row and row.runs:
+        elif known_kind and known_kind.runs:
             yield "Not looked at: whether anyone still needs their logs or results."
 
     def _next_steps(self) -> Iterator[str]:
+        """Yield advice on how to widen or narrow the selection, and how to delete it."""
         result = self._result
-        if result.kept and (most := result.not_disposable[0]).reason == Reason.OTHER_CREATOR:
+        if result.kept and (commonest := result.not_disposable[0]).reason == Reason.OTHER_CREATOR:
             yield (
-                f"If {most.about} would not create its objects again, "
-                f"select them with --creator={shlex.quote(most.about)}."
+                f"If {commonest.about} would not create its objects again, "
+                f"select them with --creator={shlex.quote(commonest.about)}."
             )
         elif result.kept:
             owned, _ = self._count.relatives.of(self._locations(self._count.kept.objects))
-            with_them = f", and with them {_by_resource(owned)}" if owned else ""
+            with_them = f", and with them {_list_resources(owned)}" if owned else ""
             yield (
                 f"Without --disposable, up to {result.kept} more would go{with_them}. "
                 "Look at those with --dry-run first."
@@ -192,13 +201,16 @@ class Preview:
         if result.to_delete > result.failed.total():
             yield "If none of them is needed, delete them by the same command without --dry-run."
 
-    def _locations(self, *found: ObjectsToDelete) -> Iterator[Location]:
-        for each in found:
-            yield from each.locations(self._request.scope.keyspace)
+    def _locations(self, *groups: ObjectsToDelete) -> Iterator[Location]:
+        for group in groups:
+            yield from group.locations(self._request.scope.keyspace)
 
 
 def question(deleting: float, compacting: CompactionTime) -> str:
-    """Ask whether to delete, and say how long it takes. `deleting` is the least seconds of the deletions."""
+    """Return the question before the deletion, with how long that takes.
+
+    `deleting` is the minimum seconds of the deletions, without compactions.
+    """
     if compacting.most:
         return f"Delete them? With its compactions, it takes {compacting.in_words(deleting)}"
     seconds = round(deleting)
@@ -207,7 +219,8 @@ def question(deleting: float, compacting: CompactionTime) -> str:
     )
 
 
-def _divided(label: LabelBreakdown) -> str:
+def _describe_label(label: LabelBreakdown) -> str:
+    """Return a line that says how many objects have each value of the label."""
     parts = [f"{number} {value or 'with an empty value'}" for value, number in label.values]
     if label.others:
         parts.append(f"{label.others} with other values")
@@ -216,10 +229,10 @@ def _divided(label: LabelBreakdown) -> str:
     return f"Label {label.name}: {', '.join(parts)}."
 
 
-def _listed(numbers: Counter[str], form: str) -> str:
+def _format_counts(numbers: Counter[str], form: str) -> str:
     return format_list(form.format(name=name, number=n) for name, n in numbers.most_common())
 
 
-def _by_resource(numbers: Counter[Resource]) -> str:
-    """None is left out: the rarest may be the volume claim."""
+def _list_resources(numbers: Counter[Resource]) -> str:
+    """List the number of each resource. None is left out: the rarest may be a volume claim."""
     return ", ".join(f"{number} {named(*each)}" for each, number in sorted(numbers.items()))

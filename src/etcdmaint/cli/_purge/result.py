@@ -1,4 +1,4 @@
-"""What `storage purge` tells of the objects that it has counted and deleted."""
+"""The result of `storage purge`: what became of the objects, as fields, sentences and an exit code."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from etcdmaint.cli.exits import ExitCode
 from etcdmaint.compression.resources import Location
 from etcdmaint.quantities import format_count
 
-_MOST_NAMED: Final = 3
+_MAX_NAMED: Final = 3
 NAME_FORMAT: Final = "name"
 """The output format that lists the objects of a dry run."""
 
@@ -23,7 +23,7 @@ def name_of(at: Location) -> str:
 
 @dataclass(frozen=True, slots=True)
 class Staying:
-    """So many `objects` that --disposable keeps for one reason."""
+    """The number of `objects` that --disposable keeps for one reason, and the name of one of them."""
 
     reason: str
     about: str
@@ -34,15 +34,17 @@ class Staying:
 
 @dataclass(slots=True)
 class Purged(console.CommandResult):
-    """What became of the objects that were `matched`; `examples` are some of their names.
+    """What became of the objects that were `matched`. `examples` are some of their names.
 
-    `changed`: they were written meanwhile, and stay. `waiting`: marked as being deleted, until their finalizers
-    or grace period allow it. `failed`: by reason. `encrypted` and `damaged` objects could not be read,
-    so it is not known whether they match. `finalizers` counts the waiting objects by finalizer.
-    `spared` objects have finished, and stay because their controller or a dependent has not.
-    Of `unconfirmed` ones it is not known whether they were deleted. `no_match` says why none was matched.
-
-    Only `in_etcd`: objects stay `with_finalizers` or `with_dependents`.
+    - `changed` objects were written meanwhile, and stay.
+    - `waiting` ones are marked as being deleted, until their finalizers or grace period allow it.
+      `finalizers` counts them by finalizer.
+    - `failed` counts the objects that could not be deleted, by reason.
+    - `encrypted` and `damaged` ones could not be read, so it is not known whether they match.
+    - `spared` ones have finished, and stay because their controller or a dependent has not.
+    - Of `unconfirmed` ones it is not known whether they were deleted.
+    - `with_finalizers` and `with_dependents` count objects that stay, only with `in_etcd`.
+    - `no_match` says why none was matched.
     """
 
     resource: str
@@ -110,7 +112,7 @@ class Purged(console.CommandResult):
             )
 
     def tell(self, *, wide: bool) -> None:
-        """One sentence, and why some are left."""
+        """Print how many objects were deleted, and why the others stay."""
         self.print_count()
         if self.kept:
             stay = format_count(self.kept, "stays: it is", "stay: they are")
@@ -129,7 +131,7 @@ class Purged(console.CommandResult):
             console.print_line(f"{self.deleted} of {matches} {verb} deleted.")
 
     def print_other_outcomes(self) -> None:
-        """Say what became of the others, but for those that are not disposable."""
+        """Say what became of the other objects, except for those that are not disposable."""
         if self.no_match:
             console.print_line(f"Nothing matches: {self.no_match}")
         if self.unconfirmed:
@@ -160,12 +162,12 @@ class Purged(console.CommandResult):
                 "waiting for finalizers or a grace period. No space comes back until they are removed."
             )
         if self.finalizers:
-            most = self.finalizers.most_common(_MOST_NAMED)
-            names = ", ".join(f"{name} ({n})" for name, n in most)
+            commonest = self.finalizers.most_common(_MAX_NAMED)
+            names = ", ".join(f"{name} ({n})" for name, n in commonest)
             console.print_line(f"The most common finalizers: {names}")
         if self.changed:
             console.print_line(
                 f"{format_count(self.changed, 'was', 'were')} changed meanwhile, and not deleted."
             )
-        for reason, number in self.failed.most_common(_MOST_NAMED):
+        for reason, number in self.failed.most_common(_MAX_NAMED):
             console.print_line(f"{number} could not be deleted: {reason}")
