@@ -1,4 +1,9 @@
-"""What the commands of compression do and say if etcd has no room to write all values at once."""
+"""Makes room in etcd's quota for a command that rewrites many values, and forecasts the batches.
+
+A rewrite leaves the old revision of each value in etcd's file. If not all values fit at once, they are written
+in *batches*, with a compaction and perhaps a defragmentation between them. `rewriting`, `migration`, `plan` and
+`_consent` call this file.
+"""
 
 from __future__ import annotations
 
@@ -29,7 +34,10 @@ def room_maker(
     history: float,
     defragment: Callable[[], Awaitable[object]] | None,
 ) -> RoomMaker:
-    """Return how a command makes room. A compaction keeps `history` seconds, and reads at the scope's rate."""
+    """Return the callbacks with which a rewrite makes room between its batches.
+
+    A compaction keeps `history` seconds, and reads etcd at the scope's rate.
+    """
 
     async def compact() -> None:
         console.print_note(
@@ -58,7 +66,7 @@ async def measure_for_forecast(
 def print_forecast(
     work: Worklist, usage: QuotaUsage, scope: Scope, history: float, *, defragments: bool
 ) -> None:
-    """Name the batches and their time, unless all fits at once."""
+    """Print how many batches the rewrite takes, and how long. Print nothing if all fits at once."""
     if work.fits_at_once(usage):
         return
     if not work.is_exact:
@@ -74,9 +82,9 @@ def print_forecast(
     if defragments:
         text += ". The members may be defragmented before each batch"
     else:
-        best = forecast_batches(work, usage, defragments=True)
-        if not best.left and (forecast.left or best.batches < forecast.batches):
-            batches = format_count(best.batches, "batch", "batches")
+        with_defrag = forecast_batches(work, usage, defragments=True)
+        if not with_defrag.left and (forecast.left or with_defrag.batches < forecast.batches):
+            batches = format_count(with_defrag.batches, "batch", "batches")
             text += (
                 f". With defragmentations, it takes about {batches}. For that, interrupt it after a "
                 "compaction, run `etcdmaint defrag --all`, and run it again"

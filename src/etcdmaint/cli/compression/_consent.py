@@ -1,4 +1,8 @@
-"""Asks before a rewrite in etcd, after it has named the batches."""
+"""Asks the user before a rewrite of values in etcd, after it has printed a forecast of the batches.
+
+`storage rewrite`, `gateway enable` and `gateway disable` use it. A *batch* is the values that are written
+between two compactions.
+"""
 
 from __future__ import annotations
 
@@ -21,7 +25,11 @@ if TYPE_CHECKING:
 
 @dataclass
 class ProposedRewrite:
-    """A call of `rewrite_all`. With `defragments`, the operator defragments the members where that helps."""
+    """The arguments of a call of `rewrite_all`, which `confirm` proposes and `run` makes.
+
+    With `defragments`, the operator defragments the members between batches where that helps. `confirm` clears
+    it unless the user agrees.
+    """
 
     connection: ConnectionOptions
     scope: Scope
@@ -29,20 +37,20 @@ class ProposedRewrite:
     history: float
     defragments: bool = False
     encrypted: bool = False
-    _found: RewritePass | None = None
+    _first_pass: RewritePass | None = None
 
     async def confirm(self, question: str, otherwise: str = "nothing was changed") -> bool:
         """Ask the question, and then for the defragmentations. Nothing is written."""
         from etcdmaint.cli.compression._batching import print_forecast
 
-        usage = await self._look()
-        if self._found is None or usage is None or self._found.work.fits_at_once(usage):
+        usage = await self._scan_and_measure()
+        if self._first_pass is None or usage is None or self._first_pass.work.fits_at_once(usage):
             self.defragments = False
             return console.confirm(question, otherwise)
-        # The answers of a script are meant for the other questions.
+        # Ask this extra question only at a terminal. A script's answers are meant for the other questions.
         self.defragments &= bool(sys.stdin and sys.stdin.isatty())
-        tell = partial(print_forecast, self._found.work, usage, self.scope, self.history)
-        tell(defragments=self.defragments)
+        forecast = partial(print_forecast, self._first_pass.work, usage, self.scope, self.history)
+        forecast(defragments=self.defragments)
         if not console.confirm(question, otherwise):
             return False
         if self.defragments and not console.confirm(
@@ -50,7 +58,7 @@ class ProposedRewrite:
             "going on while anything fits",
         ):
             self.defragments = False
-            tell(defragments=False)
+            forecast(defragments=False)
         return True
 
     async def run(self) -> Rewritten:
@@ -62,22 +70,28 @@ class ProposedRewrite:
             encrypted=self.encrypted,
             history=self.history,
             defragment=partial(defragment_members, self.connection) if self.defragments else None,
-            found=self._found,
+            found=self._first_pass,
         )
 
-    async def _look(self) -> QuotaUsage | None:
-        """Find the values, and measure etcd. The rewrite itself waits for what fails here, or reports it."""
+    async def _scan_and_measure(self) -> QuotaUsage | None:
+        """Find the values to rewrite, and return etcd's usage. Return None without values, or on error.
+
+        An error is only noted, because the rewrite itself waits for its cause or reports it.
+        """
         from etcdmaint.cli.compression._batching import measure_for_forecast
 
         try:
             async with reading_cluster(self.connection, self.scope, serializable=False) as etcd:
-                found = await find_values(self.scope, etcd, self.form, encrypted=self.encrypted)
-                # A scan from before the question does not prove that nothing is left.
-                if found.work.values:
+                first_pass = await find_values(
+                    self.scope, etcd, self.form, encrypted=self.encrypted
+                )
+                # Do not keep an empty scan. It is from before the question, so it does not prove that no
+                # value is left.
+                if first_pass.work.values:
                     usage = await measure_for_forecast(
-                        self.connection, self.scope, etcd, found.work
+                        self.connection, self.scope, etcd, first_pass.work
                     )
-                    self._found = found
+                    self._first_pass = first_pass
                     return usage
         except EtcdmaintError as error:
             console.print_note(f"it is not known whether all values fit at once: {error}")

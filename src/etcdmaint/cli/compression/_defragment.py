@@ -10,11 +10,14 @@ from etcdmaint.cli.source.connection import ConnectionOptions
 
 
 async def defragment_members(connection: ConnectionOptions) -> str:
-    """Return the name and the phase of the EtcdDefrag. Raises ClickException if it has failed."""
+    """Create an EtcdDefrag, wait for its end, and return its name and phase as text.
+
+    Raises ClickException unless it is complete.
+    """
     from etcdmaint.api.vocabulary import Phase
 
     async with connection.kubernetes.api(REQUEST_TIMEOUT) as api:
-        ended = await CompressionObject(api, connection.object_name).defragment()
-    if not ended.endswith(Phase.COMPLETE):
-        raise click.ClickException(f"{ended}; see `kubectl describe edf -A`, and run this again")
-    return ended
+        outcome = await CompressionObject(api, connection.object_name).defragment()
+    if not outcome.endswith(Phase.COMPLETE):
+        raise click.ClickException(f"{outcome}; see `kubectl describe edf -A`, and run this again")
+    return outcome

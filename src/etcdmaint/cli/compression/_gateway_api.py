@@ -1,4 +1,7 @@
-"""How `gateway enable` and `disable` ask API servers, which may wait for a gateway or no longer need one."""
+"""Gives `gateway enable` and `disable` a timeout for the Kubernetes API, and a check of its servers.
+
+An API server may be waiting for its gateway. It may also need none, because it compresses by itself.
+"""
 
 from __future__ import annotations
 
@@ -12,13 +15,14 @@ from etcdmaint.cli.options import Kubernetes
 from etcdmaint.errors import KubeError
 
 REQUEST_TIMEOUT: Final = 60.0
-"""Seconds, as an API server's own limit. It holds requests while a kubelet delays its gateway's restart."""
+"""Seconds, as an API server's own limit. Requests wait while a kubelet delays its gateway's restart."""
 
 
 async def refuse_after_the_move(kubernetes: Kubernetes, command: str) -> None:
-    """Raise ClickException if an API server has a compression file, also one that is down.
+    """Raise ClickException if the cluster has moved from gateways to API servers that compress.
 
-    An API server that does not answer only leads to a note, after the usual timeout.
+    That is so if an API server has a compression file, also one that is down. An API server that does not
+    answer only leads to a note, after the usual timeout.
     """
     from etcdmaint.host.api_server_manifest import FILE_FLAG
     from etcdmaint.kube._known_servers import server_pods

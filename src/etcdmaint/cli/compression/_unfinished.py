@@ -1,6 +1,6 @@
-"""Remembers in etcd that a command has begun to rewrite values, and has not freed their old revisions yet.
+"""Marks in etcd that a command has begun to rewrite values, and has not freed their old revisions yet.
 
-The values themselves do not tell the next run whether the last one has finished.
+After an interruption, the values themselves do not show the next invocation whether that is still to do.
 """
 
 from __future__ import annotations
@@ -14,7 +14,11 @@ from etcdmaint.etcd.cluster import ask_any
 
 
 class UnfinishedMark:
-    """An empty key for one group of `commands`. They also work if etcd refuses it. Methods raise EtcdError."""
+    """An empty key in etcd for one group of `commands`, "compression" or "gateway".
+
+    The commands also work if etcd denies access to the key, or is too full for it. Other errors raise
+    EtcdError.
+    """
 
     def __init__(self, connection: ConnectionOptions, commands: str) -> None:
         folder = policy_key(connection.target.kubernetes_prefix).rpartition(b"/")[0]
@@ -22,7 +26,7 @@ class UnfinishedMark:
         self._connection = connection
 
     async def exists(self) -> bool:
-        """Whether a run has left it."""
+        """Return whether an earlier invocation has left the mark."""
         async with await self._connection.open() as cluster:
             with suppress(PermissionDenied):
                 _, answer = await ask_any(cluster, lambda member: member.range(self._key))
@@ -30,15 +34,15 @@ class UnfinishedMark:
         return False
 
     async def write(self) -> None:
-        """Write it, before the first value."""
+        """Write the mark. Call this before the first value is rewritten."""
         async with await self._connection.open() as cluster:
             with suppress(PermissionDenied, SpaceExceeded):
-                # Through one member: a second write could arrive after the removal.
+                # Write through one member only. A retry through another could arrive after the removal.
                 member, _ = await ask_any(cluster, lambda member: member.range(self._key))
                 await member.put(self._key, b"")
 
     async def remove(self) -> None:
-        """Remove it, after the last step."""
+        """Remove the mark. Call this after the command's last step."""
         async with await self._connection.open() as cluster:
             with suppress(PermissionDenied):
                 await ask_any(cluster, lambda member: member.delete_range(self._key))

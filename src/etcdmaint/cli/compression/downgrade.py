@@ -1,4 +1,9 @@
-"""Proves that no compressed value is left, for `storage verify-downgrade` and `compression disable`."""
+"""Proves that no compressed value is left, for `storage verify-downgrade` and `compression disable`.
+
+A *frame* is a value in its compressed form, which older API servers cannot read. For a running etcd, the proof
+has three parts: the API servers use this etcd, none of them can still write frames, and a scan at one revision
+finds no frame and agrees with the API server's lists.
+"""
 
 from __future__ import annotations
 
@@ -33,9 +38,10 @@ _ATTEMPTS = 3
 
 @dataclass(frozen=True, slots=True)
 class Verification(console.CommandResult):
-    """What was proven at `revision`, and why nothing more could be; `asked` for nothing is all.
+    """The result of a verification at `revision`.
 
-    `file`: the file that was read instead of etcd.
+    `asked` are the resources to verify; if it is empty, all are. `resources` has the finding for each, and
+    `faults` the other reasons why nothing is proven. `file` names the file that was read instead of etcd.
     """
 
     asked: Sequence[str]
@@ -46,7 +52,7 @@ class Verification(console.CommandResult):
     file: str = ""
 
     def tell(self, *, wide: bool) -> None:
-        """A line for each resource, and the conclusion."""
+        """Print a line for each resource, the faults and the conclusion."""
         if self.resources:
             console.print_rows(self.resources, "resource", "stored", "listed", "verified", "faults")
             console.print_line()
@@ -54,9 +60,9 @@ class Verification(console.CommandResult):
             console.print_line(f"{fault}.")
         if self.verified:
             only = f" of {format_list(self.asked)}" if self.asked else ""
-            place = f" in {self.file}" if self.file else ""
+            in_file = f" in {self.file}" if self.file else ""
             console.print_line(
-                f"Verified at revision {self.revision}: no frame{only} is left{place}."
+                f"Verified at revision {self.revision}: no frame{only} is left{in_file}."
             )
             if self.file:
                 console.print_line(
@@ -72,7 +78,10 @@ async def verify_cluster(
     apiservers: Sequence[str],
     policies: Sequence[Policy],
 ) -> Verification:
-    """Verify a running etcd, with the API servers at these URLs and the files that they may have loaded."""
+    """Verify that a running etcd has no frames, and that no API server may write any.
+
+    `apiservers` are the URLs of the API servers, and `policies` the policy files that they may have loaded.
+    """
     from etcdmaint.rollout.api_server import ApiServerClient
     from etcdmaint.rollout.plan import group_and_plural
     from etcdmaint.rollout.verification import fleet_faults
@@ -87,11 +96,11 @@ async def verify_cluster(
     ):
         for server in servers:
             stack.push_async_callback(server.close)
-        faults: Sequence[str] = await _foreign(scope, etcd, servers)
+        faults: Sequence[str] = await _faults_of_identity(scope, etcd, servers)
         if not faults:
             facts = [await server.facts() for server in servers]
-            known = await servers[0].known_servers()
-            faults = fleet_faults(facts, known, policies, wanted)
+            server_count = await servers[0].known_servers()
+            faults = fleet_faults(facts, server_count, policies, wanted)
             for warning in await servers[0].warnings(of_all=not asked):
                 console.print_note(f"warning: {warning}")
         if faults:
@@ -99,16 +108,18 @@ async def verify_cluster(
         result = await _prove(scope, etcd, servers[0], asked)
         if asked or not result.verified:
             return result
-        here = {each.resource for each in result.resources}
+        # A claim about all resources must also cover those that an API server stores in another etcd.
+        scanned = {each.resource for each in result.resources}
         faults = [
             f"{name} had frames, and are not stored in this etcd: see --etcd-servers-overrides"
-            for name in sorted({name for each in facts for name in each.framed} - here)
+            for name in sorted({name for each in facts for name in each.framed} - scanned)
             if await servers[0].has_objects(*group_and_plural(name))
         ]
         return replace(result, verified=not faults, faults=faults)
 
 
 def _resources(scope: Scope) -> list[tuple[str, str]]:
+    """Return the scope's resources as group and plural, without its plain key prefixes."""
     return [each for each in scope.resources if not isinstance(each, bytes)]
 
 
@@ -130,15 +141,20 @@ async def verify_file(connection: ConnectionOptions, scope: Scope) -> Verificati
     return Verification(asked, verified, progress.revisions[0], faults, findings, origin.name)
 
 
-async def _foreign(scope: Scope, etcd: ClusterReading, servers: list[ApiServerClient]) -> list[str]:
-    """List the API servers that are not proven to use this etcd: the UID of kube-system must be the same."""
+async def _faults_of_identity(
+    scope: Scope, etcd: ClusterReading, servers: list[ApiServerClient]
+) -> list[str]:
+    """Return a fault for each API server that is not proven to use this etcd.
+
+    The proof is that its namespace kube-system has the same UID as the one in this etcd.
+    """
     key = scope.keyspace.key(Location("", "namespaces", "", "kube-system"))
     reader = await etcd.scanner.source.reader()
-    found = await reader.client.range(key, timeout=etcd.timeout)
+    response = await reader.client.range(key, timeout=etcd.timeout)
     plaintext = None
-    if found.kvs:
+    if response.kvs:
         decrypt = scope.decrypt_for("", "namespaces")
-        _, plaintext, _ = examine(found.kvs[0].value, key, decrypt)
+        _, plaintext, _ = examine(response.kvs[0].value, key, decrypt)
     uid = identify(plaintext).uid if plaintext else ""
     if not uid:
         return [
@@ -154,7 +170,10 @@ async def _foreign(scope: Scope, etcd: ClusterReading, servers: list[ApiServerCl
 async def _prove(
     scope: Scope, etcd: ClusterReading, server: ApiServerClient, asked: Sequence[str]
 ) -> Verification:
-    """Compare the numbers of each resource. Start again when the revision is compacted meanwhile."""
+    """Scan etcd at one revision, and compare each resource with the API server's list at that revision.
+
+    Starts again if the revision is compacted meanwhile, for three attempts in all.
+    """
     from etcdmaint.rollout.api_server import ListExpired
     from etcdmaint.rollout.verification import judge
     from etcdmaint.storage.scan import ScanProgress
@@ -169,7 +188,7 @@ async def _prove(
             async with watched(progress):
                 await etcd.scanner.feed(progress, statistics.add, exact=True)
             revision = progress.revisions[0]
-            findings = judge(statistics, await _listed(server, statistics, revision), asked)
+            findings = judge(statistics, await _count_listed(server, statistics, revision), asked)
         except (RevisionCompacted, ListExpired):
             continue
         verified = all(finding.verified for finding in findings)
@@ -181,10 +200,10 @@ async def _prove(
     return Verification(asked, faults=[fault])
 
 
-async def _listed(
+async def _count_listed(
     server: ApiServerClient, statistics: StorageStatistics, revision: int
 ) -> dict[str, int | str | None]:
-    """Ask the API server how many objects each resource has, or why it does not tell."""
+    """Return how many objects the API server lists for each resource, or the text of its error."""
     from etcdmaint.kube.client import KubeError
     from etcdmaint.kube.conversion_failure import conversion_failure
     from etcdmaint.rollout.verification import is_to_be_listed

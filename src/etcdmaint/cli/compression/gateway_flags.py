@@ -1,4 +1,8 @@
-"""Works out the flags with which an API server reads resources through the gateway on its host."""
+"""Works out and prints the flags with which an API server reads resources through a gateway.
+
+The *gateway* is a proxy on each API server's host that compresses values on their way to etcd. The `gateway`
+commands print these flags, and a person sets them.
+"""
 
 from __future__ import annotations
 
@@ -36,20 +40,22 @@ UNREADABLE: Final = (
 def api_server_flags(
     resource: tuple[str, str], gateway: str, present: Mapping[str, str]
 ) -> list[str]:
-    """As `policy_flags`, for a policy with one resource."""
+    """Return `policy_flags` for a single resource, given as group and plural."""
     return policy_flags([named(*resource)], gateway, present)
 
 
 def policy_flags(names: Iterable[str], gateway: str, present: Mapping[str, str]) -> list[str]:
-    """The flags by which an API server reads all these resources through the gateway, merged with `present`.
+    """Return the flags by which an API server reads all these resources through the gateway.
 
-    --etcd-servers-overrides takes built-in resources only. A custom resource therefore needs --etcd-servers,
-    which connects every resource but _BUSY to the gateway.
+    `present` are its current flags, whose other overrides are kept. --etcd-servers-overrides takes built-in
+    resources only. A custom resource therefore needs --etcd-servers, which connects every resource but _BUSY to
+    the gateway.
     """
     servers = present.get("--etcd-servers", "https://127.0.0.1:2379")
     overrides = _overrides(present)
     for name in sorted(set(names)):
         plural, _, group = name.partition(".")
+        # Within one override, URLs are separated by semicolons.
         if BUILT_IN.get(plural) == (group, plural):
             overrides[f"{group}/{plural}"] = gateway.replace(",", ";")
         elif servers != gateway:
@@ -60,6 +66,7 @@ def policy_flags(names: Iterable[str], gateway: str, present: Mapping[str, str])
 
 
 def _overrides(flags: Mapping[str, str]) -> dict[str, str]:
+    """Parse --etcd-servers-overrides into the URLs of each GROUP/RESOURCE."""
     entries = flags.get("--etcd-servers-overrides", "").split(",")
     return dict(each.split("#", 1) for each in entries if "#" in each)
 
@@ -76,7 +83,7 @@ def _warn_of_other_etcds(present: Mapping[str, str], flags: Sequence[str]) -> No
 
 
 def host_flags(names: Iterable[str], gateway: str) -> list[str]:
-    """As `policy_flags`, for the API server of this host. Empty if its flags cannot be read."""
+    """Return `policy_flags` for the API server of this host, or [] if its flags cannot be read."""
     from etcdmaint.host.api_server_manifest import flags_of
 
     for pod in read_pods(MANIFESTS):

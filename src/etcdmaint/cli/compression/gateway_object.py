@@ -1,6 +1,10 @@
 """Edits the StorageCompressionConfiguration that controls the gateways, and waits until they apply it.
 
-Only the operator writes the policy to etcd, after it has checked the object.
+The `gateway` commands use it. A *gateway* is a proxy between an API server and etcd that compresses values. A
+resource is *selected* if `spec.resources` has an entry for it. The operator then verifies that every API server
+reads it through a gateway. It is compressed only if `spec.gateway.compress` names it too.
+
+Only the operator writes the gateways' policy to etcd, after it has checked the object.
 """
 
 from __future__ import annotations
@@ -32,7 +36,7 @@ class GatewayObject(CompressionObject):
     async def select(
         self, resource: str | Sequence[str], min_size: str | None, *, compress: bool
     ) -> Json:
-        """Have gateways verify this resource too, and store it compressed or not; the object.
+        """Select this resource, have it stored compressed or not, and return the written object.
 
         Its other settings stay, and so does its minSize unless a new one is given.
         """
@@ -57,22 +61,26 @@ class GatewayObject(CompressionObject):
         return await self._edit(resource, change)
 
     async def deselect(self, resource: str | Sequence[str]) -> Json:
-        """Have gateways leave this resource as it is; the object."""
+        """Remove this resource from the spec, so that gateways leave it as it is. Return the object."""
         return await self._edit(resource, _remove)
 
     async def _edit(
         self, resource: str | Sequence[str], change: Callable[[Json, str], None]
     ) -> Json:
-        """From Kubernetes 1.38 on, spec.migration without spec.gateway says that API servers compress."""
+        """Apply `change` to the spec for each resource, and return the written object.
+
+        From Kubernetes 1.38 on, spec.migration without spec.gateway says that API servers compress. Then this
+        raises ClickException if the migration is enabled and has resources, and otherwise drops spec.migration.
+        """
         from etcdmaint.rollout.policy import can_compress, read_version
 
-        is_older = False
-        if (found := await self.find()) and "migration" in found["spec"]:
+        is_before_1_38 = False
+        if (current := await self.find()) and "migration" in current["spec"]:
             version = read_version(await self._api.server_version())
-            is_older = version is not None and not can_compress(version)
+            is_before_1_38 = version is not None and not can_compress(version)
 
         def checked(spec: Json) -> None:
-            if "gateway" not in spec and not is_older:
+            if "gateway" not in spec and not is_before_1_38:
                 migration = spec.pop("migration", None) or {}
                 if migration.get("enabled") and spec.get("resources"):
                     raise click.ClickException(
@@ -89,26 +97,30 @@ class GatewayObject(CompressionObject):
         done: Callable[[StorageCompressionStatus], bool],
         tell_flags: Callable[[], None] | None = None,
     ) -> None:
-        """Wait until the operator has seen this version and `done` holds for the status.
+        """Wait until the operator has seen this generation of `obj`, and `done` is true of the status.
 
-        Says each new reason why it does not, and once which flags API servers need. They restart to get them.
+        Prints each new reason for the wait. Calls `tell_flags` once if API servers are not proven to use
+        gateways, to print the flags that they need. They restart to get those, so the wait outlasts an API that
+        is down.
         """
         from etcdmaint.api.compression import COMPRESSIONS, StorageCompressionStatus
         from etcdmaint.kube._refused_probe import has_refusal, with_grant
 
-        told = ""
-        async for found in self.newest(COMPRESSIONS, obj):
-            reason, message = "", "the operator has not seen the change yet"
-            status = StorageCompressionStatus.of(found or {})
-            if found is None:
+        last_message = ""
+        async for current in self.newest(COMPRESSIONS, obj):
+            reason = ""
+            message = "the operator has not seen the change yet"
+            status = StorageCompressionStatus.of(current or {})
+            if current is None:
                 message = "the Kubernetes API does not answer"
             elif (status.observed_generation or 0) >= obj["metadata"]["generation"]:
                 if done(status):
                     return
                 condition = condition_of(status)
-                reason, message = str(condition.get("reason")), str(condition.get("message"))
-            if message != told:
-                told = message
+                reason = str(condition.get("reason"))
+                message = str(condition.get("message"))
+            if message != last_message:
+                last_message = message
                 console.print_note(f"waiting: {with_grant(message)}")
             is_unproven = reason in ("NoGateway", "NotThroughGateways", "Encrypted")
             if tell_flags and is_unproven and not has_refusal(message):
@@ -117,11 +129,11 @@ class GatewayObject(CompressionObject):
 
 
 def condition_of(status: StorageCompressionStatus) -> Mapping[str, Any]:
-    """The condition Converged, or else the one that says why there is none."""
+    """Return the condition Converged, or else Ready, which says why there is none."""
     from etcdmaint.api.conditions import find_condition
 
-    found = find_condition(status.conditions, "Converged")
-    return found or find_condition(status.conditions, "Ready") or {}
+    converged = find_condition(status.conditions, "Converged")
+    return converged or find_condition(status.conditions, "Ready") or {}
 
 
 def is_converged(status: StorageCompressionStatus) -> bool:
@@ -131,30 +143,34 @@ def is_converged(status: StorageCompressionStatus) -> bool:
 
 
 def selected(obj: Json | None) -> list[str]:
-    """The resources that an object has gateways verify or compress."""
+    """Return the names of the resources that the object selects for gateways, without wildcards."""
     entries = obj["spec"].get("resources") or () if obj and "gateway" in obj["spec"] else ()
     names = (name for each in entries if each["algorithm"] != "None" for name in each["resources"])
     return [name for name in names if "*" not in name]
 
 
 def compressed(obj: Json | None) -> list[str]:
-    """The resources that an object has gateways compress."""
+    """Return the names of the resources that the object has gateways compress."""
     return list((obj["spec"].get("gateway") or {}).get("compress") or ()) if obj else []
 
 
 def _entry_of(spec: Json, resource: str) -> Entry | None:
+    """Return the first entry of `spec.resources` that names this resource."""
     entries = spec.get("resources") or ()
     return next((each for each in entries if without([each], resource) != [each]), None)
 
 
 def _set(spec: Json, resource: str, entry: Entry | None, *, compress: bool) -> None:
-    """Give a resource the settings of this entry. What it has already keeps its place."""
+    """Give a resource the settings of `entry`, or none, and add it to or remove it from `compress`.
+
+    A list that has the resource as wanted already keeps its order.
+    """
     before = dict(spec)
     _remove(spec, resource)
     if entry is not None:
-        own = [{**entry, "resources": [resource]}, *spec["resources"]]
-        same = _entry_of(before, resource) == entry and resource in entry["resources"]
-        spec["resources"] = before["resources"] if same else own
+        with_own_entry = [{**entry, "resources": [resource]}, *spec["resources"]]
+        is_unchanged = _entry_of(before, resource) == entry and resource in entry["resources"]
+        spec["resources"] = before["resources"] if is_unchanged else with_own_entry
     if compress and resource in compressed({"spec": before}):
         spec["gateway"] = before["gateway"]
     elif compress:
@@ -162,7 +178,7 @@ def _set(spec: Json, resource: str, entry: Entry | None, *, compress: bool) -> N
 
 
 def _remove(spec: Json, resource: str) -> None:
-    """Take a resource out of every entry, and entries that are empty then; gateways stay in use."""
+    """Take a resource out of the spec, and drop entries that are empty then. spec.gateway stays."""
     spec["resources"] = without(spec.get("resources") or (), resource)
     compress = (spec.get("gateway") or {}).get("compress") or []
     spec["gateway"] = {"compress": [name for name in compress if name != resource]}

@@ -1,4 +1,8 @@
-"""Tells the user what each control-plane host needs for a policy."""
+"""Prints what a person has to do on each control-plane host, so that its API server loads a policy.
+
+The `compression` commands call it. The *policy* is the file that tells an API server which resources to
+compress. A *fleet* is the cluster's API servers, with what each has loaded.
+"""
 
 from __future__ import annotations
 
@@ -31,16 +35,16 @@ def needs_version_flag(file: PolicyFile, server: FleetServer) -> bool:
 
 def warn_of_restarts(file: PolicyFile, fleet: Fleet) -> None:
     """Say before the question that API servers need a restart; `print_host_steps` says how, after it."""
-    if late := sum(not has_policy(each, file.policy) for each in fleet.servers):
-        console.print_line(f"You will have to restart {format_count(late, 'API server')}.")
+    if outdated := sum(not has_policy(each, file.policy) for each in fleet.servers):
+        console.print_line(f"You will have to restart {format_count(outdated, 'API server')}.")
 
 
 async def print_host_steps(api: KubeApi, file: PolicyFile, fleet: Fleet) -> None:
     """Say how the API servers that do not have the file get it."""
-    late = [each for each in fleet.servers if not has_policy(each, file.policy)]
-    if not late:
+    outdated = [each for each in fleet.servers if not has_policy(each, file.policy)]
+    if not outdated:
         return
-    where = f"On the host of each API server ({', '.join(each.address for each in late)}), one at a time,"
+    where = f"On the host of each API server ({', '.join(each.address for each in outdated)}), one at a time,"
     if await _is_kubeadm(api):
         console.print_line(f"{where} run as root:")
         console.print_indented("etcdmaint compression install")
@@ -51,7 +55,7 @@ async def print_host_steps(api: KubeApi, file: PolicyFile, fleet: Fleet) -> None
         console.print_bytes(b"\n" + file.data + b"\n")
         console.print_line("Restart kube-apiserver with these flags, connected to etcd directly:")
         console.print_indented(f"{FILE_FLAG}=FILE")
-        if any(needs_version_flag(file, each) for each in late):
+        if any(needs_version_flag(file, each) for each in outdated):
             console.print_indented(f"{VERSION_FLAG}={FIRST_RELEASE}")
     console.print_line(
         "This command waits for that. If you interrupt it, run it again to go on where it was."
@@ -69,15 +73,19 @@ async def _is_kubeadm(api: KubeApi) -> bool:
 def print_kubeadm_steps(before: Mapping[str, str], flags: Mapping[str, str], file: Path) -> None:
     """Say what `kubeadm upgrade` and `kubeadm join` need, given the old and the new flags of this host."""
     where = "the ClusterConfiguration in the ConfigMap kube-system/kubeadm-config"
-    if gone := [flag.removeprefix("--") for flag in before if flag not in flags]:
-        console.print_line(f"Remove {' and '.join(gone)} from apiServer.extraArgs of {where}.")
+    if removed_flags := [flag.removeprefix("--") for flag in before if flag not in flags]:
+        console.print_line(
+            f"Remove {' and '.join(removed_flags)} from apiServer.extraArgs of {where}."
+        )
     if FILE_FLAG not in flags:
         return
-    ours = [f for f in flags if f in (FILE_FLAG, VERSION_FLAG) or flags[f] != before.get(f)]
+    our_flags = [f for f in flags if f in (FILE_FLAG, VERSION_FLAG) or flags[f] != before.get(f)]
     folder = str(file.parent)
     volume = {"name": VOLUME, "hostPath": folder, "mountPath": folder, "readOnly": True}
     settings = {
-        "extraArgs": [{"name": flag.removeprefix("--"), "value": flags[flag]} for flag in ours],
+        "extraArgs": [
+            {"name": flag.removeprefix("--"), "value": flags[flag]} for flag in our_flags
+        ],
         "extraVolumes": [volume | {"pathType": "DirectoryOrCreate"}],
     }
     console.print_line(

@@ -1,4 +1,9 @@
-"""Restarts this host's API server with a policy, one host at a time, and undoes that if it fails."""
+"""`compression install`: restarts this host's API server with a policy, and undoes that if it fails.
+
+The *policy* is the file that tells the API server which resources to compress. The installer writes it and
+edits the static Pod's manifest, so that the kubelet restarts the API server. A Lease in kube-system lets only
+one host do that at a time.
+"""
 
 from __future__ import annotations
 
@@ -63,15 +68,20 @@ class Installer:
         self._lease_seconds = 2 * (timeout + _PUBLISHED_WITHIN) + 60
 
     async def prepare(self) -> Installation | None:
-        """Check the cluster, and show the change; None if there is none. Raises where it is not safe."""
+        """Check the cluster, print the change, and return it. Return None if nothing has to change.
+
+        Raises if the change is not safe. Nothing is written.
+        """
         manifest = self._manifest
         for copy in manifest.copies():
             raise click.ClickException(
                 f"{copy} describes the same Pod as {manifest.path.name}, and the kubelet may start either: "
                 "move it out of that folder"
             )
-        fleet, obj = await self._plane.proven_fleet(), await self._plane.objects.require()
-        file, server = file_of(obj["spec"]), self._own(fleet)
+        fleet = await self._plane.proven_fleet()
+        obj = await self._plane.objects.require()
+        file = file_of(obj["spec"])
+        server = self._own_server(fleet)
         raises_version = needs_version_flag(file, server)
         pod = manifest.with_compression(
             file_beside(manifest.path) if file.policy.compresses else None,
@@ -101,7 +111,7 @@ class Installer:
         return change
 
     async def install(self, *, yes: bool) -> None:
-        """Prepare, ask and restart, under the Lease."""
+        """Take the Lease, show the change, ask unless `yes`, and restart the API server."""
         seconds = self._lease_seconds
         lease = Elector(
             self._plane.api,
@@ -118,31 +128,33 @@ class Installer:
                 question = f"Make this change, and restart API server {self._manifest.address}?"
                 if change is None or not (yes or console.confirm(question)):
                     return
-                # The answer may have taken any time.
+                # The answer may have taken any time, so the Lease may have expired.
                 await self._acquire(lease)
-                await self._restart(change, await self._unchanged(change))
+                await self._restart(change, await self._require_unchanged(change))
             finally:
                 await lease.release()
         console.print_line(f"API server {self._manifest.address} is ready with the policy.")
         print_kubeadm_steps(self._manifest.flags, flags_of(change.pod), change.file)
 
     async def _acquire(self, lease: Elector) -> None:
+        """Take or renew the Lease, and say who holds it meanwhile. Raises LockHeld after a long wait."""
         # The API server of the kubeconfig may be the one that another host restarts.
         try:
-            found = await self._plane.api.get(LEASES, "kube-system", LEASE)
+            current = await self._plane.api.get(LEASES, "kube-system", LEASE)
         except NotFound:
             pass
         except Unavailable as error:
             console.print_note(f"waiting: {error}")
         else:
-            if (holder := found["spec"].get("holderIdentity")) and holder != self._identity:
+            if (holder := current["spec"].get("holderIdentity")) and holder != self._identity:
                 console.print_note(f"waiting: {holder} holds the Lease kube-system/{LEASE}")
         try:
             await asyncio.wait_for(lease.acquire(), 2 * self._lease_seconds)
         except TimeoutError:
             raise LockHeld(f"the Lease kube-system/{LEASE} could not be acquired") from None
 
-    def _own(self, fleet: Fleet) -> FleetServer:
+    def _own_server(self, fleet: Fleet) -> FleetServer:
+        """Return this host's API server. Raises ClickException if the cluster has none at its address."""
         for each in fleet.servers:
             if each.address == self._manifest.address:
                 return each
@@ -151,9 +163,9 @@ class Installer:
             f"({', '.join(each.address for each in fleet.servers)}): check the kubeconfig"
         )
 
-    async def _unchanged(self, change: Installation) -> LoadedPolicy:
-        """Check again what `prepare` saw, and return what this API server has loaded."""
-        loaded = self._own(await self._plane.proven_fleet()).loaded
+    async def _require_unchanged(self, change: Installation) -> LoadedPolicy:
+        """Raise if the policy or the manifest has changed since `prepare`. Return the loaded policy."""
+        loaded = self._own_server(await self._plane.proven_fleet()).loaded
         data = file_of((await self._plane.objects.require())["spec"]).data
         if data != change.new_file or ApiServerManifest.read(self._manifest.path) != self._manifest:
             raise click.ClickException(
@@ -163,14 +175,20 @@ class Installer:
         return loaded
 
     async def _restart(self, change: Installation, old: LoadedPolicy) -> None:
+        """Back up the old files, write the new ones, and wait for the API server to restart.
+
+        If it does not get ready, or the wait is interrupted, the old files are restored. `old` is what it had
+        loaded before.
+        """
         digest = file_hash(change.new_file) if FILE_FLAG in flags_of(change.pod) else ""
+        # It stays set if an exception ends the wait, so that the files are restored then too.
         fault = "was interrupted"
         try:
             change.save()
             console.print_note(f"the old files are in {change.backup}; waiting for the API server")
             try:
                 change.apply()
-                fault = await self._ready(
+                fault = await self._wait_until_ready(
                     lambda now: now.hash == digest and now.started != old.started
                 )
             finally:
@@ -181,16 +199,17 @@ class Installer:
             where = error.filename or change.manifest.path
             raise click.ClickException(f"cannot write {where}: {error.strerror}") from None
         if fault:
-            again = await self._ready(lambda now: now.hash == old.hash)
+            old_fault = await self._wait_until_ready(lambda now: now.hash == old.hash)
             raise click.ClickException(
                 f"after {format_duration(self._timeout)} with the new manifest, the API server {fault}. With "
-                f"the old manifest it {again or 'is ready again'}. See its log in /var/log/pods, and the "
+                f"the old manifest it {old_fault or 'is ready again'}. See its log in /var/log/pods, and the "
                 "kubelet's"
             )
 
-    async def _ready(self, wanted: Callable[[LoadedPolicy], bool]) -> str:
-        """Wait until this API server is ready in the wanted state; else say what it does instead."""
-        api, fault = self._plane.api, "does not answer"
+    async def _wait_until_ready(self, wanted: Callable[[LoadedPolicy], bool]) -> str:
+        """Wait until this API server has loaded the `wanted` policy. Return "", or why it has not."""
+        api = self._plane.api
+        fault = "does not answer"
         try:
             async with asyncio.timeout(self._timeout):
                 while True:

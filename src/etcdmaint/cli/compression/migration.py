@@ -1,4 +1,11 @@
-"""Follows the operator's migration to its end, and migrates as the user where the operator may not."""
+"""Follows the operator's migration to its end, and migrates as the user where the operator cannot.
+
+A *migration* writes every stored object again, so that it gets the form that the new policy wants. `compression
+enable`, `disable` and `migrate` call `Follower`. The migration's status says who acts next; the enum `Turn`
+names that actor. When it is this command, the command writes the objects through the API server, or compacts
+etcd. After its writes, it hands back to the operator with a *receipt*, an annotation on the
+StorageCompressionConfiguration.
+"""
 
 from __future__ import annotations
 
@@ -44,12 +51,13 @@ from etcdmaint.storage._portions import COMMIT_SECONDS
 from etcdmaint.storage.scan import PASSING, ScanProgress
 from etcdmaint.storage.value_sizes import ValueSizeSampler
 
-# These are no faults of one resource, so the others would mostly be left to the command too.
+# Reasons why the operator cannot migrate that are not specific to one resource. The other pending resources
+# would mostly be left to the command too, so it migrates them together.
 _SHARED_REASONS: Final = ("NoRoom", "SizeUnknown", "NotAllowed", "NotServed")
 
 
 class _OperatorGoesOn(Exception):
-    """The operator has found room, and its StorageVersionMigrations count on all of it."""
+    """Stops the command's writes: the operator has found room, and its own migrations need all of it."""
 
 
 def _explain(reason: str) -> str:
@@ -62,10 +70,10 @@ def _explain(reason: str) -> str:
 
 
 class Follower:
-    """Follows one generation of the object. `history` is the seconds that a compaction keeps.
+    """Follows the migration of one generation of the StorageCompressionConfiguration `obj`.
 
-    `accept_changes` also writes the objects that the write changes. `left` has, by resource, the objects that
-    were not rewritten.
+    `history` is the seconds that a compaction keeps. `accept_changes` also writes the objects whose content the
+    write would change. `left` has, by resource, the objects that were not rewritten.
     """
 
     def __init__(
@@ -98,7 +106,7 @@ class Follower:
         """Migrate all that can be, and list the objects that are left. Raises ClickException."""
         try:
             status = await self._follow_operator()
-            # The keys show what the operator cannot see.
+            # Scan etcd for values in the old form that the operator cannot see.
             rows = await self.plane.plan(self._policy, ())
             stale = [row.name for row in rows if row.stale and row.name not in (EVENTS, *self.left)]
             unfinished = UnfinishedMark(self.plane.connection, "compression")
@@ -115,26 +123,26 @@ class Follower:
                 objects.tell(name)
 
     async def _follow_operator(self) -> MigrationStatus:
-        """Take the turns that the operator leaves to a command, until its migration has ended."""
+        """Act whenever the operator leaves something to a command. Return the migration's final status."""
         compacted_for: int | None = None
 
         def needs_us(now: MigrationStatus) -> bool:
-            turn = self._whose_turn(now)
-            if turn is Turn.COMPACTOR:
+            actor = self._next_actor(now)
+            if actor is Turn.COMPACTOR:
                 return now.migrated_revision != compacted_for
-            return turn not in (Turn.WAIT, Turn.OPERATOR)
+            return actor not in (Turn.WAIT, Turn.OPERATOR)
 
         while True:
             status = await self.wait(needs_us)
-            # The operator can migrate a resource in its turn, although this command has left objects of it.
+            # The operator may have migrated a resource since this command has left objects of it.
             for name in status.migrated:
                 self.left.pop(name, None)
-            match self._whose_turn(status):
+            match self._next_actor(status):
                 case Turn.ENDED if self.left.keys() >= set(status.incomplete):
                     return status
                 case Turn.ENDED:
-                    # An earlier run has left these objects.
-                    await self._tell_operator(status.retry_request)
+                    # An earlier invocation has left objects. Ask the operator for another attempt.
+                    await self._write_receipt(status.retry_request)
                 case Turn.COMPACTOR:
                     try:
                         await self._compact()
@@ -145,7 +153,7 @@ class Follower:
                         # The operator may have begun to defragment the member that was asked.
                         await asyncio.sleep(1.0)
                 case Turn.COMMAND:
-                    await self._take_turn(status)
+                    await self._migrate_pending(status)
                 case _:
                     raise click.ClickException(status.message)
 
@@ -153,8 +161,12 @@ class Follower:
         rate = self.plane.scope.bytes_per_second
         await compact_until_now(self.plane.connection, self.history, bytes_per_second=rate)
 
-    async def _take_turn(self, status: MigrationStatus) -> None:
-        """Migrate the next resource. Together with the others, fewer values stay between the replaced ones."""
+    async def _migrate_pending(self, status: MigrationStatus) -> None:
+        """Migrate the first pending resource, and hand back to the operator.
+
+        Where possible, other pending resources are migrated with it. Fewer values then stay between the
+        replaced ones in etcd's file, where a compaction would copy them.
+        """
         name = status.pending[0]
         waiting = [each for each in status.pending if (status.revision, each) not in self._migrated]
         if name in waiting:
@@ -165,24 +177,28 @@ class Follower:
             except _OperatorGoesOn:
                 self.left = {each: left for each, left in self.left.items() if each not in names}
                 return
-            # In their own turns, the other resources are only reported, as complete or incomplete.
+            # When the operator gets to the other resources, they only need a receipt.
             self._migrated.update((status.revision, each) for each in names)
-        await self._tell_operator(
+        await self._write_receipt(
             status.incomplete_receipt if name in self.left else status.receipt
         )
 
     def _by_direction(self, names: Sequence[str]) -> list[list[str]]:
-        """Keep apart what shrinks and what grows, in the given order: the first makes room for the second."""
+        """Split the resources into those that shrink and those that grow, and keep their order.
+
+        Those that shrink make room for the others.
+        """
         groups: dict[bool, list[str]] = {}
         for name in names:
             rule = self._policy.rule_for(*group_and_plural(name))
             groups.setdefault(rule.compresses, []).append(name)
         return list(groups.values())
 
-    def _whose_turn(self, status: MigrationStatus) -> Turn:
+    def _next_actor(self, status: MigrationStatus) -> Turn:
         return whose_turn(status, receipt_of(self._obj))
 
-    async def _tell_operator(self, value: str) -> None:
+    async def _write_receipt(self, value: str) -> None:
+        """Set the annotation by which the operator learns what this command has done."""
         metadata = self._obj["metadata"]
         await self.plane.api.merge(
             ObjectRef(COMPRESSIONS, metadata["namespace"], metadata["name"]),
@@ -190,16 +206,19 @@ class Follower:
         )
 
     async def wait(self, done: Callable[[MigrationStatus], bool]) -> MigrationStatus:
-        """Wait for a state of the migration, and say what it waits for meanwhile."""
-        told = ""
-        async for found in self.plane.objects.newest(COMPRESSIONS, self._obj):
-            status = StorageCompressionStatus.of(found or {})
-            if found and generation_of(found) != generation_of(self._obj):
+        """Wait until `done` is true of the migration's status, and return that. Print each new message.
+
+        Raises ClickException if another client changes the spec, or the operator renders another policy file.
+        """
+        last_message = ""
+        async for current in self.plane.objects.newest(COMPRESSIONS, self._obj):
+            status = StorageCompressionStatus.of(current or {})
+            if current and generation_of(current) != generation_of(self._obj):
                 raise click.ClickException("another client has changed the policy: run this again")
-            self._obj = found or self._obj
-            if found is None:
+            self._obj = current or self._obj
+            if current is None:
                 message = "the Kubernetes API does not answer"
-            elif status.observed_generation != generation_of(found) or status.migration is None:
+            elif status.observed_generation != generation_of(current) or status.migration is None:
                 message = "waiting for the operator; if this lasts, check that its Pods are ready"
             elif status.migration.hash != self._policy.hash:
                 raise click.ClickException(
@@ -211,14 +230,18 @@ class Follower:
                 continue
             else:
                 message = status.migration.message
-            if message != told:
-                told = message
+            if message != last_message:
+                last_message = message
                 console.print_note(message)
         raise AssertionError("`newest` has no end")
 
     async def _migrate(
         self, names: Sequence[str], status: MigrationStatus, since: int | None
     ) -> None:
+        """Write the objects of these resources again, in batches, and add those that stay to `left`.
+
+        Values that were written after the revision `since` follow the policy already.
+        """
         plane = self.plane
         if not (served := await self._find_served(names, status, since)):
             return
@@ -247,7 +270,10 @@ class Follower:
     async def _find_served(
         self, names: Sequence[str], status: MigrationStatus, since: int | None
     ) -> dict[str, Resource]:
-        """Return the resources that the API server serves, and note the frames of the others as left."""
+        """Return the resources that the API server serves. Add the others to `left` if they may grow.
+
+        Those may still have compressed values, *frames*, which cannot be rewritten through the API server.
+        """
         served = {}
         for name in names:
             self.left.pop(name, None)
@@ -266,9 +292,10 @@ class Follower:
 
 
 class _Writer:
-    """Measures etcd, and writes the `objects` of each resource with the user's rights.
+    """Measures etcd for `Batches`, and writes the objects of each resource with the user's rights.
 
-    With `blocked`, it also writes resources whose turn has not come, as long as the operator stays at that.
+    `blocked` is set if several resources are written together. It is the status in which the operator waits.
+    The writes go on only as long as the operator stays there.
     """
 
     def __init__(
@@ -286,6 +313,10 @@ class _Writer:
         self._blocked = blocked
 
     async def usage(self) -> QuotaUsage:
+        """Return etcd's usage, once the migration may go on, the cluster's lock is free and etcd is measured.
+
+        Raises _OperatorGoesOn if the operator has left the status `blocked`.
+        """
         status = await self._follower.wait(lambda now: whose_turn(now, None) is not Turn.WAIT)
         if (before := self._blocked) and (status.phase, status.pending) != (
             before.phase,
@@ -294,7 +325,7 @@ class _Writer:
             raise _OperatorGoesOn
         await asyncio.sleep(COMMIT_SECONDS)
         await self._etcd.scanner.wait_for_lock(ScanProgress())
-        told = ""
+        last_message = ""
         while True:
             try:
                 quota = self._plane.connection.target.quota_bytes
@@ -302,19 +333,20 @@ class _Writer:
                     self._etcd.cluster, quota, self._plane.scope.keyspace
                 )
             except ClusterNotHealthy as error:
-                if told != str(error):
-                    told = str(error)
+                if last_message != str(error):
+                    last_message = str(error)
                     console.print_note(f"waiting: {error}")
             await asyncio.sleep(1.0)
 
     async def write(self, values: Sequence[PendingValue]) -> UnwrittenValues:
+        """Write one portion within the scope's rate, and return the keys that it has not replaced."""
         await self._etcd.scanner.spend(sum(value.size for value in values))
         unwritten = {value.key for value in values}
         changed = 0
-        for name, objects in self._objects.items():
+        for name, writer in self._objects.items():
             prefix = self._plane.scope.keyspace.prefix(*group_and_plural(name))
-            if own := [value for value in values if value.key.startswith(prefix)]:
-                await objects.write(own)
-                unwritten -= objects.replaced
-                changed += objects.changed
+            if resource_values := [value for value in values if value.key.startswith(prefix)]:
+                await writer.write(resource_values)
+                unwritten -= writer.replaced
+                changed += writer.changed
         return UnwrittenValues(unwritten, changed)

@@ -34,7 +34,11 @@ class CompressionObject:
         self._cluster = {"kind": "EtcdConnection", "name": self._connection.name}
 
     async def find(self) -> Json | None:
-        """Return the object that counts for this EtcdConnection: the oldest, but one with its kind first."""
+        """Return the object that counts for this EtcdConnection, or None.
+
+        That is the oldest whose clusterRef has the connection's kind and name. Without one, it is the oldest
+        that reaches the connection by its name alone.
+        """
         from etcdmaint.api.compression import COMPRESSIONS
         from etcdmaint.kube.client import NotFound
 
@@ -45,9 +49,11 @@ class CompressionObject:
                 f"this Kubernetes API has no kind {COMPRESSIONS.kind}: install the chart first, with "
                 "--set features.storageCompression=true"
             ) from None
-        mine = [each for each in objects if each["spec"].get("clusterRef") == self._cluster]
-        mine = mine or await self._found_by_fallback(objects)
-        return min(mine, key=lambda each: str(each["metadata"]["creationTimestamp"]), default=None)
+        matching = [each for each in objects if each["spec"].get("clusterRef") == self._cluster]
+        matching = matching or await self._found_by_fallback(objects)
+        return min(
+            matching, key=lambda each: str(each["metadata"]["creationTimestamp"]), default=None
+        )
 
     async def _found_by_fallback(self, objects: list[Json]) -> list[Json]:
         """Return the objects that reach this EtcdConnection by its name alone, as the operator finds them."""
@@ -63,7 +69,7 @@ class CompressionObject:
         ]
 
     async def require(self) -> Json:
-        """As `find`. Raises ClickException if there is none."""
+        """Return the object that `find` finds. Raises ClickException if there is none."""
         if found := await self.find():
             return found
         raise click.ClickException(
@@ -72,7 +78,10 @@ class CompressionObject:
         )
 
     async def replace_spec(self, found: Json | None, spec: Json) -> Json:
-        """Write a spec with a migration, unless the object differs from what was `found`; the object."""
+        """Write a spec with a migration, and return the object.
+
+        `found` is the object that the caller has read. Raises ClickException if its spec has changed since.
+        """
         expected = found["spec"] if found else {"clusterRef": self._cluster}
 
         def change(stored: Json) -> None:
@@ -82,6 +91,7 @@ class CompressionObject:
             stored.update(spec, clusterRef=expected["clusterRef"])
 
         obj = await self._change(change)
+        # The API server drops a field that the CRD does not have.
         if "migration" not in obj["spec"]:
             raise click.ClickException(
                 "the installed CRD has no spec.migration: upgrade the chart, and run this again"
@@ -89,56 +99,63 @@ class CompressionObject:
         return obj
 
     async def _change(self, change: Callable[[Json], None]) -> Json:
+        """Apply `change` to the spec, and write the object. Create it if needed, and retry on conflicts."""
         from etcdmaint.api.compression import COMPRESSIONS
         from etcdmaint.kube.client import Conflict
 
         while True:
-            found = await self.find()
-            obj = found or {
+            current = await self.find()
+            obj = current or {
                 "apiVersion": COMPRESSIONS.api_version,
                 "kind": COMPRESSIONS.kind,
                 "metadata": {"name": self._connection.name},
                 "spec": {"clusterRef": self._cluster},
             }
             change(obj["spec"])
-            write = self._api.create if found is None else self._api.replace
+            write = self._api.create if current is None else self._api.replace
             try:
                 return await write(COMPRESSIONS, self._connection.namespace, obj)
             except Conflict:
-                # Another client has just written it: change the newest version then.
-                if found is None and await self.find() is None:
+                # Usually another client has just written it, and the next iteration changes that version. But
+                # if `find` still sees none, an object for another etcd has taken the name.
+                if current is None and await self.find() is None:
                     raise click.ClickException(
                         f"the {COMPRESSIONS.kind} {self._connection} is for another etcd: rename it, or "
                         "set its spec.clusterRef"
                     ) from None
 
     async def defragment(self) -> str:
-        """Have the operator defragment every member, and say what it waits for; how that ended."""
+        """Create an EtcdDefrag for every member, wait for its end, and return its name and phase as text.
+
+        Prints once each reason for which it waits.
+        """
         from etcdmaint.api.conditions import find_condition
         from etcdmaint.api.defrag import ETCD_DEFRAGS, DefragCondition, EtcdDefragStatus
         from etcdmaint.defrag.record import AT_WORK
         from etcdmaint.rollout.migrations import defragmentation
 
         run = defragmentation({"generateName": "after-compression-"}, self._cluster)
-        made = await self._api.create(ETCD_DEFRAGS, self._connection.namespace, run)
-        name = made["metadata"]["name"]
+        created = await self._api.create(ETCD_DEFRAGS, self._connection.namespace, run)
+        name = created["metadata"]["name"]
         console.print_note(f"waiting: EtcdDefrag {self._connection.namespace}/{name}")
-        told = set(AT_WORK)
-        async for found in self.newest(ETCD_DEFRAGS, made):
-            status = EtcdDefragStatus.of(found or {})
+        # Neither normal progress nor a reason that was printed already gets a line.
+        skipped_reasons = set(AT_WORK)
+        async for current in self.newest(ETCD_DEFRAGS, created):
+            status = EtcdDefragStatus.of(current or {})
             if status.phase and status.phase.terminal:
                 return f"EtcdDefrag {name}: {status.phase}"
             ready = find_condition(status.conditions, DefragCondition.READY) or {}
-            if (reason := ready.get("reason", "")) not in told:
-                told.add(reason)
+            if (reason := ready.get("reason", "")) not in skipped_reasons:
+                skipped_reasons.add(reason)
                 console.print_note(f"the defragmentation waits: {ready.get('message')}")
         return ""
 
     async def newest(self, kind: Resource, obj: Json) -> AsyncIterator[Json | None]:
-        """The object again and again, as it is then; None while the Kubernetes API does not answer."""
+        """Poll the object without end, and yield it each time. Yield None while the API is unavailable."""
         from etcdmaint.kube.client import Forbidden, Unavailable
 
-        metadata, denied = obj["metadata"], 0
+        metadata = obj["metadata"]
+        denied = 0
         while True:
             try:
                 yield await self._api.get(kind, metadata["namespace"], metadata["name"])
@@ -155,7 +172,7 @@ class CompressionObject:
 
 
 async def file_size(connection: ConnectionOptions) -> int:
-    """The largest file of a member, in bytes."""
+    """Return the size of the largest file among the members that answer, in bytes."""
     from etcdmaint.etcd.types import MemberStatus
 
     async with await connection.open() as cluster:

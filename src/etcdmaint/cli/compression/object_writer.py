@@ -1,4 +1,9 @@
-"""Writes the objects of one resource again with the user's rights, and lists those that stay as they are."""
+"""Writes the objects of one resource again with the user's rights, and lists those that stay as they are.
+
+`migration` calls it for each *portion*, the writes between two measurements of etcd. The API server stores a
+written object in the form that its policy wants. An object is skipped if the write would change its content,
+for example by dropping a field that its CRD has lost.
+"""
 
 from __future__ import annotations
 
@@ -31,9 +36,9 @@ from etcdmaint.rollout.migrations import (
 from etcdmaint.rollout.plan import PendingValue
 from etcdmaint.storage.scan import PASSING
 
-_AT_ONCE: Final = 4
-_MOST_LISTED: Final = 100
-# Each of these has been tried for two minutes.
+_CONCURRENT_WRITES: Final = 4
+_MAX_LISTED: Final = 100
+# After so many writes without an answer, no more are tried. Each of them was retried for two minutes.
 _MAX_UNANSWERED_IN_A_ROW: Final = 4
 _UNREADABLE: Final = (
     "the stored value cannot be read, and may have a field that the CRD has lost. Give the keys with "
@@ -59,10 +64,10 @@ class LeftObjects:
     def tell(self, resource: str) -> None:
         """List the objects."""
         console.print_line(f"These {resource} were not rewritten:")
-        for key in sorted(self.reasons)[:_MOST_LISTED]:
+        for key in sorted(self.reasons)[:_MAX_LISTED]:
             console.print_line(f"- {shown(key)}: {self.reasons[key]}")
-        if self.count > _MOST_LISTED:
-            console.print_line(f"- and {self.count - _MOST_LISTED} more")
+        if self.count > _MAX_LISTED:
+            console.print_line(f"- and {self.count - _MAX_LISTED} more")
         if self.would_change:
             console.print_line(
                 "--accept-changes writes objects without these checks. What that removes is lost."
@@ -85,7 +90,7 @@ class ObjectWriter:
         self._resource = resource
         self._accept_changes = accept_changes
         self._unanswered = 0
-        self._told_of_retry = False
+        self._has_noted_retry = False
         self.sent = 0
         self.replaced = set[bytes]()
         self.changed = 0
@@ -93,49 +98,51 @@ class ObjectWriter:
 
     async def write(self, values: Sequence[PendingValue]) -> None:
         """Write one portion. Raises KubeError, and ClickException if a write has changed an object."""
-        self._told_of_retry = False
+        self._has_noted_retry = False
         self.replaced.clear()
         self.changed = 0
         # The storage version may change during a long migration.
         definition = await retry_while_unavailable(
-            lambda: read_definition(self._plane.api, self._resource), self._tell_of_retry
+            lambda: read_definition(self._plane.api, self._resource), self._note_retry
         )
         remaining = iter(values)
 
         async def work() -> None:
             for value in remaining:
-                if at := self._plane.scope.keyspace.locate(value.key):
-                    await self._write_or_list(value, at, definition)
+                if location := self._plane.scope.keyspace.locate(value.key):
+                    await self._write_or_list(value, location, definition)
                 self.sent += 1
 
         async with asyncio.TaskGroup() as group:
-            for _ in range(_AT_ONCE):
+            for _ in range(_CONCURRENT_WRITES):
                 group.create_task(work())
 
     async def _write_or_list(
-        self, value: PendingValue, at: Location, definition: Definition | None
+        self, value: PendingValue, location: Location, definition: Definition | None
     ) -> None:
+        """Write one object, with retries. If that fails, add it to `left` with the reason."""
         if self._unanswered >= _MAX_UNANSWERED_IN_A_ROW:
             self.left.reasons[value.key] = "not tried, because earlier writes got no answer"
             return
         try:
             await retry_while_unavailable(
-                lambda: self._write(value, at, definition), self._tell_of_retry
+                lambda: self._write(value, location, definition), self._note_retry
             )
         except ChangedByWrite as error:
             raise click.ClickException(
                 f"the migration has stopped, because it has changed {shown(value.key)}: {error}"
             ) from None
         except (WouldChange, KubeError) as error:
-            self._leave(value.key, conversion_failure(error) or str(error))
+            self._skip(value.key, conversion_failure(error) or str(error))
             self.left.would_change |= isinstance(error, WouldChange)
             if isinstance(error, Unavailable) and not is_webhook_failure(error):
+                # The write may have been stored although it got no answer.
                 self._unanswered += 1
                 self.changed += 1
                 return
         self._unanswered = 0
 
-    def _leave(self, key: bytes, reason: str) -> None:
+    def _skip(self, key: bytes, reason: str) -> None:
         """Note an object that was not rewritten. Print the first at once, because the list comes much later."""
         if not self.left.count:
             console.print_note(f"skipping {shown(key)}: {reason}")
@@ -143,20 +150,21 @@ class ObjectWriter:
         self.left.reasons[key] = reason
 
     async def _write(
-        self, value: PendingValue, at: Location, definition: Definition | None
+        self, value: PendingValue, location: Location, definition: Definition | None
     ) -> None:
+        """Make one attempt to write the object. `definition` is its CRD, if it is a custom resource."""
         stored = None
         if definition:
             entry = await self._read_unchanged(value)
             if entry is None:
                 self.changed += 1
                 return
-            stored = await asyncio.to_thread(self._decode, entry, at)
+            stored = await asyncio.to_thread(self._decode, entry, location)
             # A CRD that was never edited has pruned every object with the schema that it has now.
             if stored is None and definition.edited and not self._accept_changes:
                 raise WouldChange(_UNREADABLE)
         write = CheckedWrite(
-            self._plane.api, self._resource, definition, at, value.revision, stored
+            self._plane.api, self._resource, definition, location, value.revision, stored
         )
         try:
             if await write.run(accept_changes=self._accept_changes):
@@ -175,13 +183,15 @@ class ObjectWriter:
             raise Unavailable(f"etcd did not answer: {error}") from error
         return next((kv for kv in answer.kvs if kv.mod_revision == value.revision), None)
 
-    def _decode(self, entry: KeyValue, at: Location) -> Document | None:
-        decrypt = self._plane.scope.decrypt_for(at.group, at.resource)
+    def _decode(self, entry: KeyValue, location: Location) -> Document | None:
+        """Return the stored object as a document, or None if it cannot be decrypted or decoded."""
+        decrypt = self._plane.scope.decrypt_for(location.group, location.resource)
         plaintext = examine(entry.value, entry.key, decrypt)[1]
         decoded = decoding.decode(plaintext) if plaintext else None
         return decoded.parsed().document if decoded else None
 
-    def _tell_of_retry(self, error: Exception) -> None:
-        if not self._told_of_retry:
-            self._told_of_retry = True
+    def _note_retry(self, error: Exception) -> None:
+        """Say that requests are retried, once in each portion."""
+        if not self._has_noted_retry:
+            self._has_noted_retry = True
             console.print_note(f"trying again for two minutes: {error}")

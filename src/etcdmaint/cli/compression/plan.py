@@ -1,4 +1,8 @@
-"""What the `compression` commands check before they change anything: the API servers, the keys and the room."""
+"""Makes the checks of the `compression` commands before a change: API servers, stored values and room.
+
+The commands open a `ControlPlane` with `control_plane`. A *policy* says which resources the API servers
+compress. A *frame* is a value in its compressed form. The *fleet* is the cluster's API servers.
+"""
 
 from __future__ import annotations
 
@@ -60,7 +64,7 @@ if TYPE_CHECKING:
 
 @dataclass(frozen=True, slots=True)
 class ControlPlane:
-    """The Kubernetes API, its etcd, and how that is read."""
+    """The Kubernetes API and its etcd. `scope` has the key prefix, read rate and encryption keys."""
 
     connection: ConnectionOptions
     api: KubeApi
@@ -103,9 +107,13 @@ class ControlPlane:
         selected: Selected | None = None,
         work: Worklist | None = None,
     ) -> list[ResourcePlan]:
-        """Compare all stored values with the policy; or those of one resource, and list them.
+        """Compare the stored values with the policy, and return a row for each resource that is affected.
 
-        With `work`, it reads the spans of that, and lists the values there.
+        With `resource`, only that one is scanned, and its row lists the values to rewrite. With `work`, its key
+        ranges are scanned, and it receives those values. The other arguments are about encrypted values, whose
+        form may not be visible. Those of the `framed` resources may be frames, and so may those that an earlier
+        policy has `selected`. Those of the `settled` resources, and those written after the revision `since`,
+        follow the policy.
         """
         plan = MigrationPlan(
             self.scope.keyspace,
@@ -124,6 +132,7 @@ class ControlPlane:
             if work:
                 work.take(entries)
                 for row in plan.rows:
+                    # Events are not rewritten: they expire.
                     if row.name != EVENTS:
                         work.add(row.pending)
                         work.is_exact &= not row.unread
@@ -137,17 +146,20 @@ class ControlPlane:
     async def show_effect(
         self, obj: Json, policy: Policy, fleet: Fleet, *, force: bool, history: float | None = None
     ) -> None:
-        """Print the sizes under this policy. Unless forced, raise where growth is not shown to fit.
+        """Print the sizes under this policy. Unless forced, raise if growth is not shown to fit.
 
         With the seconds of `history` that a compaction keeps, it also names the batches of the migration.
         """
         status = StorageCompressionStatus.of(obj).migration or MigrationStatus()
-        # While this file goes from host to host for the first time, what it has framed stays framed.
-        first = all(s.loaded and s.loaded.hash in ("", policy.hash) for s in fleet.servers)
+        # While this file goes from host to host as the first policy, only it can have written the frames of
+        # the resources that it compresses. Those frames follow the policy already.
+        is_first_rollout = all(
+            s.loaded and s.loaded.hash in ("", policy.hash) for s in fleet.servers
+        )
         framed = {
             name
             for name in fleet.framed
-            if not (first and policy.rule_for(*group_and_plural(name)).compresses)
+            if not (is_first_rollout and policy.rule_for(*group_and_plural(name)).compresses)
         }
         settled = unchanged(status.min_sizes, policy)
         work = Worklist(self.scope.below_prefix.spans)
@@ -169,18 +181,20 @@ class ControlPlane:
     async def _show_batches(self, work: Worklist, history: float) -> None:
         async with reading_cluster(self.connection, self.scope) as etcd:
             usage = await measure_for_forecast(self.connection, self.scope, etcd, work)
-        # StorageVersionMigrations need no batches.
+        # If all fits, the operator uses StorageVersionMigrations, which need no batches.
         if not has_room(usage, work.new_bytes(0, len(work.values)), len(work.values)):
             print_forecast(work, usage, self.scope, history, defragments=True)
 
     async def _check_growth(self, rows: Sequence[ResourcePlan], *, force: bool) -> None:
+        """Raise ClickException unless the uncompressed values are known to fit. `force` only warns."""
         try:
             async with await self.connection.open() as cluster:
                 usage = await measured_usage(cluster, self.connection.target.quota_bytes)
         except ClusterNotHealthy as error:
             fault = f"it is not known whether the uncompressed values fit: {error}"
         else:
-            verdict, share = fits(rows, usage), usage.share(sum(row.growth for row in rows))
+            verdict = fits(rows, usage)
+            share = usage.share(sum(row.growth for row in rows))
             if verdict.status:
                 if any(row.growth_unknown for row in rows):
                     console.print_line("Unknown sizes are counted as the largest that they can be.")
@@ -215,6 +229,7 @@ async def control_plane(
 
 
 def _keys_of_host(manifest: Path) -> EncryptionChain | None:
+    """Return the encryption keys of this host's API server, or None if there are none to use."""
     # Any other host has no such manifest, and only root may read it.
     if not os.access(manifest, os.R_OK):
         return None

@@ -1,4 +1,8 @@
-"""Rewrites stored values for a command, and shows the progress."""
+"""Rewrites values directly in etcd, for `storage rewrite` and the `gateway` commands, and shows the progress.
+
+A value has one of two forms: *framed* is compressed, and *bare* is not. A *pass* scans etcd for the values in
+the other form, and writes them. Other clients write meanwhile, so passes repeat until one finds nothing.
+"""
 
 from __future__ import annotations
 
@@ -27,10 +31,11 @@ if TYPE_CHECKING:
     from etcdmaint.storage.frame_count import FrameCount
 
 
-BARE, FRAMED = "bare", "framed"
+BARE = "bare"
+FRAMED = "framed"
 HISTORY_SECONDS = 300.0
-"""What API servers promise their watchers."""
-_MOST_PASSES = 5
+"""The history that a compaction keeps by default: as much as API servers promise their watchers."""
+_MAX_PASSES = 5
 
 with_history = click.option(
     "--history",
@@ -56,7 +61,7 @@ class Rewritten(console.CommandResult):
     unopened_keys: Sequence[UnopenedKey] = ()
 
     def tell(self, *, wide: bool) -> None:
-        """A sentence, and the keys that need a person."""
+        """Print the keys that could not be converted, and how many values were written."""
         for key in self.unreadable:
             console.print_line(f"{key} cannot be read: it stays as it is")
         if more := self.damaged - len(self.unreadable):
@@ -106,7 +111,7 @@ async def rewrite_all(
         rewriter = Rewriter(
             etcd.cluster, etcd.scanner, SystemClock(), quota, maker.compact, scope.keyspace
         )
-        for _ in range(_MOST_PASSES):
+        for _ in range(_MAX_PASSES):
             found = found or await find_values(scope, etcd, form, encrypted=encrypted)
             async with console.ProgressLine(
                 partial(_progress_of, found, len(found.work.values))
@@ -133,7 +138,7 @@ async def rewrite_all(
 async def find_values(
     scope: Scope, etcd: ClusterReading, form: str, *, encrypted: bool
 ) -> RewritePass:
-    """Read what one pass of `rewrite_all` has to write. Raises as that does."""
+    """Scan etcd, and return one pass with the values to write. Raises as `rewrite_all`."""
     from etcdmaint.rollout.rewrite import RewritePass
     from etcdmaint.storage.scan import ScanProgress
 
@@ -153,7 +158,10 @@ def _progress_of(found: RewritePass, total: int) -> str:
 
 
 async def request_audit(cluster: ClusterClient, scope: Scope, *, has_written: bool) -> None:
-    """Tell the operator that a rewrite has ended. A failure only delays its status."""
+    """Note in etcd that a rewrite has ended, so that the operator audits the stored values again.
+
+    A failure is only printed, because it merely delays the operator's status.
+    """
     from etcdmaint.storage.gateway_keys import note_rewrite, read_keys
 
     prefix = scope.keyspace.root.decode()
@@ -178,6 +186,7 @@ async def count_frames(scope: Scope, etcd: ClusterReading) -> FrameCount:
 
 
 def _chain_for(scope: Scope, key: bytes) -> ResourceChain:
+    """Return the encryption keys for the value of this key. Raises EncryptionKeyMissing without any."""
     if scope.chain is None:
         raise EncryptionKeyMissing("no --encryption-config was given")
     # A built-in resource that is newer than this release may still be encrypted by the entry for `*.*`.
@@ -185,21 +194,24 @@ def _chain_for(scope: Scope, key: bytes) -> ResourceChain:
 
 
 async def gateway_policy(scope: Scope, cluster: ClusterClient) -> tuple[GatewayPolicy, Compare]:
-    """The policy in etcd, or one that selects nothing; and the condition that it is still the same."""
+    """Return the gateways' policy in etcd, and a transaction's condition that it is still the same.
+
+    If etcd has none, the policy selects nothing.
+    """
     from etcdmaint.compression.gateway_policy import GatewayPolicy, policy_key
     from etcdmaint.etcd.cluster import ask_any
     from etcdmaint.etcd.types import Compare
 
     key = policy_key(scope.keyspace.root.decode())
-    _, found = await ask_any(cluster, lambda member: member.range(key))
-    if not found.kvs:
+    _, response = await ask_any(cluster, lambda member: member.range(key))
+    if not response.kvs:
         return GatewayPolicy(b""), Compare.mod_revision(key, 0)
-    (kv,) = found.kvs
+    (kv,) = response.kvs
     return GatewayPolicy.parse(kv.value), Compare.mod_revision(key, kv.mod_revision)
 
 
 async def _goal(scope: Scope, cluster: ClusterClient, form: str) -> Goal:
-    """What to make of values. Raises InvalidInput where no policy lets frames be written."""
+    """Return what values have to become. Raises InvalidInput if no policy lets frames be written."""
     from etcdmaint.compression.gateway_policy import transformers
     from etcdmaint.rollout.rewrite import Goal
 
@@ -218,6 +230,6 @@ async def _goal(scope: Scope, cluster: ClusterClient, form: str) -> Goal:
 def scope_of(
     connection: ConnectionOptions, resource: tuple[str, str], *others: tuple[str, str]
 ) -> Scope:
-    """These resources alone, at the rate that `storage rewrite` has by default."""
+    """Return a scope of only these resources, with the default read rate of `storage rewrite`."""
     keyspace = Keyspace(connection.target.kubernetes_prefix.encode())
     return Scope(keyspace, (resource, *others), bytes_per_second=DEFAULT_BYTES_PER_SECOND)
