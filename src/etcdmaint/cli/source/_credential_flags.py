@@ -51,6 +51,6 @@ def read_login(user: str | None, password: str | None) -> Login | None:
     try:
         (user + password).encode()
     except UnicodeEncodeError:
-        # Not chained: it quotes them.
+        # The original error is not chained, because it contains the password.
         raise InvalidInput("--user", "the name and the password must be UTF-8 text") from None
     return Login(user, password)

@@ -17,10 +17,11 @@ _ONLY_KUBECONFIG = (
 
 
 def list_source_flags() -> str:
-    """List the flags by which the running command can be told its etcd."""
+    """List the flags of the running command that can name its etcd, for a message."""
     context = click.get_current_context()
     options = (each for each in context.command.params if isinstance(each, click.Option))
     offered = {each.opts[0] for each in options if not each.hidden}
+    # `storage purge` accepts --statefulset only with --in-etcd.
     if context.params.get("in_etcd") is False:
         offered.discard("--statefulset")
     flags = ("--statefulset", "--profile", "--connection", "--endpoints")
@@ -32,13 +33,13 @@ def nothing_listens(error: BaseException) -> bool:
     """Whether no program has accepted the connection."""
     from etcdmaint.etcd.reachability import Unreachable
 
-    silent = (Unreachable.REFUSED, Unreachable.CONNECT_TIMEOUT, Unreachable.NO_ROUTE)
-    return isinstance(error, MemberUnreachable) and error.observed in silent
+    no_listener = (Unreachable.REFUSED, Unreachable.CONNECT_TIMEOUT, Unreachable.NO_ROUTE)
+    return isinstance(error, MemberUnreachable) and error.observed in no_listener
 
 
 @contextmanager
 def explaining_default_endpoint() -> Iterator[None]:
-    """Replace the advice to check --endpoints and the network."""
+    """If nothing listens at the default address, advise to name an etcd, and not to check the network."""
     try:
         yield
     except (MemberUnreachable, ExceptionGroup) as raised:

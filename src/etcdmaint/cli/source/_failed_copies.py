@@ -1,4 +1,8 @@
-"""Reads from the operator's runs which members had no room for their last copy. etcd does not tell that."""
+"""Finds the members whose last defragmentation has failed for lack of disk space.
+
+A defragmentation writes a *copy* of the member's file. etcd does not report an earlier failure of that, so this
+file reads the operator's EtcdDefrags.
+"""
 
 from __future__ import annotations
 

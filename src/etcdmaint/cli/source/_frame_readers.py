@@ -1,4 +1,9 @@
-"""Asks the API servers for `diagnose` whether they can read frames. No failure ends the diagnosis."""
+"""Asks the API servers for `diagnose` whether they can read frames. No failure ends the diagnosis.
+
+A *frame* is a value in its compressed form. An *old* API server, one before Kubernetes 1.38, can read it only
+through a gateway, a proxy that decompresses it. A gateway probe, a special read, shows whether an API server
+uses one.
+"""
 
 from __future__ import annotations
 
@@ -34,9 +39,11 @@ _DECODE_ERRORS: Final = re.compile(
 async def with_readers(
     connection: ConnectionOptions, cluster: ClusterClient, keyspace: Keyspace, facts: Facts
 ) -> Facts:
-    """Add which API server cannot read the compressed values that were found, or why that is not known."""
+    """Return `facts`, with which API server cannot read the frames in etcd, or why that is not known."""
+    # The resources that have frames, each with whether such a value is also encrypted.
     framed = {**dict.fromkeys(facts.compressed, False), **facts.framed}
-    kubernetes, why = connection.named_kubernetes, connection.why_no_kubernetes
+    kubernetes = connection.named_kubernetes
+    why = connection.why_no_kubernetes
     if not (facts.kubernetes and facts.majority and (framed or facts.estimated)):
         return facts
     try:
@@ -44,19 +51,23 @@ async def with_readers(
             from etcdmaint.kube.cluster_identity import unproven_reason
             from etcdmaint.rollout._readers import old_servers
 
-            prefix, timeout = keyspace.root.decode("utf-8", "replace"), connection.command_timeout
-            async with asyncio.timeout(2 * timeout) as limit, kubernetes.api() as api:
+            prefix = keyspace.root.decode("utf-8", "replace")
+            timeout = connection.command_timeout
+            async with asyncio.timeout(2 * timeout) as deadline, kubernetes.api() as api:
                 if not (why := await unproven_reason(cluster, api, prefix, timeout=timeout)):
                     old = await old_servers(api)
+                    # The facts come from a sample, which may have missed the frames.
                     if old and not framed:
                         framed = await _missed_by_sample(api, old[0], cluster, keyspace)
-                    limit.reschedule(asyncio.get_running_loop().time() + _PROBING_SECONDS)
-                    found = (
-                        await _judge(api, cluster, prefix, framed, old) if old and framed else None
+                    deadline.reschedule(asyncio.get_running_loop().time() + _PROBING_SECONDS)
+                    condition = (
+                        await _check_readable(api, cluster, prefix, framed, old)
+                        if old and framed
+                        else None
                     )
-                    if found and found.status is False:
-                        return replace(facts, unreadable=found.message)
-                    why = found.message if found else ""
+                    if condition and condition.status is False:
+                        return replace(facts, unreadable=condition.message)
+                    why = condition.message if condition else ""
     except ModuleNotFoundError as error:
         why = missing_package(error)
     except (EtcdmaintError, TimeoutError) as error:
@@ -71,24 +82,30 @@ async def with_readers(
     return replace(facts, unknown=(*facts.unknown, unknown))
 
 
-async def _judge(
+async def _check_readable(
     api: KubeApi, cluster: ClusterClient, prefix: str, framed: dict[str, bool], old: list[str]
 ) -> Condition | None:
+    """Return the condition that says whether the `old` API servers can read the `framed` resources."""
     from etcdmaint.kube.api_servers import Routes
     from etcdmaint.rollout._readers import probe_routes, readable_condition
     from etcdmaint.rollout.routes import RouteChecker
 
     # No gateway helps with a frame inside the encryption.
-    hidden = {name: Routes(direct=tuple(old)) for name, encrypted in framed.items() if encrypted}
+    encrypted_routes = {
+        name: Routes(direct=tuple(old)) for name, encrypted in framed.items() if encrypted
+    }
     checker = RouteChecker(api, SystemClock(), prefix, 0)
-    return readable_condition(hidden or await probe_routes(checker, cluster, sorted(framed)), old)
+    return readable_condition(
+        encrypted_routes or await probe_routes(checker, cluster, sorted(framed)), old
+    )
 
 
 async def _missed_by_sample(
     api: KubeApi, address: str, cluster: ClusterClient, keyspace: Keyspace
 ) -> dict[str, bool]:
-    """Look for a frame in each resource of which this API server has failed to decode a value."""
-    server, found = api.at(address), {}
+    """Return the resources that have a frame, among those that this API server has failed to decode."""
+    server = api.at(address)
+    framed = {}
     try:
         metrics = await server.text("/metrics")
     finally:
@@ -99,5 +116,5 @@ async def _missed_by_sample(
         with suppress(InvalidInput):
             search = ValueSearch(keyspace.prefix(whole_group, plural), is_frame)
             if (await ask_any(cluster, search.finds))[1]:
-                found[name] = False
-    return found
+                framed[name] = False
+    return framed

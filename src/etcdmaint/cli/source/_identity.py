@@ -1,4 +1,8 @@
-"""Finds out whose cluster the commands of a plan would reach, where the check of the cache has not told."""
+"""Finds out for `diagnose` whether the kubeconfig leads to the cluster that stores its objects in this etcd.
+
+`diagnose` prints a plan of commands. Those that use the Kubernetes API must not reach another cluster. The
+*identity* is OWN, ANOTHER or UNKNOWN. The comparison of the API server's cache may have shown it already.
+"""
 
 from __future__ import annotations
 
@@ -20,59 +24,81 @@ DEFAULT_KUBECONFIG = "~/.kube/config"
 
 
 async def with_identity(connection: ConnectionOptions, keyspace: Keyspace, facts: Facts) -> Facts:
-    """Ask an API server for one UID, only if the plan depends on it. It takes at most --command-timeout."""
-    if facts.identity is ClusterIdentity.UNKNOWN and facts.kubernetes and _matters(facts):
+    """Return `facts` with the identity. Ask an API server only if the plan depends on the answer.
+
+    The request takes at most --command-timeout. If it fails, the identity stays UNKNOWN.
+    """
+    if (
+        facts.identity is ClusterIdentity.UNKNOWN
+        and facts.kubernetes
+        and _plan_depends_on_identity(facts)
+    ):
         with suppress(EtcdmaintError, TimeoutError, ModuleNotFoundError, KeyError, TypeError):
-            facts = replace(facts, identity=await _ask(connection, keyspace))
+            facts = replace(facts, identity=await _read_identity(connection, keyspace))
     if facts.identity is ClusterIdentity.OWN and _kubectl_differs(connection):
         return replace(facts, identity=ClusterIdentity.UNKNOWN)
     return facts
 
 
 async def pinning_flags(connection: ConnectionOptions) -> tuple[str, ...]:
-    """The kubeconfig and the context that have led to etcd, where the user has left them to the defaults."""
+    """Return the flags that name the kubeconfig and the context which have led to etcd by default.
+
+    With them, a printed command reaches the same cluster after those defaults have changed.
+    """
     if not (connection.pods or connection.object_name):
         return ()
-    given, login = connection.kubernetes, (await connection.kubernetes.access()).login
+    given = connection.kubernetes
+    login = (await connection.kubernetes.access()).login
     path = "" if given.kubeconfig else os.environ.get("KUBECONFIG")
     context = "" if given.context or login is None else login.context.name
     flags = {"kubeconfig": path, "context": context}
     return tuple(f"--{name}={value}" for name, value in flags.items() if value)
 
 
-def _matters(facts: Facts) -> bool:
-    own, other = ClusterIdentity.OWN, ClusterIdentity.ANOTHER
+def _plan_depends_on_identity(facts: Facts) -> bool:
+    """Return whether the findings for this etcd's own cluster differ from those for another."""
+    own = ClusterIdentity.OWN
+    other = ClusterIdentity.ANOTHER
     return findings_of(replace(facts, identity=own)) != findings_of(replace(facts, identity=other))
 
 
-async def _ask(connection: ConnectionOptions, keyspace: Keyspace) -> ClusterIdentity:
+async def _read_identity(connection: ConnectionOptions, keyspace: Keyspace) -> ClusterIdentity:
     from etcdmaint.kube.cluster_identity import unproven_reason
 
     # With --statefulset, the login has taken place already.
     kubernetes = connection.kubernetes if connection.pods else connection.named_kubernetes
     if (kubernetes := kubernetes or _default_without_login()) is None:
         return ClusterIdentity.UNKNOWN
-    prefix, timeout = keyspace.root.decode("utf-8", "replace"), connection.command_timeout
+    prefix = keyspace.root.decode("utf-8", "replace")
+    timeout = connection.command_timeout
     async with asyncio.timeout(timeout), await connection.open() as etcd, kubernetes.api() as api:
         return identity_of(await unproven_reason(etcd, api, prefix, timeout=timeout))
 
 
 def _default_without_login() -> Kubernetes | None:
-    """What a pasted command uses, unless that runs a credential plugin, which may open a browser."""
+    """Return the default kubeconfig, which a pasted command would use.
+
+    Return None if there is none, or if it runs a credential plugin, which may open a browser.
+    """
     from etcdmaint.kube.auth.kubeconfig import read_context
 
-    if (path := _default()) is None:
+    if (path := _default_kubeconfig()) is None:
         return None
     user = read_context([path]).user
     return None if user.plugin or user.auth_provider else Kubernetes(str(path))
 
 
 def _kubectl_differs(connection: ConnectionOptions) -> bool:
-    """In a Pod, etcdmaint prefers the Pod's own account, and kubectl prefers ~/.kube/config."""
+    """Return whether kubectl may reach another cluster than etcdmaint does.
+
+    In a Pod, etcdmaint prefers the Pod's own account, and kubectl prefers ~/.kube/config.
+    """
     is_chosen = connection.kubernetes.flags or os.environ.get("KUBECONFIG")
-    return bool(os.environ.get("KUBERNETES_SERVICE_HOST") and not is_chosen and _default())
+    return bool(
+        os.environ.get("KUBERNETES_SERVICE_HOST") and not is_chosen and _default_kubeconfig()
+    )
 
 
-def _default() -> Path | None:
+def _default_kubeconfig() -> Path | None:
     path = os.path.expanduser(DEFAULT_KUBECONFIG)
     return Path(path) if os.path.isfile(path) else None

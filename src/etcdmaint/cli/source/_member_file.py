@@ -1,4 +1,9 @@
-"""Decides when `diagnose` reads the file of this host's member, and what the host says of a given file."""
+"""Decides when `diagnose` reads the database file of this host's member, and finds that file.
+
+An etcd that is down or keeps exiting cannot be measured, but its file can. `connection.place` is the *host
+profile*: what an installer such as kubeadm or k3s has configured on this host. It gives the file's path and the
+quota.
+"""
 
 from __future__ import annotations
 
@@ -27,12 +32,12 @@ _GONE = (Unreachable.REFUSED, Unreachable.CLOSED)
 
 
 def host_cluster(connection: ConnectionOptions) -> HostCluster | None:
-    """Return what the host's files say of the etcd that is meant; None without a profile."""
-    place = connection.place
+    """Return what the host's files say of the etcd that is meant. None without a host profile."""
+    profile = connection.place
     seeds = connection.target.seeds
-    if place is None:
+    if profile is None:
         return None
-    return place.cluster_at(seeds) if seeds else place.cluster
+    return profile.cluster_at(seeds) if seeds else profile.cluster
 
 
 def database_of(connection: ConnectionOptions) -> Path | None:
@@ -46,7 +51,7 @@ def database_of(connection: ConnectionOptions) -> Path | None:
 
 
 def none_answers(error: EtcdmaintError) -> bool:
-    """Whether every endpoint may be down. One that refuses a certificate or a password runs."""
+    """Return whether every endpoint may be down. One that refuses a certificate or a password is up."""
     if not isinstance(error, EtcdError):
         return False
     return all(why_unreachable(each).may_be_down for each in endpoint_faults(error))
@@ -54,7 +59,7 @@ def none_answers(error: EtcdmaintError) -> bool:
 
 @asynccontextmanager
 async def noting_exits(cluster: ClusterClient, exited: set[int]) -> AsyncIterator[None]:
-    """Add to `exited` the ID of each member that answers meanwhile, and then is gone."""
+    """Poll the members during the block. Add to `exited` each one that answers, and then is gone."""
 
     async def poll() -> None:
         answered = set[int]()
@@ -75,19 +80,25 @@ async def noting_exits(cluster: ClusterClient, exited: set[int]) -> AsyncIterato
 
 
 def does_not_stay_up(connection: ConnectionOptions, facts: Facts, *, has_exited: bool) -> bool:
-    """Whether a file may tell more than the members have. `has_exited`: one of them did meanwhile."""
+    """Return whether the members are down so much that this host's file may show more than they did.
+
+    `has_exited` says that one of them has exited during the diagnosis.
+    """
+    # Only a host profile leads to the file.
     if connection.place is None:
         return False
     if INSTALLERS[connection.place.profile].one_process:
-        # A plan for an etcd that runs would not get to its end.
+        # etcd exits together with the controllers. Even if it was measured, a plan that needs a running etcd
+        # would not get to its end.
         return has_exited or not facts.majority or not facts.measured
+    # Elsewhere an exit counts only if the majority or the size of the live data is missing too.
     return not facts.measured or (has_exited and (not facts.majority or facts.live is None))
 
 
 async def examine_member(
     database: Path, scope: Scope, quota: int | None, *, by_namespace: bool
 ) -> Facts:
-    """Read the file as `facts_of_member` does. Raises InvalidInput and KmsUnavailable."""
+    """Read the member's file in a thread, and return its facts. Raises InvalidInput and KmsUnavailable."""
     if scope.chain is not None:
         await scope.chain.connect()
     return await asyncio.to_thread(
@@ -101,9 +112,14 @@ async def examine_member(
 
 
 def with_host_of(connection: ConnectionOptions, database: Path) -> ConnectionOptions:
-    """Add the installer and the quota that belong to the database of --file. A given quota stays."""
-    if connection.place is None and (place := host_profile_of(database)):
-        connection = replace(connection, place=place, flags=f"--profile={place.profile}")
+    """Return `connection` with the host profile and the quota that belong to the database of --file.
+
+    A profile or a quota that the user has given stays.
+    """
+    if connection.place is None and (host_profile := host_profile_of(database)):
+        connection = replace(
+            connection, place=host_profile, flags=f"--profile={host_profile.profile}"
+        )
     cluster = host_cluster(connection)
     quota = (
         connection.target.quota_bytes

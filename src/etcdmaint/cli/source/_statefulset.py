@@ -1,4 +1,9 @@
-"""Turns --statefulset into a Target: flags first, then what the Pods say. It tells where each fact is from."""
+"""Turns --statefulset into a Target, with a port-forward tunnel to each of etcd's Pods.
+
+`connection` calls `open_statefulset`. Credentials and the volume size come from the flags first, and otherwise
+from the Pods. A note says where each is from. `EtcdInPods` answers later questions about the Pods' probes and
+restarts.
+"""
 
 from __future__ import annotations
 
@@ -51,15 +56,18 @@ class EtcdInPods:
 
     @property
     def probe_limit(self) -> float | None:
-        """The seconds of silence after which the first liveness probe fails; None if none does."""
-        found = (probes_of(pod.obj).shortest for pod in self.statefulset.pods)
-        return min((each.budget for each in found if each and not each.connects_only), default=None)
+        """The seconds without an answer after which the first liveness probe fails; None if none does."""
+        shortest_probes = (probes_of(pod.obj).shortest for pod in self.statefulset.pods)
+        return min(
+            (each.budget for each in shortest_probes if each and not each.connects_only),
+            default=None,
+        )
 
     @property
     def uptime_when_full(self) -> float | None:
         """The seconds for which a full etcd runs, if a probe may restart it."""
-        lives = (uptime_when_full(pod.obj) for pod in self.statefulset.pods)
-        return min(filter(None, lives), default=None)
+        uptimes = (uptime_when_full(pod.obj) for pod in self.statefulset.pods)
+        return min(filter(None, uptimes), default=None)
 
     @property
     def container(self) -> str:
@@ -76,10 +84,14 @@ class EtcdInPods:
         return shlex.join(["kubectl", *(f"--{k}={v}" for k, v in flags.items() if v)])
 
     async def stopped_by_probes(self) -> dict[str, str]:
-        """Read the states of the Pods that a probe may have stopped, if the others are no majority."""
-        found = await self.restarting(self.tunnels.broken) if self.uptime_when_full else {}
-        ended = {n: it.text for n, it in found.items() if it.backs_off and not it.out_of_memory}
-        return ended if 2 * len(ended) >= len(self.statefulset.pods) else {}
+        """Return the state of each Pod that a probe may have stopped, or {} if the others are a majority."""
+        states = await self.restarting(self.tunnels.broken) if self.uptime_when_full else {}
+        stopped = {
+            name: state.text
+            for name, state in states.items()
+            if state.backs_off and not state.out_of_memory
+        }
+        return stopped if 2 * len(stopped) >= len(self.statefulset.pods) else {}
 
     async def probes(self, member: Member, members: Sequence[Member]) -> Probes:
         """Read the liveness probe of a member's Pod, which may have been replaced."""
@@ -87,8 +99,8 @@ class EtcdInPods:
         objects = [pod.obj for pod in pods]
         with suppress(errors.KubeError):
             objects = [await self.tunnels.pod(pod.name) or pod.obj for pod in pods]
-        found = tuple(probe for each in objects for probe in probes_of(each).found or ())
-        return Probes(found=found if pods else None)
+        pod_probes = tuple(probe for each in objects for probe in probes_of(each).found or ())
+        return Probes(found=pod_probes if pods else None)
 
     async def restarting(
         self, skip: Collection[str] = (), *, unready: bool = False
@@ -98,12 +110,14 @@ class EtcdInPods:
         states = zip(names, await asyncio.gather(*map(self.tunnels.state, names)), strict=True)
         ordered = sorted(states, key=lambda each: not each[1].stopped)
         return {
-            name: it for name, it in ordered if it.restarting or (unready and it.ready is False)
+            name: state
+            for name, state in ordered
+            if state.restarting or (unready and state.ready is False)
         }
 
     @contextmanager
     def explained(self) -> Iterator[None]:
-        """Replace advice about flags that mean nothing here."""
+        """Give etcd errors advice that fits --statefulset, in place of the advice about etcdctl's flags."""
         try:
             yield
         except (errors.EtcdError, ExceptionGroup) as raised:
@@ -113,17 +127,19 @@ class EtcdInPods:
             raise click.ClickException(f"{str(error).rstrip('.')}. {advice}") from error
 
     def _advice(self, error: errors.EtcdError) -> str:
-        why, password = why_unreachable(error), self.credentials.password
+        """Return the advice for this error, or "" if the usual one fits."""
+        why = why_unreachable(error)
+        password = self.credentials.password
         if isinstance(error, errors.AuthenticationFailed) and password:
             return f"The password is from {password.source}. Give another with --user"
         pair = self.credentials.pair
-        name = "Name a Secret with {} in --client-secret"
+        template = "Name a Secret with {} in --client-secret"
         if pair and pair[0].source == "--cert":
-            name = "Give {} with --cert and --key"
+            template = "Give {} with --cert and --key"
         if why is Unreachable.AUTH and pair:
-            return name.format("root's certificate") + ", or give --user"
+            return template.format("root's certificate") + ", or give --user"
         if why in (Unreachable.TLS_REQUIRED, Unreachable.CLIENT_CERTIFICATE):
-            return name.format("a client certificate") + ", and check --cacert"
+            return template.format("a client certificate") + ", and check --cacert"
         return why.advice_beside("--statefulset") if type(error) is errors.MemberUnreachable else ""
 
 
@@ -147,12 +163,13 @@ async def open_statefulset(
     name: ObjectName, kubernetes: Kubernetes, credentials: Credentials, client_secret: str | None
 ) -> tuple[Target, EtcdInPods]:
     """Read the StatefulSet, and start tunnels that end with the command. Raises EtcdmaintError."""
-    api_access, context = await kubernetes.access(), click.get_current_context()
+    api_access = await kubernetes.access()
+    context = click.get_current_context()
     async with kubernetes.api() as api:
         reader = NamespaceReader(api, name.namespace or api_access.namespace)
-        found = await read_statefulset(reader, name.name)
-        # The template may be newer than the Pods that run.
-        pod = min(found.pods, key=lambda each: "status" not in each.obj)
+        statefulset = await read_statefulset(reader, name.name)
+        # Prefer a Pod that exists: the StatefulSet's template may be newer than the Pods that run.
+        pod = min(statefulset.pods, key=lambda each: "status" not in each.obj)
         for why in dict.fromkeys(pod.unread):
             print_note(f"warning: not all settings of Pod {pod.name} are read: {why}")
         if (listener := pod.listener) is None:
@@ -168,15 +185,20 @@ async def open_statefulset(
             flags = "--cacert, --cert and --key, or --user" if secure else "--user"
             instead = " instead of --client-secret" if client_secret else ""
             raise click.ClickException(f"{error}. Without it, give {flags}{instead}") from None
-        certified = {p.name: await certified_names(reader, p) if tls else [] for p in found.pods}
-        size, size_source = context.params.get("volume_size"), "--volume-size"
+        names_by_pod = {
+            p.name: await certified_names(reader, p) if tls else [] for p in statefulset.pods
+        }
+        size = context.params.get("volume_size")
+        size_source = "--volume-size"
         if size is None:
-            size, size_source = await volume_size(reader, found.pods)
-    names = {
-        Endpoint(p.name, listener.port, secure): name_to_verify(_host(p), certified[p.name])
-        for p in found.pods
+            size, size_source = await volume_size(reader, statefulset.pods)
+    tls_names = {
+        Endpoint(p.name, listener.port, secure): name_to_verify(_host(p), names_by_pod[p.name])
+        for p in statefulset.pods
     }
-    pods = EtcdInPods(found, PodTunnels(api_access, found, names), credentials, certified)
+    pods = EtcdInPods(
+        statefulset, PodTunnels(api_access, statefulset, tls_names), credentials, names_by_pod
+    )
     context.call_on_close(pods.tunnels.close)
     await pods.tunnels.check()
     print_note(". ".join(_sources(pods, api.address, size, size_source)))
@@ -188,15 +210,18 @@ async def open_statefulset(
     access = Access(
         tls, login, allow_plaintext_password=True, metrics_listeners=http, tunnels=pods.tunnels
     )
-    return Target(seeds=tuple(names), access=access, volume_size=size), pods
+    return Target(seeds=tuple(tls_names), access=access, volume_size=size), pods
 
 
 def _host(pod: EtcdPod) -> str:
+    """Return the host that the Pod advertises to clients, or else its own name."""
+    # A "$" is a variable that was not resolved.
     hosts = (each.host for each in pod.urls("advertise-client-urls") if "$" not in each.host)
     return next(hosts, pod.dns_name or pod.name)
 
 
 def _sources(pods: EtcdInPods, server: str, size: int | None, size_source: str) -> Iterator[str]:
+    """Yield the sentences that say which StatefulSet is used, and where each setting is from."""
     yield f"forwarding to StatefulSet {pods.statefulset} through {server}"
     given = pods.credentials
     certificate = given.pair[0] if given.pair else None
@@ -209,6 +234,7 @@ def _sources(pods: EtcdInPods, server: str, size: int | None, size_source: str) 
 
 
 def _volume_warnings(pod: EtcdPod, size: int | None) -> Iterator[str]:
+    """Yield warnings of a data volume that is not persistent, or no larger than the quota."""
     if "emptyDir" in data_volume(pod):
         yield "etcd's data is on an emptyDir. A Pod that is deleted or replaced loses it"
     stated = pod.settings.get("quota-backend-bytes", "0")

@@ -1,4 +1,7 @@
-"""Asks the API server for `diagnose`, if the user has named one. No failure of it ends the diagnosis."""
+"""Compares an API server's watch cache with etcd for `diagnose`, if the user has named an API server.
+
+No failure of that ends the diagnosis: the result then says why nothing was checked.
+"""
 
 from __future__ import annotations
 
@@ -16,7 +19,8 @@ async def compare_cache_at(
     connection: ConnectionOptions, cluster: ClusterClient, keyspace: Keyspace
 ) -> Comparison:
     """Compare the API server's cache with etcd, within twice --command-timeout."""
-    kubernetes, timeout = connection.named_kubernetes, connection.command_timeout
+    kubernetes = connection.named_kubernetes
+    timeout = connection.command_timeout
     if kubernetes is None:
         return Comparison(unchecked=connection.why_no_kubernetes)
     try:

@@ -49,7 +49,7 @@ class StorageMetrics(CommandResult):
     resources: list[StoredResource]
 
     def tell(self, *, wide: bool) -> None:
-        """A line for each resource, and what is not known."""
+        """Print a line for each resource, and what these figures do not show."""
         print_rows(self.resources, "resource", "values", "bytes")
         print_line()
         if self.db_size is not None:
@@ -90,8 +90,12 @@ async def read_storage_metrics(api: KubeApi) -> StorageMetrics:
 async def check_etcd(
     connection: ConnectionOptions, cluster: ClusterClient, api: KubeApi, keyspace: Keyspace
 ) -> None:
-    """Refuse keys that are not the API servers' own: what they have says nothing about them."""
-    prefix, timeout = keyspace.root.decode("utf-8", "replace"), connection.command_timeout
+    """Raise ClickException unless the API servers are proven to store their objects in this etcd.
+
+    Otherwise a command would judge one cluster by the keys of another.
+    """
+    prefix = keyspace.root.decode("utf-8", "replace")
+    timeout = connection.command_timeout
     if why := await unproven_reason(cluster, api, prefix, timeout=timeout):
         instead = f" instead of {connection.way or '--endpoints'}"
         remedy = "Name the EtcdConnection by --connection" + (

@@ -1,5 +1,8 @@
 """Decides which etcd is meant: that of an EtcdConnection, a StatefulSet, this host, or etcdctl's options.
 
+The decorator `with_connection` gives a command the options, and hands it a `ConnectionOptions`. A *host
+profile* (--profile, and `place` in the code) is what an installer such as kubeadm has configured on this host.
+
 This module is imported for every `--help`, so it imports the etcd client and the Kubernetes client only when a
 command runs.
 """
@@ -59,7 +62,7 @@ class _Endpoints(click.types.StringParamType):
 
 
 def _etcdctl(name: str, text: str, **keywords: Any) -> click.Option:
-    """An option of etcdctl's, with its variable as fallback."""
+    """Return an option that etcdctl has too, with its ETCDCTL_ variable as fallback."""
     variable = "ETCDCTL_" + name.removeprefix("--").replace("-", "_").upper()
     return option(name, text, envvar=variable, show_envvar=True, **keywords)
 
@@ -69,8 +72,8 @@ def _statefulset_name(text: str) -> ObjectName:
 
 
 _TUNNEL_DIAL_SECONDS = 10.0
-_OF_PODS = ("statefulset", "client_secret")
-_HOSTING = (
+_STATEFULSET_OPTIONS = ("statefulset", "client_secret")
+_NEEDS_OWN_API_SERVER = (
     "needs the API server that stores its objects in this etcd. With --statefulset, the kubeconfig is that "
     "of the cluster that runs etcd's Pods"
 )
@@ -171,11 +174,11 @@ _ETCDCTL = {
     *_TLS,
     *("endpoints", "user", "password", "insecure_transport", "insecure_skip_tls_verify"),
 }
-"""What etcdctl has to say which etcd is meant, and as whom."""
+"""The options with which etcdctl names an etcd and logs in to it."""
 
 
 def with_switches(words: Sequence[str]) -> list[str]:
-    """A command line in which each switch that stands alone says what that means.
+    """Return the command line with `=true` added to each of etcdctl's switches that has no value.
 
     Otherwise click would take the next word for its value, and that is the command.
     """
@@ -185,10 +188,10 @@ def with_switches(words: Sequence[str]) -> list[str]:
 
 @dataclass(slots=True)
 class ConnectionOptions:
-    """How to reach the cluster, and what is known about it; timeouts in seconds.
+    """How to reach the cluster, and what is known about it. Timeouts are in seconds.
 
-    `object_name`: the EtcdConnection that says so, whose Kubernetes API can be asked for more. `file`: a
-    database to read instead. `flags`: what leads another command to the same etcd.
+    `object_name` is the EtcdConnection of --connection, whose Kubernetes API can be asked for more. `file` is a
+    database to read instead of a cluster. `flags` are the options that lead another command to the same etcd.
     """
 
     target: Target
@@ -199,7 +202,7 @@ class ConnectionOptions:
     file: Path | None = None
     flags: str = ""
     place: KnownPlace | None = None
-    """What was read on this host, with a profile."""
+    """The host profile: what an installer has configured on this host. None if no profile is used."""
     unnamed: bool = False
     """Whether etcdctl's default address is tried, because neither an option nor this host names an etcd."""
     pods: EtcdInPods | None = None
@@ -243,7 +246,10 @@ class ConnectionOptions:
 
     @property
     def named_kubernetes(self) -> Kubernetes | None:
-        """The API server that the user has named. ~/.kube/config may lead anywhere, and start a login."""
+        """The Kubernetes API that a flag, $KUBECONFIG or the host profile names, or None.
+
+        ~/.kube/config does not count: it may lead to any cluster, and start a login.
+        """
         if self.pods:
             return None
         kubernetes = self.kubernetes
@@ -253,11 +259,11 @@ class ConnectionOptions:
         return replace(kubernetes, kubeconfig=path) if path else None
 
     async def open(self) -> ClusterClient:
-        """Find the cluster; the caller closes it. Raises EtcdError subclasses."""
+        """Connect to the cluster, which the caller must close. Raises EtcdError subclasses."""
         return await self.connect(
             self.target.seeds,
             replace(self.target.access, read_timeout=self.command_timeout),
-            # It may take half as long again, and is to be done within --dial-timeout.
+            # Connecting may take 1.5 times this timeout, and must end within --dial-timeout.
             timeout=self.dial_timeout * 2 / 3,
             metrics_port=self.target.metrics_port,
         )
@@ -297,44 +303,52 @@ def with_connection(
 ) -> Command:
     """Give a click command the connection options, after its own, as one argument `connection`.
 
-    A command that `changes` etcd has to be told which one. `kubernetes`: it asks the Kubernetes API too.
-    `files`: it can read a file instead. `without` names the options that mean nothing there.
-    With `kubernetes`, it refuses --statefulset unless it says `pods`. `no_pods` is another reason to refuse it.
-    `file_of_profile`: --profile may say whose file it is.
+    - `changes`: the command changes etcd, so the user has to name one.
+    - `kubernetes`: it asks the Kubernetes API too. It then refuses --statefulset, unless `pods` is set.
+    - `no_pods`: another reason to refuse --statefulset, in the words of the error.
+    - `files`: it can read a file instead. With `file_of_profile`, --profile may say whose file that is.
+    - `without`: the names of the options that it does not get, separated by blanks.
     """
-    no_pods = no_pods or (_HOSTING if kubernetes and not pods else "")
+    no_pods = no_pods or (_NEEDS_OWN_API_SERVER if kubernetes and not pods else "")
 
     def build(**values: Any) -> ConnectionOptions:
         from etcdmaint.etcd._local_disk import LocalDisks
 
         context = click.get_current_context()
-        source, in_etcd = context.get_parameter_source, context.params.get("in_etcd")
+        source = context.get_parameter_source
+        # `storage purge` has the flag --in-etcd. For other commands, this is None.
+        in_etcd = context.params.get("in_etcd")
         typed = {name for name in values if source(name) is ParameterSource.COMMANDLINE}
-        statefulset, client_secret = (values.pop(name, None) for name in _OF_PODS)
+        statefulset, client_secret = (values.pop(name, None) for name in _STATEFULSET_OPTIONS)
         if statefulset:
             if no_pods:
                 raise InvalidInput("--statefulset", f"this command {no_pods}")
             if in_etcd is False:
-                raise InvalidInput("--statefulset", f"without --in-etcd, this command {_HOSTING}")
-            return _in_pods(statefulset, client_secret, values, typed)
+                raise InvalidInput(
+                    "--statefulset", f"without --in-etcd, this command {_NEEDS_OWN_API_SERVER}"
+                )
+            return _from_statefulset(statefulset, client_secret, values, typed)
         if client_secret:
             raise InvalidInput("--client-secret", "requires --statefulset")
         if values.get("file") and not file_of_profile:
             _refuse(typed & {"profile", "root"}, beside="--file")
-        found = _chosen(values, typed, changes=changes or bool(in_etcd), kubernetes=kubernetes)
-        found.target = replace(found.target, measure_disk=LocalDisks().measure)
-        found.flags = f"{found.flags} {_flags(typed)}".strip()
-        return found
+        chosen = _from_other_options(
+            values, typed, changes=changes or bool(in_etcd), kubernetes=kubernetes
+        )
+        chosen.target = replace(chosen.target, measure_disk=LocalDisks().measure)
+        chosen.flags = f"{chosen.flags} {_typed_flags(typed)}".strip()
+        return chosen
 
     @functools.wraps(command)
     def collected(*arguments: Any, connection: ConnectionOptions, **keywords: Any) -> Any:
         remember_source_flags(connection.way)
         source = click.get_current_context().get_parameter_source
+        # The command has --storage-prefix, and the user has not given it.
         if source("keyspace") is ParameterSource.DEFAULT:
             from etcdmaint.cli.source.storage_prefix import detected
 
             keyspace = KEYSPACE.read(connection.target.kubernetes_prefix)
-            # An EtcdConnection that names another prefix has chosen its tenant.
+            # Detect the prefix, unless an EtcdConnection or the host profile names another than the default.
             if keyspace.root == keywords["keyspace"].root and not keywords.get("from_apiserver"):
                 keyspace = detected(keyspace, connection.file, connection.open)
             keywords["keyspace"] = keyspace
@@ -344,22 +358,23 @@ def with_connection(
 
     options = [option for option in CONNECTION_OPTIONS if option.name not in without.split()]
     if no_pods:
-        options = [_hidden(each) if each.name in _OF_PODS else each for each in options]
+        options = [_hidden(each) if each.name in _STATEFULSET_OPTIONS else each for each in options]
     if files:
         options[:0] = FILE_OPTIONS
     return grouped("connection", build, *options)(checking_file(collected))  # type: ignore[return-value]  # called by click only
 
 
 def _hidden(shared: click.Option) -> click.Option:
-    own = copy.copy(shared)
-    own.hidden = True
-    return own
+    """Return a copy of the option that --help does not show."""
+    hidden_option = copy.copy(shared)
+    hidden_option.hidden = True
+    return hidden_option
 
 
-def _in_pods(
+def _from_statefulset(
     name: ObjectName, client_secret: str | None, values: dict[str, Any], typed: set[str]
 ) -> ConnectionOptions:
-    """Check the options beside --statefulset, and reach its Pods."""
+    """Check the options that come with --statefulset, and open the tunnels to its Pods."""
     context = click.get_current_context()
     others = {
         "endpoints",
@@ -376,11 +391,12 @@ def _in_pods(
     _refuse(typed & {"cert", "key"} if client_secret else set(), beside="--client-secret")
     for flag in ("brake", "from_apiserver"):
         if context.params.get(flag):
-            raise InvalidInput(f"--{flag.replace('_', '-')}", _HOSTING)
+            raise InvalidInput(f"--{flag.replace('_', '-')}", _NEEDS_OWN_API_SERVER)
     from etcdmaint.cli.signals import run
     from etcdmaint.cli.source._statefulset import given_credentials, open_statefulset
 
-    # etcdctl's variables are about another way to etcd, except for the password of a typed user.
+    # Ignore etcdctl's variables, which are meant for another route to etcd. Only ETCDCTL_PASSWORD counts, if
+    # --user was typed without a password.
     taken = typed | {"password"} if "user" in typed and ":" not in values["user"] else typed
     credentials = given_credentials({each: values[each] for each in taken & _ETCDCTL})
     kube = Kubernetes(values["kubeconfig"], values["context"])
@@ -389,15 +405,18 @@ def _in_pods(
     )
     is_default = context.get_parameter_source("dial_timeout") is ParameterSource.DEFAULT
     dial = _TUNNEL_DIAL_SECONDS if is_default else values["dial_timeout"]
-    flags = f"--statefulset={pods.statefulset} {_flags(typed - {'statefulset'})}".strip()
+    flags = f"--statefulset={pods.statefulset} {_typed_flags(typed - {'statefulset'})}".strip()
     remember_statefulset_flags(flags)
     return ConnectionOptions(target, dial, values["command_timeout"], kube, flags=flags, pods=pods)
 
 
-def _chosen(
+def _from_other_options(
     values: dict[str, Any], typed: set[str], *, changes: bool, kubernetes: bool
 ) -> ConnectionOptions:
-    """Check the options against each other and find the etcd; `typed` are those from the command line."""
+    """Check the options against each other, and find the etcd or file if there is no --statefulset.
+
+    `typed` names the options that were given on the command line, and not by a variable or a default.
+    """
     ref, profile, root = (values.pop(name, None) for name in ("connection", "profile", "root"))
     file, *_ = (values.pop(str(each.name), None) for each in FILE_OPTIONS)
     events = values.pop("events_etcd", False)
@@ -421,16 +440,19 @@ def _chosen(
             typed & (_ETCDCTL | {"profile", "root", "allow_plaintext_password"}),
             beside="--connection",
         )
-        target = _described(ref, kube, values["etcd_address_map"])
+        target = _read_etcd_connection(ref, kube, values["etcd_address_map"])
         return ConnectionOptions(target, *timeouts, kube, ref)
-    place, flags, unnamed = None, "", False
+    place = None
+    flags = ""
+    unnamed = False
     if profile:
         _refuse(typed & _TLS, beside="--profile")
-        # etcdctl's variables are about another way to etcd.
+        # Ignore etcdctl's variables, which are meant for another route to etcd.
         values = {n: value for n, value in values.items() if n in typed or n not in _ETCDCTL}
         place = known_place(profile, Path(root or "/"))
         place = place.for_events() if events else place
     elif all(values[name] in (None, ()) for name in _ETCDCTL):
+        # Nothing names an etcd. A read-only command tries this host's, or else etcdctl's default address.
         if changes:
             raise click.UsageError(
                 f"say which etcd is meant, by {list_source_flags()}: this command changes it"
@@ -452,8 +474,8 @@ def _chosen(
     return ConnectionOptions(target, *timeouts, kube, flags=flags, place=place, unnamed=unnamed)
 
 
-def _flags(typed: set[str]) -> str:
-    """The options that were typed to say which etcd is meant, as a shell takes them; no password."""
+def _typed_flags(typed: set[str]) -> str:
+    """Return the typed options that name the etcd, quoted for a shell, and without any password."""
     given = click.get_current_context().params
     words = []
     for each in CONNECTION_OPTIONS:
@@ -467,12 +489,15 @@ def _flags(typed: set[str]) -> str:
 
 
 def _refuse(clash: set[str], *, beside: str) -> None:
+    """Raise UsageError if there is any option in `clash`, which cannot be combined with `beside`."""
     if clash:
         flag = min(clash).replace("_", "-")
         raise click.UsageError(f"--{flag} cannot be given beside {beside}, which says that itself")
 
 
-def _described(ref: ObjectName, kubernetes: Kubernetes, address_map: str | None) -> Target:
+def _read_etcd_connection(
+    ref: ObjectName, kubernetes: Kubernetes, address_map: str | None
+) -> Target:
     """Read the EtcdConnection. Raises as `kube.targets.clusters.Clusters` does."""
     from etcdmaint.api.defrag import ClusterRef
     from etcdmaint.api.vocabulary import ClusterKind

@@ -31,9 +31,10 @@ def target_from(
     allow_plaintext_password: bool = False,
     place: KnownPlace | None = None,
 ) -> Target:
-    """Check the options against each other, read the files, ask for the password.
+    """Return the Target that etcdctl's options describe. Reads their files, and may ask for the password.
 
-    The files of a known `place` stand for those of the options. Raises InvalidInput, naming the option.
+    `place` is a host profile: what an installer has configured on this host. Its files replace those of the
+    options. Raises InvalidInput, naming the option.
     """
     if insecure_skip_tls_verify:
         raise InvalidInput(
@@ -45,7 +46,9 @@ def target_from(
         configured = place.cluster.endpoints if place.cluster else ()
         endpoints = endpoints or tuple(each.url for each in configured) or LOCAL_ENDPOINTS
         if not (place.cluster and place.cluster.plaintext):
-            cacert, cert, key = str(place.ca), str(place.certificate), str(place.key)
+            cacert = str(place.ca)
+            cert = str(place.certificate)
+            key = str(place.key)
     asked_for_tls = bool(cacert or cert or key) or insecure_transport is False
     seeds = _seeds(endpoints, asked_for_tls=asked_for_tls, of_profile=bool(place and cacert))
     tls = None
@@ -90,6 +93,7 @@ def read_address_map(path: str | None) -> AddressMap:
 def _seeds(
     endpoints: tuple[str, ...], *, asked_for_tls: bool, of_profile: bool
 ) -> tuple[Endpoint, ...]:
+    """Parse --endpoints. Refuse an unencrypted one if TLS is asked for, or another endpoint has it."""
     # etcdctl reads the list as CSV, and ignores empty entries.
     entries = (
         each.strip().strip('"') for each in ",".join(endpoints or (DEFAULT_ENDPOINT,)).split(",")
@@ -114,6 +118,7 @@ def _seeds(
 
 
 def _tls(cacert: str | None, cert: str | None, key: str | None, if_denied: str) -> Tls:
+    """Read and validate the TLS files. `if_denied` is the advice for a file that may not be read."""
     require_pair(cert, key)
     # As etcdctl: where no CA is named, those that this machine trusts.
     cacert = cacert or ssl.get_default_verify_paths().cafile
@@ -129,7 +134,7 @@ def _tls(cacert: str | None, cert: str | None, key: str | None, if_denied: str) 
     try:
         tls.validate()
     except InvalidInput as error:
-        places = {"ca": ("--cacert", cacert), "certificate": ("--cert", cert)}
-        option, path = places.get(error.field, ("--key", key))
+        option_by_field = {"ca": ("--cacert", cacert), "certificate": ("--cert", cert)}
+        option, path = option_by_field.get(error.field, ("--key", key))
         raise InvalidInput(option, f"{path}: {error.fault}") from error
     return tls

@@ -28,10 +28,12 @@ class ExportReader:
 
     async def read_file(self, file: DatabaseFile) -> int:
         """Read a file, and return the revision. Raises InvalidInput."""
-        revision = await self._chosen(FileKeyReader(file))
+        revision = await self._choose_revision(FileKeyReader(file))
         await asyncio.to_thread(self.export.take, keys_at(file, prefixes_of(self.export), revision))
         if revision:
-            _check(revision, file.compacted(), max(file.newest, file.compacted()), file.name)
+            _require_revision(
+                revision, file.compacted(), max(file.newest, file.compacted()), file.name
+            )
         return revision or file.newest
 
     async def read_cluster(self, source: ClusterReading) -> int:
@@ -39,8 +41,10 @@ class ExportReader:
         root = self.export.keyspace.root
         member = await MemberKeyReader.find(source.cluster, root, source.timeout)
         ranges = RangeReader(member.client, timeout=source.timeout)
-        revision = await self._chosen(member) or member.newest
-        _check(revision, await oldest_revision(ranges, root, member.newest), member.newest, "etcd")
+        revision = await self._choose_revision(member) or member.newest
+        _require_revision(
+            revision, await oldest_revision(ranges, root, member.newest), member.newest, "etcd"
+        )
         try:
             spans = await live_spans(self.export, ranges, revision)
             progress = ScanProgress(spans, revisions=[revision])
@@ -52,12 +56,14 @@ class ExportReader:
             ) from error
         return revision
 
-    async def _chosen(self, reader: KeyReader) -> int:
-        at = self.deleted
-        if at is None:
+    async def _choose_revision(self, reader: KeyReader) -> int:
+        """Return the revision to export, or 0 for the newest. Raises InvalidInput if no deletion is found."""
+        location = self.deleted
+        if location is None:
             return self.revision or 0
+        # It is not known whether the resource has namespaces, so try without one first.
         for namespace in ("", *(self.export.selection.namespaces or ("default",))):
-            key = self.export.keyspace.key(replace(at, namespace=namespace))
+            key = self.export.keyspace.key(replace(location, namespace=namespace))
             if revision := await before_deletion(reader.revisions(key), self.plaintext):
                 return revision
         advice = "use an older snapshot"
@@ -67,12 +73,12 @@ class ExportReader:
             )
         raise InvalidInput(
             "--before-deletion",
-            f"no revision from before a deletion of {named(at.group, at.resource)}/{at.name} was found. "
-            f"Check the name and --namespace; {advice}",
+            f"no revision from before a deletion of {named(location.group, location.resource)}/{location.name} "
+            f"was found. Check the name and --namespace; {advice}",
         )
 
 
-def _check(revision: int, oldest: int, newest: int, source: str) -> None:
+def _require_revision(revision: int, oldest: int, newest: int, source: str) -> None:
     if not oldest <= revision <= newest:
         fault = "is compacted" if revision < oldest else "does not exist"
         raise InvalidInput(

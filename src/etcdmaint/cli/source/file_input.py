@@ -24,6 +24,7 @@ from etcdmaint.quantities import format_bytes, format_size
 if TYPE_CHECKING:
     from etcdmaint.etcd.snapshot.database_file import DatabaseFile
 
+# The threshold of Python's garbage collector during a scan: so many new objects start a collection.
 _YOUNG_OBJECTS = 50_000
 
 FILE_OPTIONS = (
@@ -63,8 +64,10 @@ def opened(path: Path) -> Iterator[DatabaseFile]:
         with open_backup(path) as file, _reading(file):
             yield file
         return
+    # The first call keeps the open file, or its error, in the command's context.
     if __name__ not in ctx.meta:
-        entry, limit = ctx.params["file_entry"], ctx.params["max_unpacked_size"]
+        entry = ctx.params["file_entry"]
+        limit = ctx.params["max_unpacked_size"]
         try:
             with interruptible(), working(f"opening {path.name}"):
                 file = open_backup(path, entry=entry, limit=limit, note=print_note)
@@ -72,15 +75,18 @@ def opened(path: Path) -> Iterator[DatabaseFile]:
             ctx.with_resource(collecting_less())
         except InvalidInput as error:
             ctx.meta[__name__] = error
-    if isinstance(found := ctx.meta[__name__], InvalidInput):
-        raise found
-    with _reading(found):
-        yield found
+    if isinstance(outcome := ctx.meta[__name__], InvalidInput):
+        raise outcome
+    with _reading(outcome):
+        yield outcome
 
 
 @contextmanager
 def collecting_less() -> Iterator[None]:
-    """Let a batch of entries come and go without a garbage collection. Those took a tenth of the time."""
+    """Run Python's garbage collector less often during the block.
+
+    A scan creates many short-lived entries. With the default threshold, collections take a tenth of its time.
+    """
     thresholds = gc.get_threshold()
     gc.set_threshold(_YOUNG_OBJECTS)
     try:
@@ -96,7 +102,10 @@ def _reading(file: DatabaseFile) -> AbstractContextManager[None]:
 
 
 def checking_file(command: Callable[..., Any]) -> Callable[..., Any]:
-    """Check the file that a command has `opened`, after the command has shown what it could read."""
+    """Wrap a command, so that the file that it has `opened` is checked for damage at its end.
+
+    The command first shows what it could read. Damage then makes the exit code CORRUPT.
+    """
 
     @functools.wraps(command)
     def checked(*arguments: Any, **keywords: Any) -> Any:
@@ -118,6 +127,7 @@ def checking_file(command: Callable[..., Any]) -> Callable[..., Any]:
 
 
 def _report_damage(ctx: click.Context) -> bool:
+    """Check the opened file, print any damage, and return whether there is some."""
     file: DatabaseFile | InvalidInput | None = ctx.meta.get(__name__)
     if file is None or isinstance(file, InvalidInput):
         return False

@@ -1,7 +1,8 @@
-"""Reads keys of an etcd in which not every member answers, or of a file, also as they were before.
+"""Reads single keys and their earlier revisions, from a file or from an etcd that may have no majority.
 
-In an etcd, what is left of a key's past is found by small reads at chosen revisions. A watch from an old
-revision would tell the same, but etcd answers it by loading every revision of every key at once.
+`storage get` and `storage export` use it. In an etcd, what is left of a key's past is found by small reads at
+chosen revisions. A watch from an old revision would show the same, but etcd answers it by loading every
+revision of every key at once.
 """
 
 from __future__ import annotations
@@ -31,12 +32,12 @@ if TYPE_CHECKING:
 
 @dataclass(frozen=True, slots=True)
 class FileKeyReader:
-    """Reads from a file, in one pass for each question."""
+    """Reads keys from a database file. Each call makes its own pass over the file."""
 
     file: DatabaseFile
 
     async def read(self, key: bytes, end: bytes = b"") -> KeyValue | None:
-        """The key, or the first one up to `end`; None if there is none."""
+        """Return the key, or the first one before `end`; None if there is none."""
         return await asyncio.to_thread(self._read, key, end)
 
     def _read(self, key: bytes, end: bytes) -> KeyValue | None:
@@ -48,20 +49,20 @@ class FileKeyReader:
 
     async def count(self, prefix: bytes) -> int:
         """Count the keys with this prefix."""
-        found = self._range(prefix, prefix_end(prefix))
-        return await asyncio.to_thread(lambda: sum(1 for _ in found))
+        entries = self._range(prefix, prefix_end(prefix))
+        return await asyncio.to_thread(lambda: sum(1 for _ in entries))
 
     async def first(self, prefix: bytes, number: int) -> AsyncIterator[KeyValue]:
         """Read the first `number` keys with this prefix."""
-        found = self._range(prefix, prefix_end(prefix))
-        for entry in await asyncio.to_thread(heapq.nsmallest, number, found):
+        entries = self._range(prefix, prefix_end(prefix))
+        for entry in await asyncio.to_thread(heapq.nsmallest, number, entries):
             yield entry
 
     async def revisions(self, key: bytes) -> AsyncIterator[KeyValue | int]:
-        """Read every revision of a key that is left, the newest first; a number is one that deleted it."""
+        """Yield the key's remaining revisions, the newest first. A deletion is yielded as its revision."""
         for current, old in self.file.revisions(key):
-            found = [entry for entry in (*current, *old) if entry.key == key]
-            for entry in sorted(found, key=lambda each: -each.mod_revision):
+            entries = [entry for entry in (*current, *old) if entry.key == key]
+            for entry in sorted(entries, key=lambda each: -each.mod_revision):
                 yield entry if entry.version else entry.mod_revision
 
     def _range(self, start: bytes, end: bytes) -> Iterator[KeyValue]:
@@ -71,7 +72,11 @@ class FileKeyReader:
 
 @dataclass(frozen=True, slots=True)
 class MemberKeyReader:
-    """Reads from one member; `alone`: no majority confirms what it has. `timeout` is seconds for a read."""
+    """Reads keys from one member.
+
+    `alone` says that no majority confirms what it has. `timeout` is the seconds for a read. `newest` is the
+    revision at which the member was found.
+    """
 
     client: MemberClient
     alone: bool
@@ -80,9 +85,9 @@ class MemberKeyReader:
 
     @classmethod
     async def find(cls, cluster: ClusterClient, key: bytes, timeout: float) -> Self:
-        """Read from the voter that answers first; wait for a missing majority only once.
+        """Return a reader of the first voter that answers. Without a majority, warn and read from it alone.
 
-        Raises EtcdError where none answers.
+        So a missing majority is waited for only once. Raises EtcdError if no member answers.
         """
         # Reading a file needs no gRPC, which is slow to import.
         from etcdmaint.etcd.cluster import ANSWERS, ask_any
@@ -93,18 +98,18 @@ class MemberKeyReader:
             )
 
         try:
-            client, found = await ask_any(cluster, ask(alone=False))
-            return cls(client, False, timeout, found.header.revision)
+            client, response = await ask_any(cluster, ask(alone=False))
+            return cls(client, False, timeout, response.header.revision)
         except ANSWERS:
             raise
         except EtcdError as error:
             fault = error
-        client, found = await ask_any(cluster, ask(alone=True))
+        client, response = await ask_any(cluster, ask(alone=True))
         console.print_note(
             f"no majority confirms the read ({fault}); reading from {client.endpoint} alone, which may be "
             "behind"
         )
-        return cls(client, True, timeout, found.header.revision)
+        return cls(client, True, timeout, response.header.revision)
 
     @property
     def _ranges(self) -> RangeReader:
@@ -113,8 +118,8 @@ class MemberKeyReader:
     async def read(
         self, key: bytes, end: bytes = b"", *, revision: int = 0, keys_only: bool = False
     ) -> KeyValue | None:
-        """The key, or the first one up to `end`; now or as it was at a revision. Raises EtcdError."""
-        found = await self.client.range(
+        """Return the key, or the first one before `end`, now or at `revision`. Raises EtcdError."""
+        response = await self.client.range(
             key,
             end,
             limit=1,
@@ -123,7 +128,7 @@ class MemberKeyReader:
             serializable=self.alone,
             timeout=self.timeout,
         )
-        return found.kvs[0] if found.kvs else None
+        return response.kvs[0] if response.kvs else None
 
     async def any_key(self, prefix: bytes) -> KeyValue | None:
         """Read the key with this prefix that is found first."""
@@ -145,7 +150,7 @@ class MemberKeyReader:
                     return
 
     async def revisions(self, key: bytes) -> AsyncIterator[KeyValue | int]:
-        """Read every revision of a key that is left, the newest first; a number is a revision that deleted it.
+        """Yield the key's remaining revisions, the newest first. A deletion is yielded as its revision.
 
         The search may miss a short life of the key that was followed by a longer absence.
         """
@@ -153,26 +158,29 @@ class MemberKeyReader:
         oldest = await oldest_revision(self._ranges, key, revision)
         try:
             while revision >= oldest:
-                if found := await self.read(key, revision=revision):
-                    yield found
-                    revision = found.mod_revision - 1
+                if entry := await self.read(key, revision=revision):
+                    yield entry
+                    revision = entry.mod_revision - 1
                 elif deleted := await self._deletion(key, revision, oldest):
                     yield deleted
                     revision = deleted - 1
                 else:
                     return
         except RevisionCompacted:
-            # Meanwhile: this was all.
+            # A compaction has just removed the older revisions, so there are no more.
             return
 
     async def _deletion(self, key: bytes, gone: int, oldest: int) -> int:
         """Find the revision that deleted the key, which does not exist at `gone`; 0 if it is not found."""
-        # Further and further back, so that what was deleted a short while ago is found first.
-        step, high = 1, gone
+        # Go back 1, 2, 4, ... revisions until the key exists, so that a recent deletion is found first.
+        step = 1
+        high = gone
         while not await self.read(key, revision=(low := max(gone - step, oldest)), keys_only=True):
             if low == oldest:
                 return 0
-            high, step = low, 2 * step
+            high = low
+            step = 2 * step
+        # Bisect: the key exists at `low`, and not at `high`.
         while high - low > 1:
             middle = (low + high) // 2
             if await self.read(key, revision=middle, keys_only=True):

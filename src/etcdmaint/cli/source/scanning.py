@@ -1,6 +1,7 @@
-"""What the commands share that read all of etcd: options, the scanner, and the progress line.
+"""Opens an etcd or a file for the commands that scan many keys, with their options and progress line.
 
-Nothing large is imported before a command runs.
+A `Scope` says which keys to read, and how. `reading` returns a `ClusterReading` or a `FileReading`, whose
+`feed` hands the keys to a function. Nothing large is imported before a command runs.
 """
 
 from __future__ import annotations
@@ -75,7 +76,11 @@ encryption_config = option(
 
 @dataclass(frozen=True, slots=True)
 class Scope:
-    """What to read, how fast, and how to open it. No `resources` are all; a key's beginning is one too."""
+    """Which keys a scan reads, how fast, and how it decrypts their values.
+
+    Each of `resources` is a group and a plural, or a key prefix. If it is empty, all keys are read. `chain` has
+    the encryption keys. `patience` is the seconds to keep trying when no member can be read from.
+    """
 
     keyspace: Keyspace
     resources: tuple[tuple[str, str] | bytes, ...] = ()
@@ -98,7 +103,7 @@ class Scope:
 
     @property
     def below_prefix(self) -> Scope:
-        """The same, without what other clients keep in this etcd."""
+        """This scope, limited to Kubernetes' key prefix if it names no resources."""
         return self if self.resources else replace(self, resources=(self.keyspace.root,))
 
     def decrypt_for(self, group: str, resource: str) -> Decrypt | None:
@@ -107,6 +112,7 @@ class Scope:
 
 
 def _scope(kms_rate: float, **values: Any) -> Scope:
+    """Build the Scope from the options, and apply the KMS options to its encryption keys."""
     from etcdmaint.compression.encryption.pace import Pace
 
     if not kms_rate > 0:
@@ -195,7 +201,7 @@ class Origin:
 
 @dataclass(frozen=True, slots=True)
 class ClusterReading:
-    """A cluster, and what reads it; `timeout` is seconds for a call."""
+    """An open cluster and its scanner. `timeout` is the seconds for a call."""
 
     cluster: ClusterClient
     scanner: Scanner
@@ -204,7 +210,7 @@ class ClusterReading:
     async def feed(
         self, progress: ScanProgress, take: Callable[[Iterable[KeyValue]], object]
     ) -> None:
-        """Hand all that keys hold to `take`, in a thread; as `Scanner.feed`."""
+        """Scan the keys of `progress`, and pass them with their values to `take`, in a thread."""
         with collecting_less():
             await self.scanner.feed(progress, take)
 
@@ -217,7 +223,7 @@ class ClusterReading:
         return await compare(self.scanner, progress, group_of, keep=keep)
 
     async def origin(self) -> Origin:
-        """Say where it was read from; after `feed`."""
+        """Return the member that was read, and its sizes. Call it after `feed`."""
         from etcdmaint.etcd.types import MemberStatus
 
         member = self.scanner.source.member
@@ -227,7 +233,7 @@ class ClusterReading:
         return Origin(f"member {member}", self.cluster.cluster_id, *sizes, member=str(member))
 
     async def beside_keys(self) -> dict[str, int]:
-        """Estimate the bytes of what the member stores beside keys, by part; after `feed`."""
+        """Estimate the bytes that the member stores apart from keys: its leases. Call it after `feed`."""
         from etcdmaint.storage.account import LEASE_BYTES, LEASES, count_leases
 
         member = self.scanner.source.member
@@ -238,14 +244,14 @@ class ClusterReading:
 
 @dataclass(frozen=True, slots=True)
 class FileReading:
-    """The same of a snapshot, or of the database of a member that is stopped."""
+    """An open snapshot, or the database of a stopped member. It has the methods of `ClusterReading`."""
 
     file: DatabaseFile
 
     async def feed(
         self, progress: ScanProgress, take: Callable[[Iterable[KeyValue]], object]
     ) -> None:
-        """Hand all that keys hold to `take`, in a thread."""
+        """Scan the keys of `progress`, and pass them with their values to `take`, in a thread."""
         from etcdmaint.storage.scan import read_file
 
         await asyncio.to_thread(read_file, self.file, progress, take)
@@ -259,13 +265,13 @@ class FileReading:
         return await asyncio.to_thread(read_history, self.file, progress, group_of, keep)
 
     async def origin(self) -> Origin:
-        """Say what was found of the file; a snapshot's checksum is computed."""
+        """Return the file's name, sizes and damage. This computes the checksum of a snapshot."""
         file = self.file
         fault = await asyncio.to_thread(file.damage)
         return Origin(file.name, None, file.size, file.in_use, fault)
 
     async def beside_keys(self) -> dict[str, int]:
-        """Count the bytes of what the file has beside keys, by part."""
+        """Count the bytes that the file has apart from keys, by part."""
         from etcdmaint.storage.account import parts_of_buckets
 
         return dict(parts_of_buckets(await asyncio.to_thread(self.file.other_buckets)))
@@ -319,7 +325,7 @@ async def reading_cluster(
 
 
 def watched(progress: ScanProgress, what: str = "") -> AbstractAsyncContextManager[None]:
-    """Show the progress of a scan, after the words `what`."""
+    """Return a context manager that shows the progress of a scan, after the words `what`."""
     begun = time.monotonic()
 
     def line() -> str:
@@ -330,8 +336,8 @@ def watched(progress: ScanProgress, what: str = "") -> AbstractAsyncContextManag
             return f"{text}; waiting for {progress.waiting}"
         text += f", {format_size(int(progress.bytes / seconds))}/s"
         if progress.keys and progress.expected:
-            left = max(progress.expected - progress.keys, 0) * seconds / progress.keys
-            text += f", {format_duration(round(left))} left"
+            remaining_seconds = max(progress.expected - progress.keys, 0) * seconds / progress.keys
+            text += f", {format_duration(round(remaining_seconds))} left"
         return text
 
     return console.ProgressLine(line).shown()

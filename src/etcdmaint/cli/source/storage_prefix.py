@@ -17,8 +17,8 @@ from etcdmaint.storage.prefixes import detect, detect_in
 if TYPE_CHECKING:
     from etcdmaint.etcd.cluster import ClusterClient
 
-_SECONDS = 5.0
-_SHOWN = 10
+_TIMEOUT_SECONDS = 5.0
+_MAX_PREFIXES_SHOWN = 10
 
 
 def detected(
@@ -29,29 +29,29 @@ def detected(
     async def of_cluster() -> Keyspace:
         from etcdmaint.etcd.cluster import ask_any
 
-        async with asyncio.timeout(_SECONDS), await connect() as cluster:
+        async with asyncio.timeout(_TIMEOUT_SECONDS), await connect() as cluster:
             client, _ = await ask_any(cluster, lambda one: one.range(b"\0", serializable=True))
             return await detect(client, expected)
 
     try:
         if file is None:
-            found = run(of_cluster(), doing="connecting to etcd")
+            keyspace = run(of_cluster(), doing="connecting to etcd")
         else:
             with opened(file) as database:
                 entries = (entry for some in database.revisions() for entry in some.current)
-                found = detect_in(entries, expected)
+                keyspace = detect_in(entries, expected)
     except (EtcdmaintError, TimeoutError):
         # The command reports the error if it meets it too. A user may have rights to one prefix only.
         return expected
-    if found.root != expected.root:
+    if keyspace.root != expected.root:
         print_note(
-            f"Kubernetes objects are below {shown(found.root)}: using it as --storage-prefix"
+            f"Kubernetes objects are below {shown(keyspace.root)}: using it as --storage-prefix"
         )
-    if found.tenants:
-        names = ", ".join(shown(each.root) for each in found.tenants[:_SHOWN])
-        more = ", …" if len(found.tenants) > _SHOWN else ""
+    if keyspace.tenants:
+        names = ", ".join(shown(each.root) for each in keyspace.tenants[:_MAX_PREFIXES_SHOWN])
+        more = ", …" if len(keyspace.tenants) > _MAX_PREFIXES_SHOWN else ""
         print_note(
-            f"several Kubernetes clusters share this etcd. Resource names refer to {shown(found.root)}; "
+            f"several Kubernetes clusters share this etcd. Resource names refer to {shown(keyspace.root)}; "
             f"use --storage-prefix for {names}{more}"
         )
-    return found
+    return keyspace
