@@ -1,8 +1,8 @@
 """Edits the StorageCompressionConfiguration that controls the gateways, and waits until they apply it.
 
 The `gateway` commands use it. A *gateway* is a proxy between an API server and etcd that compresses values. A
-resource is *selected* if `spec.resources` has an entry for it. The operator then verifies that every API server
-reads it through a gateway. It is compressed only if `spec.gateway.compress` names it too.
+resource is *selected* if an entry of `spec.resources` names it. Gateways then *verify* it: they compress,
+decompress and compare each value. They store it compressed only if `spec.gateway.compress` names it too.
 
 Only the operator writes the gateways' policy to etcd, after it has checked the object.
 """

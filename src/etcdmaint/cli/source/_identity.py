@@ -43,7 +43,7 @@ async def with_identity(connection: ConnectionOptions, keyspace: Keyspace, facts
 async def pinning_flags(connection: ConnectionOptions) -> tuple[str, ...]:
     """Return the flags that name the kubeconfig and the context which have led to etcd by default.
 
-    With them, a printed command reaches the same cluster after those defaults have changed.
+    With them, a printed command reaches the same cluster in a terminal that has other defaults.
     """
     if not (connection.pods or connection.object_name):
         return ()
