@@ -1,1 +1,4 @@
-"""The command line. Each command is a module in `commands`; the other folders hold what commands share."""
+"""The command line. Begin with `app`, which lists the commands and runs one.
+
+Each command is a module in `commands`. The other folders contain what commands share.
+"""

@@ -1,6 +1,7 @@
-"""Asks each command that `diagnose` advises whether it would begin, by that command's own checks.
+"""Checks whether each command that `diagnose` advises could begin now, with that command's own checks.
 
-They are dry runs and reads: none takes the lock, or changes anything.
+An *obstacle* is a sentence that says what would stop or limit a command; `diagnose` shows it with the command.
+The checks are dry runs and reads: none takes the lock, or changes anything.
 """
 
 from __future__ import annotations
@@ -46,7 +47,8 @@ from etcdmaint.etcd._absences import Absences
 from etcdmaint.etcd._link import Link
 from etcdmaint.etcd.cluster import ask_any
 
-_AS_ASKED = frozenset({"WouldDefragment", "BelowThreshold", "NotSelected", "Learner"})
+# The reasons of a member's row in a dry run that only follow from the command's own selection.
+_NO_OBSTACLE = frozenset({"WouldDefragment", "BelowThreshold", "NotSelected", "Learner"})
 _TOO_LARGE = frozenset({NoDiskSpace.reason, "TurnTooLong"})
 
 
@@ -55,56 +57,67 @@ class _CopyTooLarge(Exception):
 
 
 async def with_obstacles(connection: ConnectionOptions, facts: Facts) -> Facts:
-    """Add what would stop the advised commands. It takes at most twice --command-timeout, and the way.
+    """Return the facts with the obstacles of the advised commands.
 
-    It takes as long again if the answers change the plan, which then compacts before it defragments.
+    It takes at most twice --command-timeout, plus an allowance for the network's round trips. It takes as long
+    again if the answers change the plan, which then compacts before it defragments.
     """
-    facts = await _asked(connection, facts)
-    return await _asked(connection, facts) if facts.copy_is_too_large else facts
+    facts = await _check_new_calls(connection, facts)
+    return await _check_new_calls(connection, facts) if facts.copy_is_too_large else facts
 
 
-async def _asked(connection: ConnectionOptions, facts: Facts) -> Facts:
-    """Ask the commands that have not answered yet."""
+async def _check_new_calls(connection: ConnectionOptions, facts: Facts) -> Facts:
+    """Check, all at once, the advised commands that have no entry in `facts.obstacles` yet.
+
+    A check that times out, or that the Kubernetes API fails, adds a sentence to `facts.unknown` instead.
+    """
     if facts.silent and facts.majority is False:  # The plan begins with the only remedy.
         return facts
-    calls = {step.call: None for each in findings_of(facts) for step in each.steps if step.call}
+    calls = {
+        step.call: None for finding in findings_of(facts) for step in finding.steps if step.call
+    }
     if facts.ticket_held:  # The plan already says to wait for that client.
         calls = {call: None for call in calls if call.verb is not Verb.RESCUE}
     obstacles = dict(facts.obstacles)
     too_large: set[AdvisedCall] = set()
     unknown: set[str] = set()
 
-    async def restarts() -> bool:
+    async def are_pods_restarting() -> bool:
         return bool(connection.pods and await connection.pods.restarting())
 
-    async def ask(call: AdvisedCall) -> None:
+    async def check(call: AdvisedCall) -> None:
+        # Each command gets its own copy of the connection, with its own --accept-down.
         access = replace(connection.target.access, absences=Absences())
         access.absences.accepted = frozenset(call.accept_down)
-        own = copy.copy(connection)
-        own.target = replace(connection.target, access=access)
-        doubt = f"Whether `{call.verb}` can begin"
+        call_connection = copy.copy(connection)
+        call_connection.target = replace(connection.target, access=access)
+        question = f"Whether `{call.verb}` can begin"
         # What another cluster's API server says is no obstacle.
-        asked = replace(call, brake=None, resource="") if facts.route.is_guest else call
+        checked_call = replace(call, brake=None, resource="") if facts.route.is_guest else call
         try:
             async with asyncio.timeout(
                 Link(facts.round_trip).allow(2 * connection.command_timeout)
             ):
-                obstacles[call] = await _CHECKS[call.verb](own, asked)
+                obstacles[call] = await _CHECKS[call.verb](call_connection, checked_call)
         except _CopyTooLarge as error:
             obstacles[call] = str(error)
             too_large.add(call)
         except ModuleNotFoundError as error:
-            unknown.add(f"{doubt}: {missing_package(error)}.")
+            unknown.add(f"{question}: {missing_package(error)}.")
         except (TimeoutError, KubeError) as error:
-            unknown.add(f"{doubt}: {str(error) or 'its checks take too long'}.")
+            unknown.add(f"{question}: {str(error) or 'its checks take too long'}.")
         except (RunOver, EtcdmaintError) as error:
-            if call.verb is Verb.RESCUE and error.reason in RESTART_REASONS and await restarts():
+            if (
+                call.verb is Verb.RESCUE
+                and error.reason in RESTART_REASONS
+                and await are_pods_restarting()
+            ):
                 return  # The rescue waits for such Pods.
-            obstacles[call] = _refusal(str(error), _remedy(error.reason))
+            obstacles[call] = _describe_refusal(str(error), _remedy(error.reason))
         except click.ClickException as error:
-            obstacles[call] = _refusal(error.format_message())
+            obstacles[call] = _describe_refusal(error.format_message())
 
-    await asyncio.gather(*(ask(call) for call in calls if call not in facts.obstacles))
+    await asyncio.gather(*(check(call) for call in calls if call not in facts.obstacles))
     return replace(
         facts,
         obstacles=obstacles,
@@ -114,18 +127,20 @@ async def _asked(connection: ConnectionOptions, facts: Facts) -> Facts:
 
 
 def _remedy(reason: str) -> str:
+    """Return what to do about a refusal with this reason, or "" if its message says so already."""
     if reason == LockHeld.reason:
         return f"wait for it. {BREAK_LOCK}"
     return another_user_advice() if reason == PermissionDenied.reason else next_step(reason)
 
 
-def _refusal(why: str, remedy: str = "") -> str:
+def _describe_refusal(why: str, remedy: str = "") -> str:
     why = why.rstrip(".")
     remedy = f" {remedy[0].upper()}{remedy[1:]}." if remedy else ""
     return f"The next command cannot begin now: {why}.{remedy}"
 
 
 def _request(call: AdvisedCall, **more: Any) -> RunRequest:
+    """Build the request for the run that the advised command would make, without any waiting."""
     options = RunOptions(
         call.rule or Rule(), {}, frozenset(call.accept_down), break_lock=False, yes=False
     )
@@ -139,19 +154,26 @@ def _request(call: AdvisedCall, **more: Any) -> RunRequest:
     )
 
 
-async def _defrag(connection: ConnectionOptions, call: AdvisedCall) -> str:
+async def _check_defrag(connection: ConnectionOptions, call: AdvisedCall) -> str:
+    """Return the obstacle that a dry run of `defrag` finds, or "".
+
+    Raises _CopyTooLarge if a member lacks disk space or time, and the run's error if it is refused.
+    """
+    # The rule counts on pages that are not free yet, so it may select no member now. Check them all.
     if call.after_compaction and not (call.rule and call.rule.members):
         call = replace(call, rule=Rule(all=True))
     deps = TerminalRun(connection, {}, quiet=True).dependencies(_request(call, dry_run=True))
-    trial = await Sweep(deps, connect=connection.connect).run()
-    if trial.ending is not Ending.DONE:
-        raise trial.as_error()
-    for reason, why in trial.state.obstacles.items():
-        if all(row.reason != reason for row in trial.state.rows):
+    dry_run = await Sweep(deps, connect=connection.connect).run()
+    if dry_run.ending is not Ending.DONE:
+        raise dry_run.as_error()
+    for reason, why in dry_run.state.obstacles.items():
+        # An obstacle that no member's row has would stop the whole run.
+        if all(row.reason != reason for row in dry_run.state.rows):
             raise RunOver(Ending.FAILED, reason, why)
-    if not (skipped := [row for row in trial.state.rows if row.reason not in _AS_ASKED]):
+    if not (skipped := [row for row in dry_run.state.rows if row.reason not in _NO_OBSTACLE]):
         return ""
-    names, first = ", ".join(row.name for row in skipped), skipped[0]
+    names = ", ".join(row.name for row in skipped)
+    first = skipped[0]
     obstacle = (
         f"At the present sizes, the next command skips {names}. For {first.name}, {first.message}."
     )
@@ -160,10 +182,12 @@ async def _defrag(connection: ConnectionOptions, call: AdvisedCall) -> str:
     return obstacle
 
 
-async def _rescue(connection: ConnectionOptions, call: AdvisedCall) -> str:
+async def _check_rescue(connection: ConnectionOptions, call: AdvisedCall) -> str:
+    """Return the obstacle of `rescue` and of its brake, or "". Raises if the rescue would be refused."""
     from etcdmaint.protection._rescue.rescue import Rescue
 
-    terminal, timeout = TerminalRun(connection, {}, quiet=True), connection.command_timeout
+    terminal = TerminalRun(connection, {}, quiet=True)
+    timeout = connection.command_timeout
     await Rescue(
         terminal.dependencies(_request(call)),
         history=ManualCompaction(timeout, timeout),
@@ -174,10 +198,11 @@ async def _rescue(connection: ConnectionOptions, call: AdvisedCall) -> str:
         _, root = await ask_any(cluster, lambda member: is_root(member, timeout))
     if not root:
         return f"For the next command, {another_user_advice()}: {NOT_ROOT}."
-    return await _brake(connection, call)
+    return await _check_brake(connection, call)
 
 
-async def _compact(connection: ConnectionOptions, _: AdvisedCall) -> str:
+async def _check_compact(connection: ConnectionOptions, _: AdvisedCall) -> str:
+    """Return a warning that `compact` may fill the disk or the quota, or "". Raises if it is refused."""
     from etcdmaint.cli.runs._disk_warning import disk_warning
     from etcdmaint.cli.runs._stepping import describe_fill_risk, why_steps_cannot_help
 
@@ -196,7 +221,8 @@ async def _compact(connection: ConnectionOptions, _: AdvisedCall) -> str:
     return ""
 
 
-async def _brake(connection: ConnectionOptions, call: AdvisedCall) -> str:
+async def _check_brake(connection: ConnectionOptions, call: AdvisedCall) -> str:
+    """Raise if the command's brake would deny nothing. Otherwise return ""."""
     if call.brake and (kubernetes := connection.named_kubernetes):
         from etcdmaint.cli.runs.braking import BrakeRequest
 
@@ -206,24 +232,26 @@ async def _brake(connection: ConnectionOptions, call: AdvisedCall) -> str:
     return ""
 
 
-async def _purge(connection: ConnectionOptions, call: AdvisedCall) -> str:
+async def _check_purge(connection: ConnectionOptions, call: AdvisedCall) -> str:
+    """Raise if a purge needs a resource that the API server does not serve. Then check the lock."""
     if call.resource and not call.in_etcd and (kubernetes := connection.named_kubernetes):
         async with kubernetes.api() as api:
             await require_served(api, *resource_named(call.resource))
-    return await _scan(connection, call)
+    return await _check_lock(connection, call)
 
 
-async def _scan(connection: ConnectionOptions, _: AdvisedCall) -> str:
+async def _check_lock(connection: ConnectionOptions, _: AdvisedCall) -> str:
+    """Return an obstacle if another client holds the cluster's lock, because a scan waits for it."""
     async with await connection.open() as cluster:
         holder = await ClusterLockObserver(cluster).holder()
     return f"The next command waits while the cluster is held by {holder}." if holder else ""
 
 
 _CHECKS: dict[Verb, Callable[[ConnectionOptions, AdvisedCall], Awaitable[str]]] = {
-    Verb.DEFRAG: _defrag,
-    Verb.RESCUE: _rescue,
-    Verb.COMPACT: _compact,
-    Verb.BRAKE: _brake,
-    Verb.PURGE: _purge,
-    Verb.REWRITE: _scan,
+    Verb.DEFRAG: _check_defrag,
+    Verb.RESCUE: _check_rescue,
+    Verb.COMPACT: _check_compact,
+    Verb.BRAKE: _check_brake,
+    Verb.PURGE: _check_purge,
+    Verb.REWRITE: _check_lock,
 }

@@ -41,15 +41,15 @@ def usage_error_message(error: click.UsageError) -> str:
     """Return the message of a usage error, with the counterpart if it is about another tool's flag."""
     if not isinstance(error, click.NoSuchOption) or (context := error.ctx) is None:
         return error.format_message()
-    known: dict[str, str] = {}
+    advice_by_flag: dict[str, str] = {}
     if context.parent is None or context.command.name == "defrag":
-        known = _OF_ETCDCTL | _OF_DEFRAG
-    elif {"endpoints", "style"} <= {each.name for each in context.command.params}:
-        known = _OF_ETCDCTL
+        advice_by_flag = _OF_ETCDCTL | _OF_DEFRAG
+    elif {"endpoints", "style"} <= {param.name for param in context.command.params}:
+        advice_by_flag = _OF_ETCDCTL
     if any(
-        each.name == "statefulset" and not getattr(each, "hidden", False)
-        for each in context.command.params
+        param.name == "statefulset" and not getattr(param, "hidden", False)
+        for param in context.command.params
     ):
-        known = known | _OF_KUBECTL
-    instead = known.get(error.option_name)
+        advice_by_flag = advice_by_flag | _OF_KUBECTL
+    instead = advice_by_flag.get(error.option_name)
     return f"{error.message.rstrip('.')}. {instead}" if instead else error.format_message()

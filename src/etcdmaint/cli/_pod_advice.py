@@ -1,4 +1,7 @@
-"""Fits advice to --statefulset: a named command needs that flag."""
+"""Adds --statefulset to the commands that a message advises, so that they reach the same etcd.
+
+`console` passes its sentences through `with_statefulset_flags`.
+"""
 
 from __future__ import annotations
 
@@ -8,6 +11,7 @@ from contextvars import ContextVar
 RESTART_REASONS = ("MemberUnreachable", "ConnectionLost", "RPCTimeout", "NoQuorum", "NoLeader")
 """The reasons of failures that Pods cause by restarting."""
 _FLAGS = ContextVar("flags", default="")
+# A command in backquotes that takes --statefulset, unless it has that flag or one that does not go with it.
 _COMMAND = re.compile(
     r"`etcdmaint (?:status|diagnose|top|storage scan|compact|defrag|rescue|connect)\b"
     r"(?![^`]*--(?:statefulset|file|from-apiserver|brake|help))[^`]*(?=`)"
@@ -15,12 +19,12 @@ _COMMAND = re.compile(
 
 
 def remember_statefulset_flags(flags: str) -> None:
-    """Note the flags that lead the running command to its StatefulSet; "" when it has ended."""
+    """Record the flags that lead the running command to its StatefulSet; "" when it has ended."""
     _FLAGS.set(flags)
 
 
 def with_statefulset_flags(sentence: str) -> str:
     """Add the flags to each quoted command that takes them."""
     if flags := _FLAGS.get():
-        return _COMMAND.sub(lambda found: f"{found[0]} {flags}", sentence)
+        return _COMMAND.sub(lambda command: f"{command[0]} {flags}", sentence)
     return sentence

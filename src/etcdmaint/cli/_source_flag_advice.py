@@ -1,6 +1,8 @@
-"""Fits the advice after a failure to the way in which the running command was told its etcd.
+"""Chooses the advice after a failure by the command's *source flag*, the flag that names its etcd.
 
-The usual advice names etcdctl's flags. --connection, --statefulset and --profile each refuse some of those.
+The default advice, in `exits` and `reports.refusals`, names etcdctl's flags. The source flags --connection,
+--statefulset and --profile each refuse some of those, so this module has replacements. Its tables are keyed by
+the source flag or the command, and then by the reason of the failure.
 """
 
 from __future__ import annotations
@@ -10,7 +12,7 @@ from contextvars import ContextVar
 
 ACCEPT_DOWN = "--accept-down MEMBER goes on without a member that is down"
 
-_WAYS: ContextVar[tuple[str, ...]] = ContextVar("ways", default=())
+_SOURCE_FLAGS: ContextVar[tuple[str, ...]] = ContextVar("ways", default=())
 _ENDPOINTS = "the EtcdConnection's spec.endpoints"
 _SECRETS = "the Secrets that the EtcdConnection names"
 _ADDRESSES = "if the members run but their addresses do not work from here, use --etcd-address-map"
@@ -79,13 +81,16 @@ _AFTER_REFUSAL: Mapping[str, Mapping[str, str]] = {
 
 
 def remember_source_flags(*ways: str) -> None:
-    """Note the flag that names the running command's etcd, and the command if it refuses more flags."""
-    _WAYS.set(ways)
+    """Record which tables of advice apply to the running command, the most specific one first.
+
+    `ways` has its source flag, after the command's name if that command has advice of its own.
+    """
+    _SOURCE_FLAGS.set(ways)
 
 
 def is_source_flag(flag: str) -> bool:
     """Whether this flag names the running command's etcd."""
-    return flag in _WAYS.get()
+    return flag in _SOURCE_FLAGS.get()
 
 
 def error_advice(reason: str) -> str:
@@ -108,4 +113,5 @@ def another_user_advice() -> str:
 
 
 def _look_up(table: Mapping[str, Mapping[str, str]], reason: str) -> str:
-    return next(filter(None, (table.get(way, {}).get(reason) for way in _WAYS.get())), "")
+    """Return the first advice for this reason among the recorded source flags, or ""."""
+    return next(filter(None, (table.get(flag, {}).get(reason) for flag in _SOURCE_FLAGS.get())), "")

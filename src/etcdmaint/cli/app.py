@@ -81,7 +81,7 @@ GROUPS = {
     "gateway": "Compress with a gateway, before Kubernetes 1.38.",
 }
 
-_FULL = (errno.ENOSPC, errno.EDQUOT, errno.EFBIG, errno.EIO)
+_WRITE_ERRNOS = (errno.ENOSPC, errno.EDQUOT, errno.EFBIG, errno.EIO)
 
 
 class Commands(click.Group):
@@ -100,6 +100,7 @@ class Commands(click.Group):
         return [*self._shown(), *aliases.names_below(self.path)]
 
     def _shown(self) -> list[str]:
+        """Return the names that the help lists in this group: its commands and its subgroups."""
         path = f"{self.path} ".lstrip()
         shown = [name for name, summary in COMMANDS.items() if summary and name.startswith(path)]
         return list(dict.fromkeys(name.removeprefix(path).split()[0] for name in shown))
@@ -112,8 +113,8 @@ class Commands(click.Group):
         if path not in COMMANDS:
             return aliases.old_command(path)
         name = re.sub("[ -]", "_", path)
-        found = importlib.import_module(f"etcdmaint.cli.commands.{name}")
-        command = getattr(found, cmd_name.replace("-", "_"))
+        module = importlib.import_module(f"etcdmaint.cli.commands.{name}")
+        command = getattr(module, cmd_name.replace("-", "_"))
         assert isinstance(command, click.Command)
         return aliases.with_old_names(path, DescribedCommand(path, command))
 
@@ -150,8 +151,8 @@ class Commands(click.Group):
                 option.add_to_parser(parser, ctx)
             _, rest, _ = parser.parse_args(list(args))
             head = args[: len(args) - len(rest)]
-            if own := [word for word in head if word in ("-h", "--help", "--version")]:
-                args = own
+            if group_flags := [word for word in head if word in ("-h", "--help", "--version")]:
+                args = group_flags
             elif rest:
                 args = [rest[0], *head, *rest[1:]]
             else:
@@ -192,7 +193,7 @@ def etcdmaint() -> None:
 
 
 def run(arguments: Sequence[str] | None = None) -> int:
-    """Run one command line and give back its exit code; never raises."""
+    """Run one command line and return its exit code. Never raises."""
     try:
         result = etcdmaint.main(
             with_switches(sys.argv[1:] if arguments is None else arguments),
@@ -204,12 +205,12 @@ def run(arguments: Sequence[str] | None = None) -> int:
         print_note("interrupted")
         return ExitCode.INTERRUPTED
     except Exception as error:  # the outermost shell of a command: a sentence, never a traceback
-        found = cause(error)
-        if isinstance(found, BrokenPipeError):
+        root_error = cause(error)
+        if isinstance(root_error, BrokenPipeError):
             # The reader has gone: what is still buffered has nowhere to go, also at exit.
             os.dup2(os.open(os.devnull, os.O_WRONLY), sys.stdout.fileno())
             return ExitCode.FAILED
-        return _explain(found)
+        return _explain(root_error)
     finally:
         remember_statefulset_flags("")
         remember_source_flags()
@@ -226,10 +227,10 @@ def main() -> NoReturn:
         for stream in (sys.stdout, sys.stderr):
             with contextlib.suppress(OSError):
                 stream.flush()
-    except KeyboardInterrupt:  # once more, while the first was answered
+    except KeyboardInterrupt:  # a second Ctrl-C, while the first was being handled
         code = ExitCode.INTERRUPTED
-    # Everything is closed and written. To take the interpreter apart would take as long as it took
-    # to ask etcd.
+    # Everything is closed and written, so skip the interpreter's shutdown. It would take as long as the
+    # requests to etcd did.
     os._exit(code)
 
 
@@ -247,30 +248,31 @@ def _repair_streams() -> None:
     for name, mode in (("stdin", "r"), ("stdout", "w"), ("stderr", "w")):
         stream = getattr(sys, name)
         if stream is None:
-            lasting = open(os.devnull, mode, encoding="utf-8")  # noqa: SIM115 - to the end of the process
-            setattr(sys, name, lasting)
+            null_stream = open(os.devnull, mode, encoding="utf-8")  # noqa: SIM115 - to the end of the process
+            setattr(sys, name, null_stream)
         elif mode == "w" and isinstance(stream, io.TextIOWrapper):
             stream.reconfigure(errors="backslashreplace")
 
 
 def _explain(error: BaseException) -> ExitCode:
-    """Say what is wrong, on one line, and give back the exit code."""
+    """Print what is wrong, as one message, and return the exit code."""
     code = ExitCode.FAILED
     if isinstance(error, click.exceptions.NoArgsIsHelpError):
         error.show()
         return ExitCode.USAGE
     if isinstance(error, click.UsageError):
         code = ExitCode.USAGE
-        asked = f"; see `{error.ctx.command_path} --help`" if error.ctx is not None else ""
+        help_hint = f"; see `{error.ctx.command_path} --help`" if error.ctx is not None else ""
         text = one_line(usage_error_message(error)).rstrip(".")
-        text += asked.replace("; see", " See") if text.endswith(("?", "?)")) else asked
+        text += help_hint.replace("; see", " See") if text.endswith(("?", "?)")) else help_hint
     elif isinstance(error, click.ClickException):
         text = error.format_message()
     elif isinstance(error, EtcdmaintError):
-        code, text = code_for(error), sentence(error)
-    elif isinstance(error, ModuleNotFoundError) and (told := missing_package(error)):
-        text = told
-    elif isinstance(error, OSError) and error.errno in _FULL:
+        code = code_for(error)
+        text = sentence(error)
+    elif isinstance(error, ModuleNotFoundError) and (package_advice := missing_package(error)):
+        text = package_advice
+    elif isinstance(error, OSError) and error.errno in _WRITE_ERRNOS:
         text = f"not everything could be written: {error.strerror}"
     else:
         text = stray_errors.internal_error(error)

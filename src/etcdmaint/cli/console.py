@@ -1,9 +1,9 @@
-"""What a command writes: its result to standard output, everything else to standard error.
+"""Prints what a command says: its result to standard output, everything else to standard error.
 
-A result is one dataclass (`CommandResult`): `-o json` and `-o yaml` have its fields, in camelCase, and people
-get what it makes of them. On a terminal, tables and sentences fit its width. In a pipe, a table is as wide as
-its content, and a sentence is one line. What comes from outside cannot steer the terminal. Nothing large is
-imported for a table, since `status` is to answer at once.
+A result is one dataclass (`CommandResult`). `-o json` and `-o yaml` print its fields, in camelCase; the other
+formats call its method `tell`. On a terminal, tables and sentences fit its width. In a pipe, a table is as wide
+as its content, and a sentence is one line. Control characters are replaced, so that text from outside cannot
+control the terminal. Nothing large is imported for a table, because `status` must answer at once.
 """
 
 from __future__ import annotations
@@ -34,23 +34,26 @@ from etcdmaint.cli.progress import showing, terminal_width, writing
 from etcdmaint.cli.signals import interruptible
 from etcdmaint.quantities import format_size
 
-TABLE, WIDE, JSON, YAML = "table", "wide", "json", "yaml"
+TABLE = "table"
+WIDE = "wide"
+JSON = "json"
+YAML = "yaml"
 FORMATS = (TABLE, WIDE, JSON, YAML)
-_MOST_IN_A_LINE = 6
+_MAX_NAMES_IN_LINE = 6
 
 
 class CommandResult(ABC):
-    """What a command found out: a base for dataclasses."""
+    """The base of the dataclasses that contain a command's result. `show` prints one."""
 
     __slots__ = ()
 
     def document(self) -> dict[str, Any]:
-        """What JSON and YAML have of it."""
+        """Return the result as data for JSON or YAML."""
         return _document_of_fields(self)
 
     @abstractmethod
     def tell(self, *, wide: bool) -> None:
-        """Write it for people, with `print_table` and `print_line`; `wide` has every column."""
+        """Print the result for people, with `print_table` and `print_line`. `wide` adds every column."""
 
 
 def show(result: CommandResult, style: str) -> None:
@@ -62,7 +65,7 @@ def show(result: CommandResult, style: str) -> None:
 
 
 def document_of(value: Any) -> Any:
-    """What JSON can hold of a value: fields in camelCase, times in RFC 3339 and UTC, null for the unknown."""
+    """Convert a value to data for JSON, with fields in camelCase, and times in RFC 3339 and UTC."""
     if isinstance(value, CommandResult):
         return value.document()
     if hasattr(value, "model_dump"):  # a model of `api`, which takes long to import
@@ -81,33 +84,36 @@ def document_of(value: Any) -> Any:
 
 
 def _document_of_fields(value: Any) -> dict[str, Any]:
-    """IDs are written as etcd prints them, but always with 16 digits."""
+    """Convert the fields of a dataclass, except those with the metadata `shown: False`.
+
+    IDs are written in hex, as etcd prints them, but always with 16 digits.
+    """
     shown = (each for each in dataclasses.fields(value) if each.metadata.get("shown", True))
-    found = {each.name: getattr(value, each.name) for each in shown}
+    values = {each.name: getattr(value, each.name) for each in shown}
     return {
         camel_case(name): (
             f"{each:016x}" if name.endswith("_id") and isinstance(each, int) else document_of(each)
         )
-        for name, each in found.items()
+        for name, each in values.items()
     }
 
 
 def camel_case(name: str) -> str:
-    """`member_id` becomes `memberID`, as the custom resources spell it."""
+    """Spell a name as the custom resources do: `member_id` becomes `memberID`."""
     first, *rest = name.split("_")
     return first + "".join("ID" if word == "id" else word.capitalize() for word in rest)
 
 
 def print_document(document: Any, style: str) -> None:
     """Write a document as JSON or YAML to standard output; others may follow."""
-    # What is not ASCII is escaped: a control character of 8 bits steers a terminal as well.
+    # Non-ASCII characters are escaped, because a terminal also obeys 8-bit control characters.
     if style == YAML:
         from etcdmaint.objects.yaml_form import to_yaml
 
         pieces = iter([to_yaml(document)])
     else:
         pieces = chain(json.JSONEncoder(indent=2).iterencode(document), "\n")
-    # In portions, so that progress is shown between them.
+    # Write in chunks, so that the progress line can be drawn between them.
     while text := "".join(islice(pieces, 100_000)):
         with writing(sys.stdout):
             sys.stdout.write(text)
@@ -137,16 +143,16 @@ def print_table(
             ]
             for row in cells
         ]
-    vivid = is_terminal(sys.stdout) and not os.environ.get("NO_COLOR")
+    use_bold = is_terminal(sys.stdout) and not os.environ.get("NO_COLOR")
     width = terminal_width(sys.stdout)
     lines = lay_out(columns, cells, numbers=numbers, reason=reason, width=width, spare=spare)
     with writing(sys.stdout):
         for text, is_title in lines:
-            print(f"\x1b[1m{text}\x1b[0m" if vivid and is_title else text)
+            print(f"\x1b[1m{text}\x1b[0m" if use_bold and is_title else text)
 
 
 def print_rows(rows: Sequence[Any], *fields: str) -> None:
-    """Write these fields of some dataclasses as a table; their names tell which are sizes."""
+    """Print these fields of dataclasses as a table. A field named `…size` or `…bytes` is a size."""
 
     def cell(name: str, value: Any) -> str:
         if isinstance(value, bool):
@@ -178,7 +184,7 @@ def print_detail(text: str) -> None:
 
 def print_list(lead: str, names: Sequence[str]) -> None:
     """Write a few names behind their lead, and many on a line each."""
-    if len(names) <= _MOST_IN_A_LINE:
+    if len(names) <= _MAX_NAMES_IN_LINE:
         print_line(f"{lead}: {', '.join(names) or 'nothing'}")
         return
     print_line(f"{lead}:")
@@ -196,6 +202,7 @@ def print_headline(text: str) -> None:
 
 
 def _print_sentence(text: str, stream: TextIO) -> None:
+    """Print a sentence, wrapped to a terminal's width. A numbered step continues below its text."""
     text = with_statefulset_flags(text)
     if width := terminal_width(stream):
         step = re.match(r"\d+\. ", text)
@@ -213,7 +220,7 @@ def print_indented(text: str) -> None:
 
 
 def print_bytes(value: bytes) -> None:
-    """Write them to standard output as they are."""
+    """Write bytes to standard output, unchanged."""
     with writing(sys.stdout):
         sys.stdout.buffer.write(value)
         sys.stdout.buffer.flush()
@@ -229,12 +236,12 @@ def print_note(text: str) -> None:
 
 
 def program() -> str:
-    """What people typed: etcdmaint, or kubectl-etcdmaint as kubectl's plugin."""
+    """Return the name that the user has typed: `etcdmaint`, or `kubectl etcdmaint` for the plugin."""
     return "kubectl etcdmaint" if Path(sys.argv[0]).name.startswith("kubectl-") else "etcdmaint"
 
 
 def confirm(question: str, otherwise: str = "nothing was changed") -> bool:
-    """Ask on the terminal. Without a yes it says what is so `otherwise`."""
+    """Ask a question, and return whether the answer is yes. If it is not, print `otherwise`."""
     question = one_line(question)
     if width := terminal_width(sys.stderr):
         question = "\n".join(wrap(question, width - len(" [y/N]: yes"), "  "))
@@ -254,10 +261,10 @@ def confirm(question: str, otherwise: str = "nothing was changed") -> bool:
 
 
 class ProgressLine:
-    """One line that says what goes on now, and above it what has happened; all on standard error.
+    """Shows on standard error what a command does now, and above that what has happened.
 
-    On a terminal it is the line of `progress`, which calls `line` from another thread.
-    Elsewhere it is written every ten seconds, where it has changed. `line` gives it; "" is none.
+    `line` returns the current text, or "" for none. On a terminal, `progress` draws it, and calls `line` from
+    another thread. Elsewhere it is printed every ten seconds, if it has changed.
     """
 
     def __init__(self, line: Callable[[], str]) -> None:
@@ -267,7 +274,7 @@ class ProgressLine:
 
     @contextlib.asynccontextmanager
     async def shown(self) -> AsyncIterator[None]:
-        """Show it while the work goes on."""
+        """Show the line while the `with` block runs."""
         if is_terminal(sys.stderr):
             with self._shown:
                 self._shown.enter_context(showing(self._line, at_once=True))
@@ -288,17 +295,17 @@ class ProgressLine:
             self.tick()
 
     def tick(self) -> None:
-        """Write the line as one that stays, if it has changed."""
+        """Print the current text as a permanent line, if it has changed."""
         if (text := self._line()) and text != self._written:
             self._written = text
             self.say(text)
 
     def say(self, text: str) -> None:
-        """Write one line that stays."""
+        """Print one permanent line."""
         # A terminal that has gone away must not stop the work.
         with contextlib.suppress(OSError):
             _print_sentence(one_line(text), sys.stderr)
 
     def close(self) -> None:
-        """Give the terminal back as it was."""
+        """Remove the progress line from the terminal, before the `with` block of `shown` ends."""
         self._shown.close()

@@ -13,14 +13,15 @@ from etcdmaint.errors import EtcdmaintError
 
 
 class ExitCode(IntEnum):
-    """What the process gives back."""
+    """The exit code of the process. MEANINGS explains the general ones."""
 
     DONE = 0
     FAILED = 1
     USAGE = 2
     NOT_NOW = 3
     ALARM_LEFT = 4
-    # Of `storage`: what became of a stored value.
+    # About stored values. NEWER: written by a newer release. NO_KEY: its encryption key is missing.
+    # NO_SUCH_KEY: etcd has no such key.
     CORRUPT = 10
     NEWER = 11
     MALFORMED = 12
@@ -95,7 +96,7 @@ _POSIX_MODULES = frozenset({"fcntl", "resource", "termios"})
 
 
 def code_for(error: BaseException) -> ExitCode:
-    """The exit code of an error."""
+    """Return the exit code for an error."""
     for kind, code in _CODES:
         if isinstance(error, kind):
             return code
@@ -103,7 +104,7 @@ def code_for(error: BaseException) -> ExitCode:
 
 
 def sentence(error: EtcdmaintError) -> str:
-    """What is wrong and what to do, on one line."""
+    """Return the error's message and the advice for it, on one line."""
     text = one_line(str(error)).rstrip(".") or error.reason
     if isinstance(error, errors.MemberUnreachable):
         # Loaded only here: a command that reads one value loads nothing of etcd.
@@ -118,14 +119,14 @@ def sentence(error: EtcdmaintError) -> str:
 
 
 def advice_for(reason: str) -> str:
-    """What to do about an error of which only the reason is left; empty where nothing is known."""
+    """Return the advice for an error of which only the reason is known, or "" if there is none."""
     return error_advice(reason) or next(
         (advice for kind, advice in _ADVICE if kind.reason == reason), ""
     )
 
 
 def missing_package(error: ModuleNotFoundError) -> str:
-    """The sentence for a package that is not installed; "" for a module of our own."""
+    """Return the message for a package that is not installed, or "" for a module of etcdmaint."""
     name = error.name or ""
     if not name or name.split(".")[0] == "etcdmaint":
         return ""
@@ -143,13 +144,13 @@ def one_line(text: str) -> str:
 
 
 def printable(text: str) -> str:
-    """The same, with every blank that there is."""
+    """Replace each unprintable character with `?`. Unlike `one_line`, it keeps all spaces."""
     return "".join(character if character.isprintable() else "?" for character in text)
 
 
 def cause(error: BaseException) -> BaseException:
-    """The first error of a group: a TaskGroup wraps what its tasks raise."""
+    """Unwrap the exception groups of a TaskGroup: return the first EtcdmaintError, else the first error."""
     while isinstance(error, BaseExceptionGroup):
-        known = error.subgroup(EtcdmaintError)
-        error = (known or error).exceptions[0]
+        expected_errors = error.subgroup(EtcdmaintError)
+        error = (expected_errors or error).exceptions[0]
     return error

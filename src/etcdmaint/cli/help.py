@@ -97,7 +97,7 @@ _CONNECTION_FLAGS: Final = frozenset(each.name for each in CONNECTION_OPTIONS)
 
 
 class DescribedCommand(click.Command):
-    """A command whose help has examples, and lists the connection flags apart."""
+    """A command whose help has examples, and a separate section for the connection flags."""
 
     def __init__(self, path: str, command: click.Command) -> None:
         super().__init__(

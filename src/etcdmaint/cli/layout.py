@@ -1,8 +1,9 @@
 """Fits tables and sentences to the width of a terminal, which would break them inside a number.
 
-A table that is too wide gives up, in this order: blanks, its column of reasons, one-line titles, and the middle
-of long names. If that is not enough, it leaves out the columns that its caller can spare, and then it is split
-into several tables. No figure is cut, and no other column is lost.
+`lay_out` narrows a table that is too wide, in this order: it narrows the gaps, wraps its column of sentences or
+moves that below the table, stacks the words of titles, and cuts the middle out of long names. If that is not
+enough, it leaves out the columns that its caller can spare, and then splits the table into several. No figure
+is cut, and no other column is lost.
 """
 
 from __future__ import annotations
@@ -19,9 +20,9 @@ from etcdmaint.quantities import format_list
 _GAP: Final = 3
 _NARROW_GAP: Final = 2
 # Fewer characters make a name hard to recognize, and a sentence hard to read.
-_LEAST_NAME: Final = 18
-_LEAST_LIVE_NAME: Final = 9
-_LEAST_SENTENCE: Final = 36
+_MIN_NAME_WIDTH: Final = 18
+_MIN_LIVE_NAME_WIDTH: Final = 9
+_MIN_SENTENCE_WIDTH: Final = 36
 # A command in backquotes counts as one word, so that it can be copied.
 _WORD: Final = re.compile(r"(?:`[^`]*`|\S)+")
 _SHORTENED: Final = "Long names are shortened. Add `| cat` to see them whole."
@@ -36,6 +37,8 @@ class Line(NamedTuple):
 
 @dataclass(frozen=True, slots=True)
 class _Column:
+    """One column of a table. `title` has one entry for each line of the title."""
+
     title: tuple[str, ...]
     cells: tuple[str, ...]
     is_number: bool
@@ -85,7 +88,10 @@ def clip(text: str, width: int) -> str:
 
 
 def shorten(names: Collection[str], width: int) -> dict[str, str] | None:
-    """Replace a part of each longer name with `…`. Return None if different names would then look the same."""
+    """Map each name to a form that fits `width`, in which `…` replaces a part of a longer name.
+
+    Return None if different names would then look the same.
+    """
     middle = (width - 1) // 2
     # Names that look the same with the middle left out keep more of their beginning, or of their end.
     heads = sorted(range(width), key=lambda head: abs(head - middle))
@@ -122,26 +128,29 @@ def lay_out(
     if width is not None:
         columns = [each for each in columns if each.title != (reason,) or any(each.cells)]
         titles = [each.title[0] for each in columns]
-    if width is None or _total(columns, _GAP) <= width:
+    if width is None or _table_width(columns, _GAP) <= width:
         return list(_render(columns, _GAP))
     notes: list[str] = []
-    if reason in titles and _total(columns) > width:
+    if reason in titles and _table_width(columns) > width:
         sentences = columns.pop(position := titles.index(reason))
-        if (room := width - _total(columns) - _NARROW_GAP) >= _LEAST_SENTENCE:
-            columns.insert(position, replace(sentences, folded_at=room))
+        if (free_width := width - _table_width(columns) - _NARROW_GAP) >= _MIN_SENTENCE_WIDTH:
+            columns.insert(position, replace(sentences, folded_at=free_width))
         else:
             notes = _notes(columns[0], sentences)
     lines: list[Line] = []
-    least_name = _LEAST_LIVE_NAME if live else _LEAST_NAME
-    tables = _narrowed(columns, width, least_name)
+    min_name_width = _MIN_LIVE_NAME_WIDTH if live else _MIN_NAME_WIDTH
+    tables = _narrowed(columns, width, min_name_width)
     left_out: list[str] = []
     for title in spare:
         if len(tables) > 1:
             left_out.append(title)
             columns = [each for each in columns if each.title != (title,)]
-            tables = _narrowed(columns, width, least_name)
+            tables = _narrowed(columns, width, min_name_width)
     for table in tables:
-        lines += [Line(""), *_render(table, _GAP if _total(table, _GAP) <= width else _NARROW_GAP)]
+        lines += [
+            Line(""),
+            *_render(table, _GAP if _table_width(table, _GAP) <= width else _NARROW_GAP),
+        ]
     if not live and left_out:
         notes.append(f"There is no room for {format_list(left_out)}. Add `| cat` to see all.")
     elif not live and any(column.is_shortened for table in tables for column in table):
@@ -151,12 +160,12 @@ def lay_out(
     return lines[1:]
 
 
-def _total(columns: Sequence[_Column], gap: int = _NARROW_GAP) -> int:
+def _table_width(columns: Sequence[_Column], gap: int = _NARROW_GAP) -> int:
     return sum(column.width for column in columns) + gap * (len(columns) - 1)
 
 
 def _notes(names: _Column, sentences: _Column) -> list[str]:
-    """Name each sentence once, after the rows that have it."""
+    """Turn a column of sentences into notes such as `a, b: sentence`, one for each distinct sentence."""
     owners: dict[str, list[str]] = {}
     for name, sentence in zip(names.cells, sentences.cells, strict=True):
         if sentence not in ("", "-"):
@@ -164,19 +173,19 @@ def _notes(names: _Column, sentences: _Column) -> list[str]:
     return [f"{', '.join(rows)}: {sentence}" for sentence, rows in owners.items()]
 
 
-def _narrowed(columns: list[_Column], width: int, least_name: int) -> list[list[_Column]]:
+def _narrowed(columns: list[_Column], width: int, min_name_width: int) -> list[list[_Column]]:
     """Return one table that fits, or else several that each begin with the first column."""
-    if _total(columns) > width:
+    if _table_width(columns) > width:
         columns = list(map(_with_stacked_title, columns))
-    if _total(shortened := _with_short_names(columns, width, least_name)) <= width:
+    if _table_width(shortened := _with_short_names(columns, width, min_name_width)) <= width:
         return [shortened]
     first, *others = columns
-    (first,) = _with_short_names([first], width // 2, least_name)
+    (first,) = _with_short_names([first], width // 2, min_name_width)
     if first.width > width // 2 and not first.is_number:
         first = replace(first, folded_at=width // 2)
     tables = [[first]]
     for column in others:
-        if len(tables[-1]) > 1 and _total([*tables[-1], column]) > width:
+        if len(tables[-1]) > 1 and _table_width([*tables[-1], column]) > width:
             tables.append([first])
         room = max(width - first.width - _NARROW_GAP, 1)
         tables[-1].append(column if column.is_number else replace(column, folded_at=room))
@@ -184,26 +193,35 @@ def _narrowed(columns: list[_Column], width: int, least_name: int) -> list[list[
 
 
 def _with_stacked_title(column: _Column) -> _Column:
+    """Wrap the column's title to the width of its widest cell, or of the title's longest word."""
     (title,) = column.title
     room = max(map(width_of, (*column.cells, *title.split())), default=0)
     return replace(column, title=tuple(wrap(title, room)))
 
 
-def _with_short_names(columns: Sequence[_Column], width: int, least_name: int) -> list[_Column]:
+def _with_short_names(columns: Sequence[_Column], width: int, min_name_width: int) -> list[_Column]:
     """Shorten the widest columns of names until the table fits, or none can be any shorter."""
     fitted = list(columns)
     candidates = {n for n, column in enumerate(columns) if not column.is_number}
-    while candidates and (excess := _total(fitted) - width) > 0:
+    while candidates and (excess := _table_width(fitted) - width) > 0:
         position, *others = sorted(candidates, key=lambda n: (-fitted[n].width, n))
-        now, cells = fitted[position].width, columns[position].cells
+        current_width = fitted[position].width
+        cells = columns[position].cells
         runner_up = max((fitted[n].width for n in others), default=0)
-        least = max(now - excess, min(runner_up, now - 1), least_name)
-        short = next(filter(None, (shorten(cells, room) for room in range(least, now))), None)
+        # Cut no more than is needed, and only down to the next widest column, so that the columns share the
+        # loss. With widths of 40 and 30 and an excess of 15, the first goes to 30, and then both shrink.
+        target_width = max(
+            current_width - excess, min(runner_up, current_width - 1), min_name_width
+        )
+        short = next(
+            filter(None, (shorten(cells, room) for room in range(target_width, current_width))),
+            None,
+        )
         if short:
             column = replace(
                 columns[position], cells=tuple(short[cell] for cell in cells), is_shortened=True
             )
-        if short and column.width < now:
+        if short and column.width < current_width:
             fitted[position] = column
         else:
             candidates.remove(position)
@@ -211,12 +229,14 @@ def _with_short_names(columns: Sequence[_Column], width: int, least_name: int) -
 
 
 def _elide(name: str, width: int, head: int) -> str:
+    """Cut a name to `width`: its first `head` columns, `…`, and as much of its end as fits."""
     if width_of(name) <= width:
         return name
     return f"{_beginning(name, head)}…{_beginning(name[::-1], width - head - 1)[::-1]}"
 
 
 def _beginning(text: str, width: int) -> str:
+    """Return the longest start of the text that fits `width` columns."""
     part = text[: max(width, 0)]
     while part and width_of(part) > width:
         part = part[:-1]
@@ -224,6 +244,7 @@ def _beginning(text: str, width: int) -> str:
 
 
 def _fold(text: str, width: int) -> list[str]:
+    """Cut a text into pieces that fit `width`, also inside words."""
     parts = []
     while text:
         parts.append(_beginning(text, width) or text[0])
@@ -232,6 +253,7 @@ def _fold(text: str, width: int) -> list[str]:
 
 
 def _render(columns: Sequence[_Column], gap: int) -> Iterator[Line]:
+    """Yield the lines of a table. Titles of different heights are aligned at the bottom."""
     widths = [column.width for column in columns]
 
     def joined(cells: Sequence[str]) -> str:

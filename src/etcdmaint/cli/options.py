@@ -1,4 +1,4 @@
-"""The options that more than one command has, and how their values are read.
+"""Defines the options that several commands share, and the types that parse their values.
 
 Sizes, shares and durations are read by the parsers that read custom resources. This module is imported for
 every `--help`, so it imports nothing large.
@@ -50,14 +50,14 @@ class ObjectName:
 
 
 class Parsed(ParamType):
-    """A type whose values `read` parses; it raises InvalidInput. The help shows `name`."""
+    """A type for click that parses with `read`, which raises InvalidInput. The help shows `name`."""
 
     def __init__(self, name: str, read: Callable[[str], Any]) -> None:
         self.name = name
         self.read = read
 
     def convert(self, value: Any, param: click.Parameter | None, ctx: click.Context | None) -> Any:
-        """Parse a text; a default that is no text is a value already."""
+        """Parse a string. Anything else, such as a default, is a parsed value already."""
         if not isinstance(value, str):
             return value
         try:
@@ -66,21 +66,27 @@ class Parsed(ParamType):
             self.fail(error.fault, param, ctx)
 
 
-def _above(parse: Callable[[str, str], Any], least: str, *, zero: bool = False) -> Parsed:
+def _positive_type(
+    parse: Callable[[str, str], Any], zero_text: str, *, zero: bool = False
+) -> Parsed:
+    """Return the type of a size or duration above 0, or with `zero` from 0 on."""
+
     def read(text: str) -> Any:
         value = parse(text, "")
         if parse is parse_bytes and (mistake := mistaken_unit(text)):
             raise InvalidInput("", mistake)
         if value < 0 or not (value or zero):
-            raise InvalidInput("", f"must be {'at least' if zero else 'more than'} {least}")
+            raise InvalidInput("", f"must be {'at least' if zero else 'more than'} {zero_text}")
         return value
 
     return Parsed("size" if parse is parse_bytes else "duration", read)
 
 
-def _form(name: str, form: str, longest: int, what: str) -> Parsed:
+def _pattern_type(name: str, pattern: str, max_length: int, what: str) -> Parsed:
+    """Return the type of a text that matches a pattern. `what` describes it in the error message."""
+
     def read(text: str) -> str:
-        if len(text) > longest or not re.fullmatch(form, text):
+        if len(text) > max_length or not re.fullmatch(pattern, text):
             raise InvalidInput("", f"{quoted(text)} is not a {what}")
         return text
 
@@ -117,14 +123,14 @@ def _keyspace(text: str) -> Keyspace:
     return Keyspace(_octets(text))
 
 
-DURATION = _above(parse_duration, "0s")
-"""A Go duration such as 5s or 1h30m, in seconds, more than nothing."""
-WAIT = _above(parse_duration, "0s", zero=True)
-"""The same, or nothing."""
+DURATION = _positive_type(parse_duration, "0s")
+"""A Go duration such as 5s or 1h30m, in seconds, above 0."""
+WAIT = _positive_type(parse_duration, "0s", zero=True)
+"""A DURATION that may also be 0."""
 BRAKE_DURATION = Parsed("duration", _brake_seconds)
 """How long a brake lasts."""
-SIZE = _above(parse_bytes, "0")
-"""A Kubernetes quantity such as 200Mi, in bytes, more than nothing."""
+SIZE = _positive_type(parse_bytes, "0")
+"""A Kubernetes quantity such as 200Mi, in bytes, above 0."""
 RATE = Parsed("size", lambda text: None if text == "0" else SIZE.read(text))
 """Bytes a second, such as 20Mi; 0 is no limit, which is None."""
 PERCENT = Parsed("percent", lambda text: parse_percent(text, ""))
@@ -133,26 +139,31 @@ TEXT = Parsed("text", _text)
 """Any text but an empty one: that is a shell variable that was never set, and not a choice."""
 SWITCH = Parsed("bool", lambda text: bool(click.BOOL.convert(_text(text), None, None)))
 """`true` or `false`; `with_switches` lets it be given alone, as Go's can be."""
-LABEL = _form("name", _LABEL, 63, "name that Kubernetes knows")
+LABEL = _pattern_type("name", _LABEL, 63, "name that Kubernetes knows")
 """What a namespace may be called."""
-NAME = _form("name", rf"{_LABEL}(\.{_LABEL})*", 253, "name that Kubernetes knows")
+NAME = _pattern_type("name", rf"{_LABEL}(\.{_LABEL})*", 253, "name that Kubernetes knows")
 """What an object in Kubernetes may be called."""
 OBJECT = Parsed("NAMESPACE/NAME", _object)
 """An object in a namespace."""
-VERSION = _form("version", r"(?a)\d+\.\d+\.\d+([-+.][\w.+-]+)?", 64, "version such as 3.5.4")
-"""A release of etcd, as it tells it itself."""
+VERSION = _pattern_type(
+    "version", r"(?a)\d+\.\d+\.\d+([-+.][\w.+-]+)?", 64, "version such as 3.5.4"
+)
+"""A version of etcd, in the form that etcd reports."""
 KEY = Parsed("key", _octets)
 """A key of etcd, or what keys begin with: bytes, as the command line had them."""
 KEYSPACE = Parsed("prefix", _keyspace)
 """A Keyspace, by the prefix of its keys."""
 FILE = click.Path(dir_okay=False, path_type=Path)
-"""A file that may not be there: reading it says so."""
+"""The path of a file. That it exists is only checked when it is read."""
 
 
 def grouped(
     argument: str, build: Callable[..., Any], *options: click.Parameter
 ) -> Callable[[Command], Command]:
-    """Give a command these options, after its own, as one argument: what `build` makes of their values."""
+    """Return a decorator that adds these options to a command, and passes them as one argument.
+
+    `build` gets the options' values by name, and the command gets its result as `argument`.
+    """
 
     def decorate(command: Command) -> Command:
         @functools.wraps(command)
@@ -161,8 +172,8 @@ def grouped(
             return command(*arguments, **{argument: build(**values)}, **keywords)
 
         # click collects a function's options from here, the last one first.
-        own = getattr(command, "__click_params__", [])
-        collected.__click_params__ = [*reversed(options), *own]  # type: ignore[attr-defined]  # click's own place
+        command_params = getattr(command, "__click_params__", [])
+        collected.__click_params__ = [*reversed(options), *command_params]  # type: ignore[attr-defined]  # click's own place
         return collected  # type: ignore[return-value]  # called by click only
 
     return decorate
@@ -177,14 +188,14 @@ def option(flag: str, text: str, *, name: str = "", **keywords: Any) -> click.Op
 
 def reworded(shared: click.Option, text: str) -> click.Option:
     """Copy an option for a command in which it needs another help text."""
-    own = copy.copy(shared)
-    own.help = text
-    return own
+    copied = copy.copy(shared)
+    copied.help = text
+    return copied
 
 
 @dataclass(frozen=True, slots=True)
 class Kubernetes:
-    """Which Kubernetes API is meant; `otherwise` is a kubeconfig for where nothing says so."""
+    """Which Kubernetes API to use. `otherwise` is the path of a kubeconfig to fall back on."""
 
     kubeconfig: str | None = None
     context: str | None = None

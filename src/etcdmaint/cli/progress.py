@@ -28,12 +28,12 @@ _ERASE: Final = "\r\x1b[K"
 
 
 def is_terminal(stream: Any) -> bool:
-    """Whether it may be sent more than plain text."""
+    """Whether the stream is a terminal that understands escape sequences."""
     return bool(stream.isatty()) and os.environ.get("TERM") != "dumb"
 
 
 def terminal_width(stream: Any) -> int | None:
-    """Return the columns of a terminal; None for a pipe, a file, or a terminal that does not tell."""
+    """Return the width of a terminal; None for a pipe, a file, or a terminal that reports none."""
     with contextlib.suppress(OSError, ValueError):
         if stream.isatty():
             stated = os.environ.get("COLUMNS", "")
@@ -44,7 +44,12 @@ def terminal_width(stream: Any) -> int | None:
 
 @dataclass(slots=True)
 class _StatusLine:
-    """The state of the terminal's last line. `lock` is held for every write to the terminal."""
+    """The state of the terminal's last line. `lock` is held for every write to the terminal.
+
+    `texts` is a stack of the functions that return a line, and the last one is shown. `drawn` is on the screen
+    now. `silent_since` is the monotonic time from which _QUIET_SECONDS count. Setting `ended` stops the drawing
+    thread; it is None while there is no such thread.
+    """
 
     lock: threading.RLock
     texts: list[Callable[[], str]]
@@ -99,7 +104,10 @@ def _is_in_background() -> bool:
 
 @contextlib.contextmanager
 def showing(text: Callable[[], str], *, at_once: bool = False) -> Iterator[None]:
-    """Show this text on a terminal; "" is no line. It is called from another thread."""
+    """Show the result of `text` on a terminal while the `with` block runs; "" shows no line.
+
+    `text` is called from another thread. `at_once` skips the wait of _QUIET_SECONDS.
+    """
     if not is_terminal(sys.stderr):
         yield
         return
@@ -115,7 +123,7 @@ def showing(text: Callable[[], str], *, at_once: bool = False) -> Iterator[None]
 
 
 def working(what: str | Callable[[], str]) -> contextlib.AbstractContextManager[None]:
-    """Show on a terminal what goes on, and for how long it has."""
+    """Show on a terminal what the command does, and for how long, while the `with` block runs."""
     began = time.monotonic()
 
     def text() -> str:
@@ -136,9 +144,9 @@ def counting(items: Collection[T], what: str) -> Iterator[T]:
 
 @contextlib.contextmanager
 def writing(stream: Any) -> Iterator[None]:
-    """Keep the line out of the way of what is written to this stream, or asked on it.
+    """Erase the line and stop drawing it while the `with` block writes to this stream, or asks on it.
 
-    The line also stands still while a pipe is full: its reader may be a pager that has the terminal.
+    Drawing also stops while a pipe is full, because its reader may be a pager that uses the terminal.
     """
     with _LINE.lock:
         shares_terminal = stream.isatty()

@@ -1,7 +1,7 @@
-"""Ctrl-C, SIGTERM and a terminal that goes away, while a command goes on.
+"""Runs a command's coroutine, and handles Ctrl-C, SIGTERM and a closed terminal (SIGHUP) meanwhile.
 
-They end a command that changes nothing, as Ctrl-C ends any. A command that changes a cluster is asked by the
-first to stop where it can be left, because etcd cannot be told to stop; by the second it leaves at once.
+With `run`, a signal cancels the work. `finish` is for work that changes a cluster, because etcd cannot be asked
+to stop: the first signal has the work stop at a safe point, and the second ends it at once.
 """
 
 from __future__ import annotations
@@ -21,23 +21,23 @@ from etcdmaint.cli.progress import working
 T = TypeVar("T")
 
 LEAVING_SECONDS = 1.0
-"""How long a command may take to let go of what it holds, when it is left."""
+"""How long a command may take to release what it holds, after the second signal."""
 
 
 def run(
     work: Coroutine[Any, Any, T], runner: asyncio.Runner | None = None, *, doing: str = "working"
 ) -> T:
-    """Do the work to its end. SIGTERM, and a terminal that goes away, end it as Ctrl-C does.
+    """Run the coroutine, and return its result. SIGTERM and SIGHUP cancel it, as Ctrl-C does.
 
-    `runner` is for a command that does one thing after the other: gRPC's asyncio wants one event loop
-    in a process, and may log a traceback where a second begins. A terminal shows `doing` whenever the work is
-    silent and shows no progress of its own.
+    A command that calls this several times passes one `runner`: gRPC's asyncio expects one event loop in a
+    process, and may log a traceback when a second one starts. A terminal shows `doing` whenever the work prints
+    nothing and shows no progress of its own.
     """
 
     async def guarded() -> T:
         task = asyncio.current_task()
         assert task is not None
-        with _answered({signal.SIGTERM: task.cancel, signal.SIGHUP: task.cancel}), working(doing):
+        with _handling({signal.SIGTERM: task.cancel, signal.SIGHUP: task.cancel}), working(doing):
             return await work
 
     try:
@@ -49,7 +49,11 @@ def run(
 async def finish(
     work: Coroutine[Any, Any, T], stop: Callable[[], object], leave: Callable[[], object]
 ) -> T | None:
-    """Do the work. The first signal calls `stop`, the second `leave`, and then it is broken off: None."""
+    """Await work that should stop only at a safe point. Return None if a second signal has cancelled it.
+
+    The first signal calls `stop`. The second calls `leave`, cancels the work, and exits the process after
+    LEAVING_SECONDS at the latest. The third exits at once.
+    """
     loop, task = asyncio.get_running_loop(), asyncio.current_task()
     assert task is not None
     signals = 0
@@ -68,12 +72,12 @@ async def finish(
             os._exit(ExitCode.INTERRUPTED)
 
     def hung_up() -> None:
-        # Shell and kernel both tell of a terminal that is gone: it is meant once.
+        # Both the shell and the kernel send SIGHUP for a closed terminal. Count it only as a first signal.
         if not signals:
             interrupted()
 
-    answers = {signal.SIGINT: interrupted, signal.SIGTERM: interrupted, signal.SIGHUP: hung_up}
-    with _answered(answers):
+    handlers = {signal.SIGINT: interrupted, signal.SIGTERM: interrupted, signal.SIGHUP: hung_up}
+    with _handling(handlers):
         try:
             return await work
         except asyncio.CancelledError:
@@ -84,25 +88,25 @@ async def finish(
 
 
 @contextlib.contextmanager
-def _answered(answers: Mapping[signal.Signals, Callable[[], object]]) -> Iterator[None]:
-    """Have the event loop answer these signals within the `with`.
+def _handling(handlers: Mapping[signal.Signals, Callable[[], object]]) -> Iterator[None]:
+    """Have the event loop call these handlers for their signals while the `with` block runs.
 
-    The loop is woken by each signal. A handler of Python's own would run only when the loop next wakes by
-    itself, where the signal comes just before it goes to sleep.
+    The loop is woken by each signal. With a plain Python handler, a signal that arrives just before the loop
+    goes to sleep would be handled only when the loop next wakes by itself.
     """
     loop = asyncio.get_running_loop()
-    before = {number: signal.getsignal(number) for number in answers}
+    old_handlers = {number: signal.getsignal(number) for number in handlers}
     # nohup has SIGHUP ignored, and that stays so. A shell has SIGINT ignored for a job in the background,
     # but it is sent there on purpose.
-    heard = [n for n in answers if n is signal.SIGINT or before[n] is not signal.SIG_IGN]
-    for number in heard:
-        loop.add_signal_handler(number, answers[number])
+    handled = [n for n in handlers if n is signal.SIGINT or old_handlers[n] is not signal.SIG_IGN]
+    for number in handled:
+        loop.add_signal_handler(number, handlers[number])
     try:
         yield
     finally:
-        for number in heard:
+        for number in handled:
             loop.remove_signal_handler(number)
-            signal.signal(number, before[number])
+            signal.signal(number, old_handlers[number])
 
 
 @contextlib.contextmanager
@@ -112,13 +116,13 @@ def interruptible() -> Iterator[None]:
         yield
         return
     numbers = (signal.SIGINT, signal.SIGTERM, signal.SIGHUP)
-    heard = [each for each in numbers if signal.getsignal(each) is not signal.SIG_IGN]
+    handled = [number for number in numbers if signal.getsignal(number) is not signal.SIG_IGN]
     # The loop must not answer the same signal later: it would cancel the command's clean-up.
     wakeup = signal.set_wakeup_fd(-1)
-    before = {each: signal.signal(each, signal.default_int_handler) for each in heard}
+    old_handlers = {number: signal.signal(number, signal.default_int_handler) for number in handled}
     try:
         yield
     finally:
         signal.set_wakeup_fd(wakeup)
-        for each, handler in before.items():
-            signal.signal(each, handler)
+        for number, handler in old_handlers.items():
+            signal.signal(number, handler)

@@ -1,9 +1,8 @@
-"""The console script: answers signals while the program is being loaded.
+"""The console script: loads `app`, and handles signals while that takes place.
 
-To load it takes a moment, and Python answers a Ctrl-C in that moment with a traceback. Nothing has
-begun by then, so the signal may simply end the process. From then on SIGTERM, which `timeout` and
-systemd send, is answered as a Ctrl-C is, where no command has an answer of its own (`signals`). Nothing that
-takes long is imported at the head.
+Loading takes a moment, in which Python would print a traceback for a Ctrl-C. Nothing has begun by then, so the
+signal may simply end the process. Afterwards SIGTERM, which `timeout` and systemd send, acts as Ctrl-C does,
+unless a command has its own handler (`signals`). This module imports nothing slow at its top.
 """
 
 import os
@@ -20,17 +19,17 @@ _STORAGE_COMMANDS_ON_WINDOWS = frozenset(
 
 
 def main() -> None:
-    """Load the command line and run it; from then on it answers Ctrl-C itself."""
+    """Load the command line and run it. Once it is loaded, it handles Ctrl-C itself."""
     if sys.platform == "win32" and not _runs_on_windows(sys.argv[1:]):
         from etcdmaint.cli.exits import NOT_ON_WINDOWS
 
         sys.exit(f"etcdmaint: {NOT_ON_WINDOWS}")
-    # A shell has it ignored in the background, and that stays so.
-    answered = signal.getsignal(signal.SIGINT) is signal.default_int_handler
-    ended = signal.getsignal(signal.SIGTERM) is signal.SIG_DFL
-    if answered:
+    # An ignored signal stays ignored, as SIGINT is for a shell's background job.
+    handles_sigint = signal.getsignal(signal.SIGINT) is signal.default_int_handler
+    handles_sigterm = signal.getsignal(signal.SIGTERM) is signal.SIG_DFL
+    if handles_sigint:
         signal.signal(signal.SIGINT, signal.SIG_DFL)
-    if ended:
+    if handles_sigterm:
         signal.signal(signal.SIGTERM, _leave)
     try:
         from etcdmaint.cli import app
@@ -38,13 +37,13 @@ def main() -> None:
         # The codec can be installed without the dependencies of the commands.
         from etcdmaint.cli.exits import missing_package
 
-        told = missing_package(error)
-        if not told:
+        message = missing_package(error)
+        if not message:
             raise
-        sys.exit(f"etcdmaint: {told}")
-    if answered:
+        sys.exit(f"etcdmaint: {message}")
+    if handles_sigint:
         signal.signal(signal.SIGINT, signal.default_int_handler)
-    if ended:
+    if handles_sigterm:
         signal.signal(signal.SIGTERM, signal.default_int_handler)
     app.main()
 

@@ -19,9 +19,9 @@ def internal_error(error: BaseException) -> str:
     import traceback
 
     frames = traceback.extract_tb(error.__traceback__)
-    place = f" at {Path(frames[-1].filename).name}:{frames[-1].lineno}" if frames else ""
+    location = f" at {Path(frames[-1].filename).name}:{frames[-1].lineno}" if frames else ""
     return (
-        f"this is a fault of etcdmaint {__version__} itself: {type(error).__name__}{place}; "
+        f"this is a fault of etcdmaint {__version__} itself: {type(error).__name__}{location}; "
         "please report it with this line"
     )
 
@@ -32,8 +32,11 @@ def _note(error: BaseException | None) -> None:
 
 
 class _WithoutTracebacks(logging.Handler):
+    """Prints log records as notes. Of an exception, it prints only the type and the location."""
+
     def emit(self, record: logging.LogRecord) -> None:
-        error, text = record.exc_info[1] if record.exc_info else None, record.getMessage()
+        error = record.exc_info[1] if record.exc_info else None
+        text = record.getMessage()
         if error is None:
             print_note(text)
         # gRPC hands the end of an abandoned call to the event loop that began it, also if that is closed.
@@ -42,7 +45,7 @@ class _WithoutTracebacks(logging.Handler):
 
 
 def install() -> None:
-    """Replace Python's last resorts, for the rest of the process."""
+    """Replace Python's fallback log handler and its hooks for lost exceptions, for the whole process."""
     logging.lastResort = _WithoutTracebacks(logging.WARNING)
     sys.unraisablehook = lambda stray: _note(stray.exc_value)
     threading.excepthook = lambda stray: _note(stray.exc_value)

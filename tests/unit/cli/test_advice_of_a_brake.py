@@ -19,7 +19,8 @@ def test_only_the_brake_itself_prints_its_note_on_helm(capsys):
     connection = SimpleNamespace(named_kubernetes=SimpleNamespace(api=lambda: nullcontext(api)))
 
     assert (
-        asyncio.run(_advice_checks._brake(connection, AdvisedCall(Verb.BRAKE, brake=scope))) == ""
+        asyncio.run(_advice_checks._check_brake(connection, AdvisedCall(Verb.BRAKE, brake=scope)))
+        == ""
     )
     assert capsys.readouterr().err == ""
     asyncio.run(BrakeRequest(scope, 60.0).check(api))

@@ -25,7 +25,7 @@ async def command(stage):
 
 async def advice(stage):
     await stage.grow()
-    stage.said.append(await _advice_checks._compact(stage.connection, None))
+    stage.said.append(await _advice_checks._check_compact(stage.connection, None))
 
 
 async def operator_round(stage):

@@ -55,8 +55,8 @@ def old_command(path: str) -> click.Command | None:
     """Import an old command; None if there is none with this path."""
     if path not in COMMANDS:
         return None
-    place, successor = COMMANDS[path]
-    module, _, name = place.partition(".")
+    location, successor = COMMANDS[path]
+    module, _, name = location.partition(".")
     original = getattr(importlib.import_module(f"{__name__}.{module}"), name)
 
     def run(**values: Any) -> Any:
@@ -64,7 +64,9 @@ def old_command(path: str) -> click.Command | None:
         return original.callback(**values)
 
     command: click.Command = copy.copy(original)
-    command.name, command.hidden, command.callback = path.split()[1], True, run
+    command.name = path.split()[1]
+    command.hidden = True
+    command.callback = run
     return command
 
 
@@ -76,12 +78,13 @@ def with_old_names(path: str, command: click.Command) -> click.Command:
 
 
 def _with_flags(original: click.Command, flags: dict[str, str]) -> click.Command:
-    known = {flag: each for each in original.params for flag in each.opts}
+    """Return a copy of the command that also takes old flags. `flags` maps each to its successor."""
+    params_by_flag = {flag: param for param in original.params for flag in param.opts}
     types = {"--prefix": KEY, "--resume": click.STRING}
     successors = {
         click.Option(
-            [old, f"old_{number}"], hidden=True, type=types.get(old, known[new].type)
-        ): known[new]
+            [old, f"old_{number}"], hidden=True, type=types.get(old, params_by_flag[new].type)
+        ): params_by_flag[new]
         for number, (old, new) in enumerate(flags.items())
     }
 
@@ -89,17 +92,20 @@ def _with_flags(original: click.Command, flags: dict[str, str]) -> click.Command
         context = click.get_current_context()
         for old, new in successors.items():
             if (value := context.params.pop(str(old.name))) is not None:
-                _hand_over(context, old.opts[0], new, value)
+                _pass_to_successor(context, old.opts[0], new, value)
         assert original.callback is not None
         return original.callback(**context.params)
 
     command = copy.copy(original)
-    command.params, command.callback = [*original.params, *successors], run
+    command.params = [*original.params, *successors]
+    command.callback = run
     return command
 
 
-def _hand_over(context: click.Context, old: str, new: click.Parameter, value: Any) -> None:
-    name, flag = str(new.name), new.opts[0]
+def _pass_to_successor(context: click.Context, old: str, new: click.Parameter, value: Any) -> None:
+    """Set the parameter `new` to the value of an old flag, and print that the old flag is deprecated."""
+    name = str(new.name)
+    flag = new.opts[0]
     if old == "--resume":
         # A token lacks counts that the report now has, so only a whole scan gives a correct one.
         print_note(f"{old} is deprecated: scanning from the first key; use {flag} to read less")
@@ -134,9 +140,10 @@ class _FormerGroup(click.Group):
         parent: click.Context | None = None,
         **extra: Any,
     ) -> click.Context:
-        trial = click.Context(self, parent, resilient_parsing=True)
-        _, rest, _ = self.make_parser(trial).parse_args(list(args))
-        if rest and (old := self.get_command(trial, rest[0])):
-            others = [*args[: -len(rest)], *rest[1:]]
-            return old.make_context(f"{info_name} {rest[0]}", others, parent, **extra)
+        # Parse leniently, only to find the first word that is neither a flag nor a flag's value.
+        parsing_context = click.Context(self, parent, resilient_parsing=True)
+        _, rest, _ = self.make_parser(parsing_context).parse_args(list(args))
+        if rest and (subcommand := self.get_command(parsing_context, rest[0])):
+            other_args = [*args[: -len(rest)], *rest[1:]]
+            return subcommand.make_context(f"{info_name} {rest[0]}", other_args, parent, **extra)
         return self._command.make_context(info_name, args, parent, **extra)

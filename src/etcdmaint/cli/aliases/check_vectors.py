@@ -1,6 +1,8 @@
 """`etcdmaint storage check-vectors`: runs another implementation's reader over a file of vectors.
 
-Its successor, vectors/check.py, stands alone and is not installed with the package, so they share no code.
+A *vector* is a test case: stored bytes, and the plaintext or the class of error that a reader must return for
+them. The command's successor, vectors/check.py, stands alone and is not installed with the package, so they
+share no code.
 """
 
 from __future__ import annotations
@@ -28,10 +30,10 @@ from etcdmaint.files import read_whole
 _CLASSES = {"checksum": 10, "unsupported": 11, "malformed": 12}
 _NAMES = {code: name for name, code in _CLASSES.items()}
 # A few of the vectors are larger than a frame may be.
-_MOST_SAID = 4 << 20
-# Seconds; the clock that a reader is timed by ends somewhere.
-_LONGEST = 86_400
-_NO_VECTOR = (
+_MAX_OUTPUT_BYTES = 4 << 20
+# Seconds. A timer cannot wait arbitrarily long.
+_MAX_TIMEOUT = 86_400
+_MALFORMED_VECTOR_ERRORS = (
     ArithmeticError,
     AttributeError,
     LookupError,
@@ -54,14 +56,14 @@ def check_vectors(file: Path, command: tuple[str, ...], timeout: float) -> int:
     standard output and exits with 0, or exits with 10 (checksum), 11 (unsupported algorithm) or 12
     (malformed). FILE is frames.json or frames_rejected.json.
     """
-    if not 0 < timeout <= _LONGEST:
-        raise InvalidInput("--timeout", f"must be more than 0 seconds and at most {_LONGEST}")
-    cases = _cases(file)
+    if not 0 < timeout <= _MAX_TIMEOUT:
+        raise InvalidInput("--timeout", f"must be more than 0 seconds and at most {_MAX_TIMEOUT}")
+    cases = _read_cases(file)
     different = 0
     for number, case in enumerate(cases):
         try:
             vector = _Vector.read(case)
-        except _NO_VECTOR:
+        except _MALFORMED_VECTOR_ERRORS:
             raise InvalidInput(f"{file}: cases[{number}]", "is not a vector") from None
         difference = _difference(vector, command, timeout)
         if difference:
@@ -73,7 +75,11 @@ def check_vectors(file: Path, command: tuple[str, ...], timeout: float) -> int:
 
 @dataclass(frozen=True, slots=True)
 class _Vector:
-    """What a reader gets, and what it may answer: `good`, or classes of errors and why."""
+    """One test case: the `value` that a reader gets, and the answers that are correct.
+
+    For a `good` vector, `plaintext` is the SHA-256 of the expected output. For any other, `classes` has the
+    accepted classes of errors, and `reason` says why the value must be rejected.
+    """
 
     title: str
     value: bytes
@@ -84,7 +90,7 @@ class _Vector:
 
     @classmethod
     def read(cls, case: dict[str, Any]) -> Self:
-        """Raises whatever Python raises where it is none."""
+        """Parse one case of the file. A malformed one raises one of _MALFORMED_VECTOR_ERRORS."""
         accepted = case.get("accept") or [case.get("class", "plaintext")]
         good = accepted in (["plaintext"], ["passthrough"])
         return cls(
@@ -97,7 +103,7 @@ class _Vector:
         )
 
 
-def _cases(file: Path) -> list[Any]:
+def _read_cases(file: Path) -> list[Any]:
     try:
         document = json.loads(read_whole(file, field=str(file)))
         if document["format"] not in _FORMATS:
@@ -113,67 +119,71 @@ def _cases(file: Path) -> list[Any]:
 
 
 def _difference(vector: _Vector, command: tuple[str, ...], timeout: float) -> str:
+    """Run the reader on a vector, and describe how its answer is wrong. Return "" if it is right."""
     try:
-        code, said = _answer(vector.value, command, timeout)
+        code, output = _run_reader(vector.value, command, timeout)
     except TimeoutError:
         return f"no answer within {timeout:g} s"
     except OSError as error:
         raise InvalidInput("COMMAND", f"cannot be run: {error.strerror}") from None
-    if len(said) > _MOST_SAID:
-        return f"more than {_MOST_SAID} bytes, and no frame holds as many"
+    if len(output) > _MAX_OUTPUT_BYTES:
+        return f"more than {_MAX_OUTPUT_BYTES} bytes, and no frame holds as many"
     got = _NAMES.get(code, f"exit code {code}")
     if vector.good:
         if code:
             return f"refused ({got}), and is good"
-        same = hashlib.sha256(said).hexdigest() == vector.plaintext
-        return "" if same else f"another plaintext ({len(said)} bytes)"
+        same = hashlib.sha256(output).hexdigest() == vector.plaintext
+        return "" if same else f"another plaintext ({len(output)} bytes)"
     wanted = f"{' or '.join(vector.classes)}: {vector.reason}"
     if not code:
         return f"accepted, and is {wanted}"
     return "" if got in vector.classes else f"{got}, and is {wanted}"
 
 
-def _answer(value: bytes, command: tuple[str, ...], timeout: float) -> tuple[int, bytes]:
-    """Exit code and output of a reader that nobody trusts: not to end, nor to say little."""
-    late = threading.Event()
-    with tempfile.TemporaryFile() as given:
-        given.write(value)
-        given.seek(0)
+def _run_reader(value: bytes, command: tuple[str, ...], timeout: float) -> tuple[int, bytes]:
+    """Run the reader on a value, and return its exit code and output. Raises TimeoutError.
+
+    The reader is not trusted, so both its time and its output are limited.
+    """
+    timed_out = threading.Event()
+    with tempfile.TemporaryFile() as input_file:
+        input_file.write(value)
+        input_file.seek(0)
         with subprocess.Popen(  # noqa: S603  # running it is the whole point
             command,
-            stdin=given,
+            stdin=input_file,
             stdout=subprocess.PIPE,
             stderr=subprocess.DEVNULL,
             start_new_session=True,
         ) as reader:
 
-            def end() -> None:
-                # With whatever it has started: a shell's child would hold its output open.
+            def kill() -> None:
+                # Kill the whole process group: a shell's child would keep the output open.
                 with contextlib.suppress(ProcessLookupError):
                     os.killpg(reader.pid, signal.SIGKILL)
 
-            def be_late() -> None:
-                late.set()
-                end()
+            def time_out() -> None:
+                timed_out.set()
+                kill()
 
-            timer = threading.Timer(timeout, be_late)
+            timer = threading.Timer(timeout, time_out)
             timer.start()
             try:
                 assert reader.stdout is not None
-                said = reader.stdout.read(_MOST_SAID + 1)
-                if len(said) <= _MOST_SAID:
-                    # Its number is not given to another before it is waited for, below.
+                output = reader.stdout.read(_MAX_OUTPUT_BYTES + 1)
+                if len(output) <= _MAX_OUTPUT_BYTES:
+                    # Wait without reaping, so that the PID cannot be reused before `kill` uses it.
                     os.waitid(os.P_PID, reader.pid, os.WEXITED | os.WNOWAIT)
             finally:
                 timer.cancel()
-                end()
-    if late.is_set():
+                kill()
+    if timed_out.is_set():
         raise TimeoutError
-    return reader.returncode, said
+    return reader.returncode, output
 
 
 def octets(described: str | dict[str, Any]) -> bytes:
-    """The bytes that a vector describes (vectors/README.md)."""
+    """Return the bytes that a vector describes (vectors/README.md)."""
     if isinstance(described, str):
         return bytes.fromhex(described)
     if "repeat" in described:

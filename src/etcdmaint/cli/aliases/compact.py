@@ -1,4 +1,4 @@
-"""`etcdmaint compact once`, `watch` and `status`."""
+"""The deprecated commands `etcdmaint compact once`, `watch` and `status`."""
 
 from __future__ import annotations
 
@@ -46,34 +46,40 @@ def _compact(**values: Any) -> Any:
 @output_option(console.TABLE, console.JSON, console.YAML)
 def status(connection: ConnectionOptions, style: str) -> None:
     """Show the key compact_rev_key, and how much history etcd keeps."""
-    found = run(_read(connection))
+    document = run(_read(connection))
     if style != console.TABLE:
-        console.print_document(console.document_of(found), style)
+        console.print_document(console.document_of(document), style)
         return
-    version, revision, at = found["key"]["version"], found["key"]["revision"], found["compactedAt"]
+    version = document["key"]["version"]
+    revision = document["key"]["revision"]
+    compacted_at = document["compactedAt"]
     key = f"version {version}, says {'no revision' if revision is None else revision}"
-    age = at and format_duration(max(0, round((datetime.now(UTC) - at).total_seconds())))
-    size, in_use = format_size(found["historyBytesEstimate"]), format_size(found["dbSizeInUse"])
+    age = compacted_at and format_duration(
+        max(0, round((datetime.now(UTC) - compacted_at).total_seconds()))
+    )
+    size = format_size(document["historyBytesEstimate"])
+    in_use = format_size(document["dbSizeInUse"])
     for name, text in (
         ("compact_rev_key", key if version else "not there"),
-        ("really compacted to", found["compactRevision"] or "nothing yet"),
-        ("last compaction", f"{age} ago" if at else "not known"),
-        ("last written by", found["lastWrittenBy"]),
-        ("newest revision", found["revision"]),
-        ("history", f"{found['historyRevisions']} revisions, about {size} of {in_use} in use"),
+        ("really compacted to", document["compactRevision"] or "nothing yet"),
+        ("last compaction", f"{age} ago" if compacted_at else "not known"),
+        ("last written by", document["lastWrittenBy"]),
+        ("newest revision", document["revision"]),
+        ("history", f"{document['historyRevisions']} revisions, about {size} of {in_use} in use"),
     ):
         console.print_line(f"{name}: {text}")
 
 
 async def _read(connection: ConnectionOptions) -> dict[str, Any]:
+    """Read compact_rev_key and the size of the history, and return the document of `compact status`."""
     timeout = connection.command_timeout
     async with await connection.open() as cluster:
-        member, (key, _) = await ask_any(cluster, lambda one: read_key(one, timeout=timeout))
+        member, (key, _) = await ask_any(cluster, lambda voter: read_key(voter, timeout=timeout))
         history = await read_history(member, timeout=timeout)
         live = await member.range(b"\0", b"\0", count_only=True, timeout=timeout)
         in_use = (await member.status(timeout=timeout)).db_size_in_use
         metrics = await cluster.metrics(live.header.member_id, timeout=timeout)
-    at = metrics.last_compaction if metrics else None
+    compacted_at = metrics.last_compaction if metrics else None
     return {
         "key": {
             "version": history.key_version,
@@ -81,7 +87,7 @@ async def _read(connection: ConnectionOptions) -> dict[str, Any]:
             "writtenAtRevision": key.mod_revision if key else None,
         },
         "compactRevision": history.compacted_revision,
-        "compactedAt": datetime.fromtimestamp(at, UTC) if at else None,
+        "compactedAt": datetime.fromtimestamp(compacted_at, UTC) if compacted_at else None,
         "lastWrittenBy": _writer(history),
         "revision": history.revision,
         "liveKeys": live.count,

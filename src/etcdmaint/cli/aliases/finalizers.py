@@ -1,4 +1,4 @@
-"""`etcdmaint finalizers strip`."""
+"""The deprecated command `etcdmaint finalizers strip`."""
 
 from __future__ import annotations
 

@@ -66,6 +66,11 @@ def _from_input(file: str, digits: str | None) -> bytes:
 
 
 def _on_a_value(*styles: str) -> Callable[[_Action], click.Command]:
+    """Return a decorator that makes a command of an action on one value, with these output formats.
+
+    The command reads the value from FILE, --hex or etcd. The action's docstring becomes its help.
+    """
+
     def decorate(action: _Action) -> click.Command:
         @click.command(help=action.__doc__, epilog=CODES_OF_VALUES)
         @click.argument("file", default="-", type=click.Path(dir_okay=False))
@@ -102,16 +107,19 @@ def _on_a_value(*styles: str) -> Callable[[_Action], click.Command]:
 @_on_a_value("text", "json", "yaml")
 def identify_value(decoder: Decoder, value: bytes, key: bytes, style: str) -> int:
     """Describe the layers of a value without showing its content."""
-    layers, code = [], ExitCode.DONE
+    layers = []
+    code = ExitCode.DONE
     try:
         for each in decoder.layers_of(value, key):
             layers.append(_described(each))
             if decoder.chain is None and layers[-1]["form"] == Content.ENCRYPTED:
                 break
     except (frame.FrameError, DecryptionFailed, EncryptionKeyMissing) as error:
-        layers[-1]["fault"], code = f"{error.reason}: {error}", code_for(error)
+        layers[-1]["fault"] = f"{error.reason}: {error}"
+        code = code_for(error)
     if layers[-1]["form"] in (Content.OPAQUE, Content.EMPTY) and decoder.keyspace.locate(key):
-        layers[-1]["fault"], code = "damaged: not a Kubernetes object", ExitCode.CORRUPT
+        layers[-1]["fault"] = "damaged: not a Kubernetes object"
+        code = ExitCode.CORRUPT
     if style != "text":
         console.print_document(layers, style)
         return code
@@ -180,17 +188,20 @@ def _chain(decoder: Decoder, key: bytes) -> ResourceChain:
 
 
 def _described(value: bytes) -> dict[str, Any]:
+    """Return the fields that `storage identify` shows for one layer of a value."""
     fields = asdict(identify(value))
     fields = {"form": str(fields.pop("content")), **fields}
     if frame.is_framed(value):
-        seen = frame.describe(value)
+        header = frame.describe(value)
         names = {each.value: each.name.lower() for each in frame.Algorithm}
-        sums = {"checksum": seen.stored_checksum, "computed_checksum": seen.computed_checksum}
+        sums = {"checksum": header.stored_checksum, "computed_checksum": header.computed_checksum}
         fields |= {
-            "algorithm": None if seen.algorithm is None else names.get(seen.algorithm, "unknown"),
-            "algorithm_id": seen.algorithm,
+            "algorithm": None
+            if header.algorithm is None
+            else names.get(header.algorithm, "unknown"),
+            "algorithm_id": header.algorithm,
             **{name: f"{each:08x}" for name, each in sums.items() if each is not None},
-            "declared_length": seen.declared_length,
-            "body_length": seen.body_length,
+            "declared_length": header.declared_length,
+            "body_length": header.body_length,
         }
     return {name: each for name, each in fields.items() if each not in ("", None)}

@@ -1,4 +1,8 @@
-"""`etcdmaint brake`: denies new objects of a resource for a while, and lists and lifts such brakes."""
+"""`etcdmaint brake`: denies new objects of a resource for a while, and lists and lifts such brakes.
+
+A *brake* is an EtcdBrake object, which the chart's admission policy enforces. The command needs only the
+Kubernetes API.
+"""
 
 from __future__ import annotations
 
@@ -54,7 +58,7 @@ class Brakes(console.CommandResult):
     messages: list[str]
 
     def tell(self, *, wide: bool) -> None:
-        """The sentences, or else a table."""
+        """Print the messages, or a table of the brakes if there is no message."""
         for message in self.messages:
             console.print_line(message)
         if not self.messages:
@@ -162,6 +166,7 @@ def brake(
 
 
 def _offer_deletion(api: KubeApi, brakes: list[Brake], policy: BrakePolicy | None) -> None:
+    """Print a note on how to delete the brakes that have ended, if any are left over."""
     from etcdmaint.kube._ended_brakes import deletion_advice, leftover_brakes
 
     if policy and (ended := leftover_brakes(brakes, policy, api.server_now())):
@@ -186,7 +191,8 @@ async def _delete_ended(api: KubeApi, *, dry_run: bool) -> Brakes:
 async def _list(api: KubeApi) -> Brakes:
     from etcdmaint.kube.brakes import list_brakes, read_policy
 
-    brakes, policy = await list_brakes(api), await read_policy(api)
+    brakes = await list_brakes(api)
+    policy = await read_policy(api)
     rows = []
     for each in brakes:
         state = "InForce" if policy and not policy.exempts(each.scope) else "NotEnforced"
@@ -203,12 +209,14 @@ async def _list(api: KubeApi) -> Brakes:
 async def _set(
     api: KubeApi, request: BrakeRequest, kubernetes: Kubernetes, *, dry_run: bool
 ) -> Brakes:
+    """Store the brake, and wait until the API server enforces it. Also name other brakes on the resource."""
     from etcdmaint.cli.runs.braking import CONFIRM_SECONDS
     from etcdmaint.clock import SystemClock
     from etcdmaint.kube.brakes import is_in_force, list_brakes, read_policy, set_brake
 
     await replace(request, api_flags=kubernetes.flags).check(api)
-    new, scope = request.brake(api), request.scope
+    new = request.brake(api)
+    scope = request.scope
     try:
         await set_brake(api, new, dry_run=dry_run)
     except KubeError as error:
@@ -236,12 +244,16 @@ async def _set(
     if not confirmed:
         message = f"EtcdBrake {new.name} is stored, but the API server does not enforce it. Run this again."
         return Brakes([_row(new, "NotEnforced")], [message])
-    only = {"name": new.name, "kubeconfig": kubernetes.kubeconfig, "context": kubernetes.context}
-    chosen = (f"--{flag}={value}" for flag, value in only.items() if value)
-    lifting = shlex.join(["etcdmaint", "brake", scope.resource, "--lift", *chosen])
+    lift_flags = {
+        "name": new.name,
+        "kubeconfig": kubernetes.kubeconfig,
+        "context": kubernetes.context,
+    }
+    chosen = (f"--{flag}={value}" for flag, value in lift_flags.items() if value)
+    lift_command = shlex.join(["etcdmaint", "brake", scope.resource, "--lift", *chosen])
     messages = [
         f"EtcdBrake {new.name} denies new {scope} until {new.ends}.",
-        f"To lift it earlier: {lifting}",
+        f"To lift it earlier: {lift_command}",
     ]
     if scope.lacks_user and not scope.manager:
         messages.append(
@@ -258,6 +270,7 @@ async def _set(
 
 
 async def _lift(api: KubeApi, wanted: BrakeScope, name: str | None, *, dry_run: bool) -> Brakes:
+    """Lift the resource's brakes that have every narrowing of `wanted`, and the `name` if one is given."""
     from etcdmaint.kube.brakes import lift_brake, list_brakes
 
     async def matching() -> list[Brake]:

@@ -1,4 +1,7 @@
-"""`etcdmaint compact`: compacts history once, or shows when other clients do."""
+"""`etcdmaint compact`: compacts history once, or shows when other clients do.
+
+A *round* is one election of a compactor, by a write to the key compact_rev_key, and its compaction.
+"""
 
 from __future__ import annotations
 
@@ -59,7 +62,11 @@ def compact(connection: ConnectionOptions, interval: float, watch: bool, style: 
 
 @dataclass(frozen=True, slots=True)
 class SeenRound(CommandResult):
-    """One change of the key: `round` is its version, 0 where it was deleted."""
+    """One change of compact_rev_key, as `--watch` shows it.
+
+    `round` is the key's version, or 0 if it was deleted. `revision` is the one that the round compacts to, or
+    None if the key contains no revision.
+    """
 
     at: datetime
     round: int
@@ -68,7 +75,7 @@ class SeenRound(CommandResult):
     seconds_since_last: float | None
 
     def tell(self, *, wide: bool) -> None:
-        """One line."""
+        """Print the change as one line."""
         at = self.at.astimezone().strftime("%H:%M:%S")
         if not self.round:
             print_line(f"{at}  the key compact_rev_key was deleted")
@@ -84,7 +91,7 @@ class SeenRound(CommandResult):
 
 
 class _Rounds:
-    """Shows the changes of the key, each once."""
+    """Prints each change of compact_rev_key once, also when the watch is started again."""
 
     def __init__(self, style: str) -> None:
         self.has_begun = False
@@ -93,7 +100,10 @@ class _Rounds:
         self._seen_at: datetime | None = None
 
     def on_read(self, kv: KeyValue | None, head: int) -> None:
-        """Take the key as it is before a watch. When it was changed is not known."""
+        """Record the key as it was read before a watch, and print it if it has changed since the last watch.
+
+        The time of such a change is not known, so no interval is measured to it or from it.
+        """
         written_at = kv.mod_revision if kv else 0
         if self.has_begun and written_at != self._written_at:
             self._seen_at = None
@@ -124,15 +134,17 @@ async def _follow(connection: ConnectionOptions, style: str, pause: float = 1.0)
 
     timeout = connection.command_timeout
     rounds = _Rounds(style)
-    trouble = ""
+    last_failure = ""
     async with await connection.open() as cluster:
         while True:
             try:
-                if trouble:
+                if last_failure:
                     await cluster.refresh()
-                client, found = await ask_any(cluster, lambda one: one.range(KEY, timeout=timeout))
-                head = found.header.revision
-                rounds.on_read(found.kvs[0] if found.kvs else None, head)
+                client, response = await ask_any(
+                    cluster, lambda voter: voter.range(KEY, timeout=timeout)
+                )
+                head = response.header.revision
+                rounds.on_read(response.kvs[0] if response.kvs else None, head)
                 # From an earlier revision, etcd would load all that was written since, of every key.
                 async with client.watch(KEY, start_revision=head + 1) as changes:
                     async for batch in changes:
@@ -142,8 +154,8 @@ async def _follow(connection: ConnectionOptions, style: str, pause: float = 1.0)
             except (EtcdError, ClusterNotHealthy) as error:
                 if not rounds.has_begun:
                     raise
-                # Not the same again each second while no member answers.
-                if trouble != sentence(error):
-                    trouble = sentence(error)
-                    print_note(f"{trouble}; trying again every second")
+                # Do not repeat the same message every second while no member answers.
+                if last_failure != sentence(error):
+                    last_failure = sentence(error)
+                    print_note(f"{last_failure}; trying again every second")
                 await asyncio.sleep(pause)

@@ -58,8 +58,8 @@ def disable(
         async with control_plane(connection, options) as plane:
             fleet = await plane.proven_fleet()
             # Without an object, it is not known what else the API servers compress.
-            found = await (plane.objects.require() if resources else plane.objects.find())
-            spec = {**(found or {}).get("spec", {}), "migration": {"enabled": True}}
+            existing = await (plane.objects.require() if resources else plane.objects.find())
+            spec = {**(existing or {}).get("spec", {}), "migration": {"enabled": True}}
             # A manifest may keep spec.gateway after API servers have taken over.
             if spec.pop("gateway", {}).get("compress") and not fleet.files:
                 raise click.ClickException(
@@ -77,7 +77,7 @@ def disable(
                     spec["resources"] = with_entry(spec["resources"], named(*resource), "None")
             file = file_of(spec)
             await plane.show_effect(
-                found or {}, file.policy, fleet, force=accept_growth, history=history
+                existing or {}, file.policy, fleet, force=accept_growth, history=history
             )
             console.print_line(
                 "Older snapshots may hold compressed values, which 1.37 cannot read."
@@ -86,7 +86,7 @@ def disable(
             question = f"Stop compressing {names}, rewrite the stored objects, and defragment etcd?"
             if not options.yes and not console.confirm(question):
                 return ExitCode.DONE
-            obj = await plane.objects.replace_spec(found, spec)
+            obj = await plane.objects.replace_spec(existing, spec)
             await print_host_steps(plane.api, file, fleet)
             follower = Follower(plane, obj, history, accept_changes=accept_changes)
             await follower.follow_to_end()

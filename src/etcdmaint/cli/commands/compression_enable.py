@@ -62,14 +62,14 @@ def enable(
     async def work() -> int:
         async with control_plane(connection, options) as plane:
             fleet = await plane.proven_fleet()
-            found = await plane.objects.find()
-            if found is None and any(each.loaded and each.loaded.hash for each in fleet.servers):
+            existing = await plane.objects.find()
+            if existing is None and any(each.loaded and each.loaded.hash for each in fleet.servers):
                 raise click.ClickException(
                     "the API servers have a compression file that no StorageCompressionConfiguration "
                     "describes, and a new policy would stop compressing all else: first apply an object "
                     "with the entries of that file (examples/storagecompressionconfiguration.yaml)"
                 )
-            spec = {**(found or {}).get("spec", {}), "migration": {"enabled": True}}
+            spec = {**(existing or {}).get("spec", {}), "migration": {"enabled": True}}
             for resource in resources:
                 name = named(*resource)
                 if await served_resource(plane.api, *resource) is None:
@@ -79,7 +79,7 @@ def enable(
                     spec["resources"] = with_entry(entries, name, "Deflate", min_size)
             file = file_of(spec)
             await plane.show_effect(
-                found or {}, file.policy, fleet, force=accept_growth, history=history
+                existing or {}, file.policy, fleet, force=accept_growth, history=history
             )
             for warning in file.policy.warnings:
                 console.print_note(f"warning: {warning}")
@@ -90,7 +90,7 @@ def enable(
             if not options.yes and not console.confirm(question):
                 return ExitCode.DONE
             before = await file_size(connection)
-            obj = await plane.objects.replace_spec(found, spec)
+            obj = await plane.objects.replace_spec(existing, spec)
             await print_host_steps(plane.api, file, fleet)
             await Follower(plane, obj, history, accept_changes=accept_changes).follow()
             if "gateway" in spec:

@@ -1,4 +1,4 @@
-"""`etcdmaint compression migrate`: carries the migration to the current policy through."""
+"""`etcdmaint compression migrate`: rewrites the stored objects to match the current policy."""
 
 from __future__ import annotations
 
@@ -37,16 +37,16 @@ def migrate(
 
     async def work() -> int:
         async with control_plane(connection, options) as plane:
-            fleet, found = await plane.proven_fleet(), await plane.objects.require()
-            file = file_of(found["spec"])
+            fleet, existing = await plane.proven_fleet(), await plane.objects.require()
+            file = file_of(existing["spec"])
             # The policy is decided already, and a migration stops before etcd is full.
-            await plane.show_effect(found, file.policy, fleet, force=True, history=history)
+            await plane.show_effect(existing, file.policy, fleet, force=True, history=history)
             warn_of_restarts(file, fleet)
             question = "Rewrite the stored objects, and defragment etcd?"
             if not options.yes and not console.confirm(question):
                 return ExitCode.DONE
-            spec = {**found["spec"], "migration": {"enabled": True}}
-            obj = await plane.objects.replace_spec(found, spec)
+            spec = {**existing["spec"], "migration": {"enabled": True}}
+            obj = await plane.objects.replace_spec(existing, spec)
             await print_host_steps(plane.api, file, fleet)
             await Follower(plane, obj, history, accept_changes=accept_changes).follow()
         size = format_size(await file_size(connection))

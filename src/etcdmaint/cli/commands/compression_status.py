@@ -40,7 +40,7 @@ class CompressionResult(console.CommandResult):
     knows_policy: bool = field(default=True, metadata={"shown": False})
 
     def tell(self, *, wide: bool) -> None:
-        """A line for each API server, then the policy and the migration."""
+        """Print a line for each API server, and then the policy and the migration."""
         rows = [
             (
                 each.address,
@@ -79,6 +79,10 @@ def status(connection: ConnectionOptions, style: str) -> int:
 
 
 async def _read(connection: ConnectionOptions) -> CompressionResult:
+    """Ask the API servers, read the operator's report, and list what is not done yet.
+
+    The operator's conditions count only if they are about the object's current generation.
+    """
     from etcdmaint.api.compression import StorageCompressionStatus
     from etcdmaint.api.conditions import find_condition
     from etcdmaint.api.metadata import generation_of
@@ -90,25 +94,26 @@ async def _read(connection: ConnectionOptions) -> CompressionResult:
     async with connection.kubernetes.api() as api:
         obj = await CompressionObject(api, connection.object_name).find() or {}
         fleet = await read_fleet(api)
-        spec, reported = obj.get("spec", {}), StorageCompressionStatus.of(obj)
+        spec = obj.get("spec", {})
+        reported = StorageCompressionStatus.of(obj)
         policy = file_of(spec).policy
         upgrade = await survives_upgrade(api, fleet, policy)
-    loaded = converged(fleet, policy)
-    problems = [] if loaded.status else [loaded.message]
-    if loaded.status is False and not obj:
+    convergence = converged(fleet, policy)
+    problems = [] if convergence.status else [convergence.message]
+    if convergence.status is False and not obj:
         problems = ["no StorageCompressionConfiguration describes the file of the API servers"]
     elif problems and "gateway" in spec and ("migration" not in spec or fleet.too_old):
         problems = ["this policy is for gateways: see `etcdmaint gateway status`"]
-    seen = not obj or reported.observed_generation == generation_of(obj)
-    if not seen:
+    is_report_current = not obj or reported.observed_generation == generation_of(obj)
+    if not is_report_current:
         problems.append("the operator has not seen this policy yet")
-    ready = find_condition(reported.conditions if seen else (), "Ready") or {}
+    ready = find_condition(reported.conditions if is_report_current else (), "Ready") or {}
     if ready.get("status") == "False" and (fleet.too_old or ready.get("reason") == "Forbidden"):
         # The operator knows its own rights, and the gateways.
         problems = [str(ready.get("message"))]
     problems += [
         str(each.get("message"))
-        for each in (reported.conditions if seen else ())
+        for each in (reported.conditions if is_report_current else ())
         if each.get("status") != "True"
         and (each.get("type") in ("Fits", "Migrated") or each.get("reason") == BEHIND_GATEWAY)
     ]
@@ -116,10 +121,10 @@ async def _read(connection: ConnectionOptions) -> CompressionResult:
         [written(each) for each, rule in policy.selected.items() if rule.compresses],
         [written(each) for each, rule in policy.selected.items() if not rule.compresses],
         policy.hash,
-        loaded.status,
+        convergence.status,
         server_rows(fleet, policy),
-        reported.migration if seen else None,
+        reported.migration if is_report_current else None,
         list(dict.fromkeys(problems)),
         [upgrade.message] if upgrade and not upgrade.status else [],
-        knows_policy=bool(obj or loaded.status),
+        knows_policy=bool(obj or convergence.status),
     )

@@ -1,7 +1,10 @@
 """`etcdmaint connect`: creates the EtcdConnection of a control plane's own etcd.
 
-It uses the certificates that it has connected with, and the addresses that the members advertise. Run again,
-it renews them. Printing the objects needs no Kubernetes client: `kubectl apply` can create them.
+It uses the certificates that it has connected with, and the addresses that the members advertise. Run again, it
+renews them. Printing the objects needs no Kubernetes client: `kubectl apply` can create them.
+
+It has four modes: `_connect` by default, `_renew` with --renew, `_begin_job` and `_apply` for the Helm chart's
+Job (--values), and `connect_statefulset` with --statefulset.
 """
 
 from __future__ import annotations
@@ -34,7 +37,8 @@ if TYPE_CHECKING:
     from etcdmaint.etcd.cluster import ClusterClient
     from etcdmaint.target import Target
 
-CONNECTION_KIND, POLICY_KIND = "EtcdConnection", "EtcdDefragPolicy"
+CONNECTION_KIND = "EtcdConnection"
+POLICY_KIND = "EtcdDefragPolicy"
 NAMESPACE = "kube-system"
 NAME = "kube-etcd"
 EVENTS_NAME = "kube-etcd-events"
@@ -48,7 +52,7 @@ POLICY = {
 }
 """examples/etcddefragpolicy.yaml has the same settings."""
 COMPACTION = {"interval": "5m"}
-"""As kube-apiserver's own compactor has it; they take turns."""
+"""The interval of kube-apiserver's own compactor. An election decides which of them compacts."""
 QUOTA_PROTECTION = {"earlyCompaction": True, "rescue": True}
 _PROTECTED = (
     "Quota protection is on. If history would fill etcd, the operator shortens it to as little as 75s (10s "
@@ -66,7 +70,10 @@ Json = dict[str, Any]
 
 @dataclass(frozen=True, slots=True)
 class _Plan:
-    """The objects for one etcd. `given` are the fields that flags have set."""
+    """The objects to write for one etcd.
+
+    `quota` is the configured one, in bytes. `given` has the fields of the spec that flags have set.
+    """
 
     objects: list[Json]
     facts: ConnectionFacts
@@ -163,8 +170,8 @@ def connect(
             "--user", "is not written into Kubernetes: make the EtcdConnection yourself"
         )
     remember_source_flags("connect", connection.way)
-    place = connection.place
-    if place and place.denied and (advice := advice_in_pod(place.profile)):
+    host_profile = connection.place
+    if host_profile and host_profile.denied and (advice := advice_in_pod(host_profile.profile)):
         console.print_note(f"warning: this Pod may not read the host's configuration. {advice}")
     values = None
     if settings is not None:
@@ -195,6 +202,7 @@ def connect(
 def _complete_target(
     connection: ConnectionOptions, prefix: str | None, quota: int | None, metrics_port: int | None
 ) -> None:
+    """Set the storage prefix, the quota and the metrics port in `connection.target`."""
     target = connection.target
     connection.target = replace(
         target,
@@ -205,11 +213,12 @@ def _complete_target(
 
 
 def _prefix(connection: ConnectionOptions) -> str:
+    """Return the API server's --etcd-prefix: from this host's configuration, or else from etcd's keys."""
     from etcdmaint.cli.source.storage_prefix import detected
 
-    place = connection.place
-    if place and place.cluster and place.cluster.prefix:
-        return place.cluster.prefix
+    host_profile = connection.place
+    if host_profile and host_profile.cluster and host_profile.cluster.prefix:
+        return host_profile.cluster.prefix
     expected = KEYSPACE.read(connection.target.kubernetes_prefix)
     return detected(expected, None, connection.open).root.decode(errors="replace")
 
@@ -217,6 +226,7 @@ def _prefix(connection: ConnectionOptions) -> str:
 async def _connect(
     connection: ConnectionOptions, policy: bool, style: str | None, given: Json
 ) -> None:
+    """Create the objects of the main etcd and of one for Events, or only print them in a `style`."""
     async with await connection.open() as cluster:
         plans = [await _plan(connection, cluster, NAME, policy, given)]
         plans += await _plan_events(connection, cluster, policy)
@@ -228,7 +238,7 @@ async def _connect(
     for plan in plans:
         for each in plan.objects:
             if each["kind"] == CONNECTION_KIND:
-                _tell(each, plan.facts, new=True)
+                _print_notes(each, plan.facts, new=True)
     if connection.target.access.tls is not None:
         console.print_note(
             "warning: this has a private key with which everything in etcd can be read and changed"
@@ -238,50 +248,64 @@ async def _connect(
 async def _plan(
     connection: ConnectionOptions, cluster: ClusterClient, name: str, policy: bool, given: Json
 ) -> _Plan:
+    """Ask the members, and build the EtcdConnection `name`, with its Secrets and optional policy."""
     from etcdmaint.cli.connect.facts import gather_facts
 
     facts = await gather_facts(connection, cluster)
-    *secrets, made = objects_for(connection.target, facts.endpoints)
-    made["metadata"]["name"] = name
-    made["spec"] |= facts.spec | given
-    # An API server has one certificate for every etcd.
-    objects = [*secrets, made] if name == NAME else [made]
+    *secrets, etcd_connection = objects_for(connection.target, facts.endpoints)
+    etcd_connection["metadata"]["name"] = name
+    etcd_connection["spec"] |= facts.spec | given
+    # An API server uses the same certificate for all its etcds, so only the main plan has Secrets.
+    objects = [*secrets, etcd_connection] if name == NAME else [etcd_connection]
     if policy:
-        objects[-1:] = _with_policy(made)
+        objects[-1:] = _with_policy(etcd_connection)
     return _Plan(objects, facts, connection.target.quota_bytes, given, cluster.cluster_id)
 
 
-def _with_policy(made: Json) -> tuple[Json, Json]:
-    """The connection as `--policy` has it, and its policy."""
-    name = made["metadata"]["name"]
-    protected = made["spec"] | {"compaction": COMPACTION, "quotaProtection": QUOTA_PROTECTION}
+def _with_policy(etcd_connection: Json) -> tuple[Json, Json]:
+    """Return the connection with compaction and quota protection, and its EtcdDefragPolicy."""
+    name = etcd_connection["metadata"]["name"]
+    protected = etcd_connection["spec"] | {
+        "compaction": COMPACTION,
+        "quotaProtection": QUOTA_PROTECTION,
+    }
     spec = {**POLICY, "clusterRef": {"kind": CONNECTION_KIND, "name": name}}
     policy = _object(f"{COZYSTACK_GROUP}/{COZYSTACK_VERSION}", POLICY_KIND, name, spec=spec)
-    return {**made, "spec": protected}, policy
+    return {**etcd_connection, "spec": protected}, policy
 
 
 async def _plan_events(
     connection: ConnectionOptions, main: ClusterClient, policy: bool
 ) -> list[_Plan]:
-    """A second etcd that cannot be connected does not hold up the first."""
+    """Return the plan for a separate etcd for Events, if this host's API server uses one.
+
+    A separate etcd for another resource only gets a warning. So does one that cannot be reached, because it
+    must not block the main etcd.
+    """
     from etcdmaint.host.clusters import EVENTS
 
-    target, plans, seen = connection.target, [], {main.cluster_id}
+    target = connection.target
+    plans = []
+    cluster_ids = {main.cluster_id}
     others = connection.place.others if connection.place else {}
     for resource in sorted(others, key=lambda each: each != EVENTS):
-        found = others[resource]
-        tls = None if found.plaintext else target.access.tls
-        access = replace(target.access, tls=tls, metrics_listeners=found.metrics)
-        own = replace(
-            target, seeds=found.endpoints, access=access, quota_bytes=found.quota, metrics_port=None
+        override = others[resource]
+        tls = None if override.plaintext else target.access.tls
+        access = replace(target.access, tls=tls, metrics_listeners=override.metrics)
+        other_target = replace(
+            target,
+            seeds=override.endpoints,
+            access=access,
+            quota_bytes=override.quota,
+            metrics_port=None,
         )
-        other = replace(connection, target=own)
-        missing = f"warning: the etcd for {resource} at {found.endpoints[0]} is not connected"
+        other = replace(connection, target=other_target)
+        missing = f"warning: the etcd for {resource} at {override.endpoints[0]} is not connected"
         try:
             async with await other.open() as cluster:
-                if cluster.cluster_id in seen:
+                if cluster.cluster_id in cluster_ids:
                     continue
-                seen.add(cluster.cluster_id)
+                cluster_ids.add(cluster.cluster_id)
                 if resource == EVENTS:
                     plans.append(await _plan(other, cluster, EVENTS_NAME, policy, {}))
                 else:
@@ -292,6 +316,10 @@ async def _plan_events(
 
 
 async def _store(connection: ConnectionOptions, cluster: ClusterClient, plans: list[_Plan]) -> None:
+    """Write the plans' objects, once it is proven that this etcd is the API server's own.
+
+    A missing right is an error for the main etcd, and only a warning for the etcd for Events.
+    """
     from etcdmaint.cli.connect.store import require_own_etcd, store, warn_of_other_quota
     from etcdmaint.kube.client import Forbidden
 
@@ -302,7 +330,7 @@ async def _store(connection: ConnectionOptions, cluster: ClusterClient, plans: l
                 for each in plan.objects:
                     after, new = await store(api, each, given=plan.given)
                     if each["kind"] == CONNECTION_KIND:
-                        _tell(after, plan.facts, new=new)
+                        _print_notes(after, plan.facts, new=new)
                         warn_of_other_quota(after, plan.quota)
                         if "quotaProtection" in each["spec"].keys() - after["spec"].keys():
                             console.print_note(f"{after['metadata']['name']}: {_UNPROTECTED}")
@@ -313,7 +341,10 @@ async def _store(connection: ConnectionOptions, cluster: ClusterClient, plans: l
 
 
 async def _begin_job(connection: ConnectionOptions, values: ChartValues) -> bool:
-    """Do what must not depend on etcd. Returns whether the Job goes on."""
+    """Do the steps of the chart's Job that must work without etcd. Return whether the Job goes on.
+
+    It ends if the release is no longer at the Job's revision. Mode `off` is applied here.
+    """
     from etcdmaint._chart.model import ConnectMode
     from etcdmaint._chart.off import turn_off
     from etcdmaint._chart.revision import is_release_at_job_revision
@@ -322,16 +353,23 @@ async def _begin_job(connection: ConnectionOptions, values: ChartValues) -> bool
         if not await is_release_at_job_revision(api, console, values):
             return False
         if values.mode is ConnectMode.OFF:
-            await turn_off(api, console, values, [*_unreached(NAME), *_unreached(EVENTS_NAME)])
+            await turn_off(
+                api,
+                console,
+                values,
+                [*_placeholder_objects(NAME), *_placeholder_objects(EVENTS_NAME)],
+            )
     return True
 
 
-def _unreached(name: str) -> tuple[Json, Json]:
+def _placeholder_objects(name: str) -> tuple[Json, Json]:
+    """Return a connection without endpoints, and its policy, for an etcd that has not been reached."""
     version = f"{ETCDMAINT_GROUP}/{ETCDMAINT_VERSION}"
     return _with_policy(_object(version, CONNECTION_KIND, name, spec={}))
 
 
 async def _apply(connection: ConnectionOptions, values: ChartValues, given: Json) -> None:
+    """Write the Secrets, apply the chart's values to the other objects, and wait for the operator."""
     from etcdmaint._chart.job import EtcdObjects, apply_values
     from etcdmaint._chart.reachability import wait_for_operator
     from etcdmaint.cli.connect.store import require_own_etcd, store, warn_of_other_quota
@@ -344,10 +382,13 @@ async def _apply(connection: ConnectionOptions, values: ChartValues, given: Json
         *secrets, _ = plans[0].objects
         for secret in secrets:
             await store(api, secret)
-        etcds = [EtcdObjects(*_with_policy(p.objects[-1]), p.given, p.cluster_id) for p in plans]
+        etcds = [
+            EtcdObjects(*_with_policy(etcd_plan.objects[-1]), etcd_plan.given, etcd_plan.cluster_id)
+            for etcd_plan in plans
+        ]
         if len(etcds) == 1:
-            # The values also hold for the objects of an etcd for Events that does not answer now.
-            etcds.append(EtcdObjects(*_unreached(EVENTS_NAME), {}, None))
+            # The values also apply to the objects of an etcd for Events that does not answer now.
+            etcds.append(EtcdObjects(*_placeholder_objects(EVENTS_NAME), {}, None))
         written = await apply_values(api, console, values, *etcds)
     by_name = dict(zip((NAME, EVENTS_NAME), plans, strict=False))
     connected = {}
@@ -356,7 +397,7 @@ async def _apply(connection: ConnectionOptions, values: ChartValues, given: Json
             old, new = (each.get("spec", {}).get("quotaProtection") for each in (before, after))
             if old != new == QUOTA_PROTECTION:
                 console.print_note(_PROTECTED.format("set connect.mode=off"))
-            _tell(after, plan.facts, new=not before, by_values=True)
+            _print_notes(after, plan.facts, new=not before, by_values=True)
             warn_of_other_quota(after, plan.quota)
             connected[after["metadata"]["name"]] = after
     async with connection.kubernetes.api() as api:
@@ -365,25 +406,36 @@ async def _apply(connection: ConnectionOptions, values: ChartValues, given: Json
 
 
 async def _renew(connection: ConnectionOptions) -> None:
+    """Copy this host's certificates to the Secrets of the existing connection. Changes no spec."""
     from etcdmaint.cli.connect import store as connect_store
 
-    *secrets, made = objects_for(connection.target, [])
+    *secrets, etcd_connection = objects_for(connection.target, [])
     async with connection.kubernetes.api() as api:
-        if not (existing := await connect_store.stored(api, made)):
+        if not (existing := await connect_store.stored(api, etcd_connection)):
             raise click.ClickException(
                 f"nothing to renew: there is no {CONNECTION_KIND} {NAMESPACE}/{NAME}. To create it with "
                 "the chart, delete the connect Job, and upgrade or sync the release. Without the "
                 "chart, run this command without --renew"
             )
-        storage = existing["spec"].get("kubernetesStorage") or made["spec"]["kubernetesStorage"]
+        storage = (
+            existing["spec"].get("kubernetesStorage")
+            or etcd_connection["spec"]["kubernetesStorage"]
+        )
         async with await connection.open() as cluster:
             await connect_store.require_own_etcd(api, connection, cluster, storage["prefix"])
         await connect_store.renew_secrets(api, existing, secrets)
     connect_store.warn_of_other_quota(existing, connection.target.quota_bytes)
 
 
-def _tell(made: Json, facts: ConnectionFacts, *, new: bool, by_values: bool = False) -> None:
-    name, spec = made["metadata"]["name"], made["spec"]
+def _print_notes(
+    etcd_connection: Json, facts: ConnectionFacts, *, new: bool, by_values: bool = False
+) -> None:
+    """Print what the user should know about a connection: what it turns on, and what is missing.
+
+    `new`: it did not exist before. `by_values`: the chart's Job has written it.
+    """
+    name = etcd_connection["metadata"]["name"]
+    spec = etcd_connection["spec"]
     if new and "quotaProtection" in spec and not by_values:
         console.print_note(_PROTECTED.format("remove spec.quotaProtection"))
     if new and spec.get("controlPlane", {}).get("enforce"):
@@ -411,7 +463,8 @@ def objects_for(target: Target, endpoints: list[str]) -> list[Json]:
     spec: Json = {"endpoints": endpoints, "kubernetesStorage": {"prefix": target.kubernetes_prefix}}
     objects = []
     if (tls := target.access.tls) is not None:
-        authority, client = f"{NAME}-ca", f"{NAME}-client"
+        authority = f"{NAME}-ca"
+        client = f"{NAME}-client"
         spec["tls"] = {"caSecretRef": {"name": authority, "key": "ca.crt"}}
         objects.append(_secret(authority, "Opaque", {"ca.crt": tls.ca}))
         if tls.certificate is not None and tls.key is not None:

@@ -87,6 +87,7 @@ def defrag(
     is_full: bool | None = None
 
     async def connect(*arguments: Any, **keywords: Any) -> ClusterClient:
+        """Connect for a run. The first time, print a headline if NOSPACE is armed."""
         nonlocal is_full
         cluster = await connection.connect(*arguments, **keywords)
         if is_full is None and (is_full := await _is_full(cluster)) and style not in (JSON, YAML):
@@ -102,9 +103,10 @@ def defrag(
         return await terminal.finish(sweep.run())
 
     async def warnings() -> tuple[str, ...]:
-        quietly = TerminalRun(connection, options.limits, quiet=True)
-        trial = quietly.dependencies(replace(request, dry_run=True, patience=0.0))
-        sweep = Sweep(trial, break_lock=options.break_lock, connect=connect)
+        """Return the notes of a quiet dry run, to show them before the question."""
+        quiet_terminal = TerminalRun(connection, options.limits, quiet=True)
+        dry_dependencies = quiet_terminal.dependencies(replace(request, dry_run=True, patience=0.0))
+        sweep = Sweep(dry_dependencies, break_lock=options.break_lock, connect=connect)
         return (await sweep.run()).state.notes
 
     with new_runner() as runner:
@@ -124,6 +126,7 @@ def defrag(
 
 
 async def _all_have_room(cluster: ClusterClient, stated: int | None) -> bool:
+    """Whether every member answers and has room in its quota. `stated` is the configured quota."""
     from etcdmaint.health._member_room import read_quota
     from etcdmaint.health.quota import has_room
 
@@ -136,7 +139,7 @@ async def _all_have_room(cluster: ClusterClient, stated: int | None) -> bool:
 
 
 async def _is_full(cluster: ClusterClient) -> bool:
-    """Whether the first member that answers knows of NOSPACE. The run itself reports one that is silent."""
+    """Whether the first member that answers reports NOSPACE. If none answers, the run reports that."""
     from etcdmaint.etcd.cluster import ask_any
     from etcdmaint.etcd.types import AlarmKind
 

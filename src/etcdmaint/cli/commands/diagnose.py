@@ -45,7 +45,7 @@ __getattr__ = moved_names(__name__)
 COUNTING_SECONDS = 10.0
 WATCHING_SECONDS = 5.0
 _STANDARD_OUTPUT = Path("-")
-_OF_API = ("--kubeconfig=", "--context=")
+_API_FLAG_PREFIXES = ("--kubeconfig=", "--context=")
 
 
 @click.command("diagnose")
@@ -209,7 +209,11 @@ class _DiagnoseCommand:
         )
         # Only the default address was tried, so there may be no etcd here at all.
         if connection.unnamed and nothing_listens(error):
-            flags = [each for each in shlex.split(connection.flags) if each.startswith(_OF_API)]
+            flags = [
+                each
+                for each in shlex.split(connection.flags)
+                if each.startswith(_API_FLAG_PREFIXES)
+            ]
             return replace(diagnosis, findings=(no_etcd_finding(f"{error}.", flags),))
         return diagnosis
 
@@ -297,10 +301,12 @@ async def examine_cluster(
     from etcdmaint.diagnosis.examination import Examination
     from etcdmaint.diagnosis.summary import read_summary
 
-    target, timeout = connection.target, connection.command_timeout
+    target = connection.target
+    timeout = connection.command_timeout
     async with reading_cluster(connection, scope) as etcd, AsyncExitStack() as stack:
         if exited is not None and database_of(connection):
             await stack.enter_async_context(noting_exits(etcd.cluster, exited))
+        # Examine a second time if a rescue ends during the first, which outdates the facts.
         for is_last in (False, True):
             (
                 (survey, report),
@@ -361,27 +367,30 @@ async def examine_cluster(
 
 
 def _with_flags(facts: Facts, connection: ConnectionOptions, scope: Scope) -> Facts:
-    """Add what leads the advised commands to the same etcd, and to the same API server."""
+    """Add the flags and names with which the advised commands reach the same etcd and API server."""
     from etcdmaint.cli.source._member_file import host_cluster
     from etcdmaint.compression.resources import Keyspace
     from etcdmaint.health._identity import ClusterIdentity
 
-    target, timeout, api = connection.target, connection.command_timeout, connection.kubernetes
+    target = connection.target
+    timeout = connection.command_timeout
+    api = connection.kubernetes
     root = scope.keyspace.root
     identities = (each.identity for each in facts.checks if each.identity)
     identity = next(identities, ClusterIdentity.UNKNOWN)
-    # A command for a guest's objects cannot take the prefix from the EtcdConnection.
+    # A guest is another Kubernetes cluster, whose etcd this one only manages. A command for a guest's
+    # objects cannot take the prefix from the EtcdConnection.
     may_be_guest = connection.object_name and identity is not ClusterIdentity.OWN
     is_unusual = may_be_guest and root != Keyspace().root
     if is_unusual or root != Keyspace(target.kubernetes_prefix.encode()).root:
         facts = replace(facts, storage_prefix=root.decode("utf-8", "surrogateescape"))
     flags = shlex.split(connection.flags)
-    api_flags = tuple(each for each in flags if each.startswith(_OF_API))
+    api_flags = tuple(each for each in flags if each.startswith(_API_FLAG_PREFIXES))
     if api.otherwise and not api_flags and os.environ.get("KUBECONFIG"):
         api_flags = (f"--kubeconfig={api.otherwise}",)  # This one was compared with etcd.
     if connection.object_name is None and connection.pods is None:
         # Other commands take these only with --connection.
-        flags = [each for each in flags if not each.startswith(_OF_API)]
+        flags = [each for each in flags if not each.startswith(_API_FLAG_PREFIXES)]
         if not any(each.startswith(("--endpoints=", "--profile=")) for each in flags):
             flags.append(f"--endpoints={','.join(each.url for each in target.seeds)}")
     if target.access.login and timeout > ConnectionOptions(target).command_timeout:
@@ -400,7 +409,7 @@ def _with_flags(facts: Facts, connection: ConnectionOptions, scope: Scope) -> Fa
 
 
 async def _read_status(connection: ConnectionOptions) -> EtcdConnectionStatus | None:
-    """What the operator has written into the EtcdConnection."""
+    """Read the status of the EtcdConnection. Return None without one, or if it cannot be read."""
     if (ref := connection.object_name) is None:
         return None
     from etcdmaint.api.connection import ETCD_CONNECTIONS, EtcdConnectionStatus
@@ -413,7 +422,10 @@ async def _read_status(connection: ConnectionOptions) -> EtcdConnectionStatus | 
 
 
 async def _read_cures(connection: ConnectionOptions) -> tuple[bool | None, list[Json]]:
-    """Whether the EtcdConnection asks for early compaction, and its EtcdDefragPolicies."""
+    """Read whether the EtcdConnection has early compaction on, and which EtcdDefragPolicies target it.
+
+    The first is None without an EtcdConnection, or if that cannot be read.
+    """
     if (ref := connection.object_name) is None:
         return None, []
     from etcdmaint.api.connection import ETCD_CONNECTIONS
@@ -422,7 +434,8 @@ async def _read_cures(connection: ConnectionOptions) -> tuple[bool | None, list[
     from etcdmaint.kube.targets._resolver import ClusterResolver
 
     policies: list[Json] = []
-    protected, target = None, (ref.namespace, ref.name, ETCD_CONNECTIONS.kind)
+    protected = None
+    target = (ref.namespace, ref.name, ETCD_CONNECTIONS.kind)
     with suppress(KubeError, TimeoutError):
         async with asyncio.timeout(connection.command_timeout), connection.kubernetes.api() as api:
             spec = (await api.get(ETCD_CONNECTIONS, ref.namespace, ref.name))["spec"]
@@ -438,19 +451,19 @@ async def examine_file(
 ) -> Facts:
     """Read a file whole, as `facts_of_file` does. Raises InvalidInput.
 
-    Without a `quota`, the installer's configuration tells it.
+    Without a `quota`, that of the installer's configuration is used.
     """
     from etcdmaint.cli.source._member_file import with_host_of
     from etcdmaint.diagnosis.file_examination import facts_of_file
     from etcdmaint.host._member_file import is_own_file
 
-    async with reading(connection, scope) as found:
-        assert isinstance(found, FileReading)
-        path = found.file.path
+    async with reading(connection, scope) as source:
+        assert isinstance(source, FileReading)
+        path = source.file.path
         connection = with_host_of(connection, path)
         facts = await asyncio.to_thread(
             facts_of_file,
-            found.file,
+            source.file,
             scope.keyspace,
             scope.decrypt_for,
             quota or connection.target.quota_bytes,
@@ -465,13 +478,16 @@ async def examine_file(
             f"A command with --profile={connection.place.profile} may reach another etcd."
         )
         return facts
-    return _of_host(facts, connection, scope)
+    return _with_host_details(facts, connection, scope)
 
 
 async def _examine_own_file(
     connection: ConnectionOptions, scope: Scope, why: str, *, by_namespace: bool
 ) -> Facts | None:
-    """Read the file of this host's member, and say `why`; None without one. Raises as `examine_member` does."""
+    """Read the file of this host's member, after printing `why`. Return None if there is no such file.
+
+    Raises as `examine_member` does.
+    """
     from etcdmaint.cli.source._member_file import database_of, examine_member
     from etcdmaint.cli.source.file_input import collecting_less
 
@@ -481,11 +497,11 @@ async def _examine_own_file(
     with working("reading the member's file"), collecting_less():
         quota = connection.target.quota_bytes
         facts = await examine_member(database, scope, quota, by_namespace=by_namespace)
-    return _of_host(facts, connection, scope)
+    return _with_host_details(facts, connection, scope)
 
 
-def _of_host(facts: Facts, connection: ConnectionOptions, scope: Scope) -> Facts:
-    """Add to the facts of a file what leads the advised commands to its etcd, once that runs."""
+def _with_host_details(facts: Facts, connection: ConnectionOptions, scope: Scope) -> Facts:
+    """Add to a file's facts what the advised commands need to reach its etcd, once that runs."""
     from etcdmaint.diagnosis._measuring.in_etcd import deletable_by_kind
 
     facts = replace(facts, deletable_in_etcd=deletable_by_kind(facts, scope.keyspace))

@@ -78,8 +78,8 @@ def finalizers(
     goes on inside etcd; the lock it holds there ends by itself. The conditions of EtcdConnections
     become Unknown until an operator runs again.
     """
-    told = kubernetes.kubeconfig or kubernetes.context
-    if not (told or os.environ.get("KUBERNETES_SERVICE_HOST")):
+    names_cluster = kubernetes.kubeconfig or kubernetes.context
+    if not (names_cluster or os.environ.get("KUBERNETES_SERVICE_HOST")):
         raise click.UsageError("say which cluster is meant, by --kubeconfig or --context")
 
     async def work() -> str:
@@ -100,8 +100,13 @@ async def _uninstall(
     namespaces: Sequence[str],
     wait: float,
 ) -> str:
-    """Return the result as a sentence. Raises KubeError."""
-    deployment, hook = ObjectRef(DEPLOYMENTS, operator.namespace, operator.name), None
+    """Stop the operator, remove its finalizers, and return the result as a sentence. Raises KubeError.
+
+    It also marks the status of EtcdConnections as unknown, and releases the Lease. With a `job`, it acts only
+    if that Job is the hook of a real uninstallation.
+    """
+    deployment = ObjectRef(DEPLOYMENTS, operator.namespace, operator.name)
+    hook = None
     if job:
         hook = await UninstallHook.read(api, ObjectRef(JOBS, job.namespace, job.name), deployment)
         if obstacle := await hook.obstacle(api):
@@ -110,6 +115,7 @@ async def _uninstall(
         with contextlib.suppress(NotFound):
             await api.merge(deployment, {"spec": {"replicas": 0}}, "scale")
     await wait_for_release(api, lease, clock, patience=wait)
+    # Check again, because the Deployment may have changed during the wait.
     if hook and (obstacle := await hook.obstacle(api)):
         return f"No finalizer was removed: {obstacle}"
     count = await strip(api, namespaces)

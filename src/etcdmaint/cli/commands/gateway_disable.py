@@ -75,6 +75,7 @@ disable.params.append(encryption_config)
 async def _disable(
     connection: ConnectionOptions, names: list[str], scope: Scope, history: float, yes: bool
 ) -> int:
+    """Check the quota, ask, change the policy, rewrite the values, and compact. Return the exit code."""
     from etcdmaint.cli.source.apiserver import check_etcd
     from etcdmaint.health.room import can_hold
     from etcdmaint.storage.quota_usage import measured_usage
@@ -87,7 +88,8 @@ async def _disable(
             has_object = await GatewayObject(api, connection.object_name).find() is not None
         await refuse_after_the_move(connection.kubernetes, f"disable {' '.join(names)}")
         count = await count_frames(scope, etcd)
-        frames, growth = count.frames, count.growth
+        frames = count.frames
+        growth = count.growth
         console.print_line(
             f"{format_count(frames, 'value')} of {listed} {'is' if frames == 1 else 'are'} compressed. "
             f"Without compression, etcd needs {format_size(growth)} more."
@@ -116,15 +118,17 @@ async def _disable(
     ):
         return ExitCode.DONE
     async with connection.kubernetes.api(REQUEST_TIMEOUT) as api:
-        switch = GatewayObject(api, connection.object_name)
-        if await switch.find() is not None:
-            await switch.wait(await switch.deselect(names), partial(_are_disabled, names))
-    # etcd compares the policy with each write: what it says is what counts, and not the object.
+        gateway_object = GatewayObject(api, connection.object_name)
+        if await gateway_object.find() is not None:
+            await gateway_object.wait(
+                await gateway_object.deselect(names), partial(_are_disabled, names)
+            )
+    # Check the policy in etcd, and not the object: etcd compares that one with each write.
     async with await connection.open() as cluster:
         policy, _ = await gateway_policy(scope, cluster)
-    if still := format_list(name for name in names if name in policy.compress):
+    if active := format_list(name for name in names if name in policy.compress):
         raise click.ClickException(
-            f"the policy in etcd still compresses {still}, and no StorageCompressionConfiguration was found "
+            f"the policy in etcd still compresses {active}, and no StorageCompressionConfiguration was found "
             "that says so: check that --connection names its EtcdConnection, and that the operator runs. "
             "Without one, run `etcdmaint storage rewrite --to bare`, which also removes the policy"
         )
@@ -144,7 +148,7 @@ async def _disable(
 
 
 def _are_disabled(names: list[str], status: StorageCompressionStatus) -> bool:
-    """Whether gateways leave these resources alone. Raises ClickException where waiting is in vain."""
+    """Whether gateways leave these resources alone. Raises ClickException if waiting cannot help."""
     if status.gateways is None or set(names).isdisjoint(status.gateways.verified):
         return True
     if (condition := condition_of(status)).get("reason") == "InvalidSpec":
@@ -155,7 +159,11 @@ def _are_disabled(names: list[str], status: StorageCompressionStatus) -> bool:
 
 
 async def _conclude(connection: ConnectionOptions, names: list[str], everything: Scope) -> int:
-    """Read all values again, and say whether API servers still need the gateways."""
+    """Check that these resources have no compressed value, and print whether gateways are still needed.
+
+    It removes each resource's mark in etcd, which says that it may have compressed values. Raises
+    ClickException if one was compressed again.
+    """
     from etcdmaint.storage.gateway_keys import read_keys, unmark
 
     async with reading_cluster(connection, everything, serializable=False) as etcd:
@@ -173,18 +181,18 @@ async def _conclude(connection: ConnectionOptions, names: list[str], everything:
                     f"{name} was compressed again meanwhile: keep the API servers' flags"
                 )
             await unmark(etcd.cluster, keys, name)
-    left = f"gateways compress {format_list(policy.compress)}" if policy.compress else ""
-    if not left and count.frames:
-        left = f"{count.frames} other values are compressed"
+    why_keep = f"gateways compress {format_list(policy.compress)}" if policy.compress else ""
+    if not why_keep and count.frames:
+        why_keep = f"{count.frames} other values are compressed"
     checked = " by a gateway" if count.unopened else ""
     if count.unopened:
         console.print_line(
             f"{count.unopened} encrypted values were not checked. They may be compressed if an API server ever "
             "ran with --storage-compression-config. To check them, give the API server's --encryption-config."
         )
-    if left:
+    if why_keep:
         console.print_line(
-            f"No value of {format_list(names)} is compressed{checked}. Keep the API servers' flags: {left}."
+            f"No value of {format_list(names)} is compressed{checked}. Keep the API servers' flags: {why_keep}."
         )
         return ExitCode.DONE
     console.print_line(

@@ -88,6 +88,11 @@ async def _enable(
     *,
     compress: bool,
 ) -> int:
+    """Add the resources to the policy, and wait until gateways apply it. Return the exit code.
+
+    With `compress`, it then offers to compress the stored values. A refused resource is restored to its earlier
+    state in the policy.
+    """
     from etcdmaint.kube.api_servers import served_resource
 
     names = [named(*each) for each in resources]
@@ -96,11 +101,11 @@ async def _enable(
             if await served_resource(api, *resource) is None:
                 # Gateways would never converge, for any resource.
                 raise click.ClickException(f"the API server serves no {named(*resource)}")
-        switch = GatewayObject(api, connection.object_name)
+        gateway_object = GatewayObject(api, connection.object_name)
         await refuse_after_the_move(connection.kubernetes, f"enable {' '.join(names)}")
-        known = await switch.find()
+        before = await gateway_object.find()
         for name in names:
-            if not compress and name in compressed(known):
+            if not compress and name in compressed(before):
                 console.print_note(
                     f"{name} was compressed until now, so etcd grows with each update: `etcdmaint gateway "
                     "status` shows whether it fits. To compress it again, leave out --verify"
@@ -111,17 +116,17 @@ async def _enable(
                 "`etcdmaint gateway disable secrets` stops that"
             )
         with_frames = await _with_frames(connection)
-        obj = await switch.select(names, min_size, compress=compress)
+        obj = await gateway_object.select(names, min_size, compress=compress)
         others = [*selected(obj), *with_frames]
-        tell_flags = partial(print_flags, resources[0], gateway, others)
+        show_flags = partial(print_flags, resources[0], gateway, others)
         try:
-            await switch.wait(obj, partial(_are_enabled, names), tell_flags)
+            await gateway_object.wait(obj, partial(_are_enabled, names), show_flags)
         except _Refused as refusal:
             # Gateways may have compressed values of the others by now, and those would grow again.
-            await switch.restore(refusal.names, known)
-            if kept := [name for name in names if name not in refusal.names]:
+            await gateway_object.restore(refusal.names, before)
+            if accepted := [name for name in names if name not in refusal.names]:
                 console.print_note(
-                    f"the policy keeps {format_list(kept)}. To finish, run this command again without "
+                    f"the policy keeps {format_list(accepted)}. To finish, run this command again without "
                     f"{format_list(refusal.names)}"
                 )
             raise
@@ -139,7 +144,11 @@ async def _enable(
 async def _compress_stored(
     connection: ConnectionOptions, scope: Scope, history: float, yes: bool
 ) -> int:
-    """Rewrite the stored values, and give back the space of this run or of an unfinished one."""
+    """Compress the stored values, and then compact and defragment. Each step asks first, unless `yes`.
+
+    A mark records that the space has not been given back yet. So after an interruption, the next invocation
+    defragments even if it has nothing left to rewrite.
+    """
     from etcdmaint.cli.compression._unfinished import UnfinishedMark
 
     rewrite = ProposedRewrite(connection, scope, FRAMED, history, defragments=True)
@@ -172,7 +181,7 @@ async def _compress_stored(
 
 
 async def _with_frames(connection: ConnectionOptions) -> list[str]:
-    """The resources that may hold compressed values, also if no object selects them any more."""
+    """Return the resources that may have compressed values, also if no object selects them any more."""
     from etcdmaint.storage.gateway_keys import read_keys
 
     try:
@@ -199,14 +208,19 @@ def _are_enabled(names: list[str], status: StorageCompressionStatus) -> bool:
 
     Raises _Refused where waiting changes nothing.
     """
-    condition, known = condition_of(status), status.gateways
-    reason, message = condition.get("reason"), str(condition.get("message"))
+    condition = condition_of(status)
+    reported = status.gateways
+    reason = condition.get("reason")
+    message = str(condition.get("message"))
     if reason == "InvalidSpec":
         raise _Refused(message, names)
     encrypted = [name for name in names if stored_text.encryption_of(name, message)]
     if reason == "Encrypted" and encrypted:
         raise _Refused(stored_text.encryption_of(encrypted[0], message), encrypted)
-    if known and known.gateways and reason in ("Encrypted", "NotThroughGateways"):
-        applied = all(each.policy_revision == known.policy_revision for each in known.gateways)
-        return applied and {*known.proven, *known.compressed}.issuperset(names)
+    # These two reasons may be about other resources, so check the wanted ones by name.
+    if reported and reported.gateways and reason in ("Encrypted", "NotThroughGateways"):
+        applied = all(
+            each.policy_revision == reported.policy_revision for each in reported.gateways
+        )
+        return applied and {*reported.proven, *reported.compressed}.issuperset(names)
     return is_converged(status)

@@ -1,4 +1,4 @@
-"""`etcdmaint gateway run`: what the static Pod beside each kube-apiserver runs."""
+"""`etcdmaint gateway run`: runs a gateway, usually in a static Pod next to each kube-apiserver."""
 
 from __future__ import annotations
 
@@ -135,6 +135,7 @@ def _run(
                 raise InvalidInput(name, "is needed to listen at https://")
         tls = functools.partial(server_tls, *(file for file in files.values() if file))
     credentials = [etcd[name] for name in ("cacert", "cert", "key") if etcd[name]]
+    # Read the certificates again only when one of their files has changed.
     access = functools.lru_cache(maxsize=1)(lambda _: target_from(**etcd).access)
     options = GatewayOptions(
         listeners=listeners,
@@ -157,6 +158,7 @@ def _is_loopback(host: str) -> bool:
 
 
 def _address(text: str) -> Endpoint | Path:
+    """Parse one address of --listen: a TCP endpoint, or the path of a Unix socket."""
     from etcdmaint.etcd.endpoint import Endpoint
 
     if not text.startswith(_SOCKET):

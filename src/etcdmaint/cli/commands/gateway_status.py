@@ -38,16 +38,17 @@ if TYPE_CHECKING:
     from etcdmaint.api.compression import GatewaysStatus, StorageCompressionStatus
     from etcdmaint.kube.client import Json
 
-_CHECK_KEEPS = 900.0
+_MAX_CHECK_AGE = 900.0
 """Seconds. The operator checks the API servers every ten minutes."""
 
 
 @dataclass(frozen=True, slots=True)
 class StoredFrames:
-    """Compressed values by resource, and how many bytes more they take uncompressed.
+    """The number of compressed values by resource, and how many more bytes they take uncompressed.
 
     `uncompressed` is what the fullest member would then have in use. It and `quota` are None without a quota.
-    `compressing` is what the policy in etcd says, and `stopped` has compressed values but is not in it.
+    `compressing` has the resources that the policy in etcd compresses. Those in `stopped` have compressed
+    values, but the policy no longer compresses them.
     """
 
     values: Mapping[str, int]
@@ -59,7 +60,7 @@ class StoredFrames:
     stopped: Sequence[str] = ()
 
     def tell(self) -> None:
-        """The values, and their size against the quota."""
+        """Print the counts, and compare the uncompressed size with the quota."""
         counts = [f"{count} of {name}" for name, count in sorted(self.values.items())]
         console.print_list("Compressed values in etcd", counts or ["none"])
         size = f"{format_size(self.growth)} more; no quota is known"
@@ -83,9 +84,10 @@ class StoredFrames:
 
 @dataclass(frozen=True, slots=True)
 class GatewaysResult(console.CommandResult):
-    """What the status of the StorageCompressionConfiguration says, and what is `stored`.
+    """The operator's report on the gateways, and the compressed values in etcd (`stored`).
 
-    API servers have to read `resources` through gateways, which this host's does with `flags`.
+    API servers have to read `resources` through gateways, and this host's needs `flags` for that. If `stored`
+    is None, `unknown` says why.
     """
 
     converged: bool
@@ -97,26 +99,26 @@ class GatewaysResult(console.CommandResult):
     unknown: str = ""
 
     def tell(self, *, wide: bool) -> None:
-        """The gateways, what they compress, and the condition Converged."""
-        known = self.gateways
-        if known.gateways:
+        """Print the gateways, what they compress, the condition Converged, and this host's flags."""
+        reported = self.gateways
+        if reported.gateways:
             rows = [
                 (
                     each.name,
                     each.version or "-",
-                    "current" if each.policy_revision == known.policy_revision else "older",
+                    "current" if each.policy_revision == reported.policy_revision else "older",
                 )
-                for each in known.gateways
+                for each in reported.gateways
             ]
             console.print_table(("GATEWAY", "VERSION", "POLICY"), rows)
             console.print_line()
-        if known.verified:
-            verified = [name for name in known.verified if name not in known.compressed]
-            console.print_list("Compressed when written", known.compressed)
+        if reported.verified:
+            verified = [name for name in reported.verified if name not in reported.compressed]
+            console.print_list("Compressed when written", reported.compressed)
             console.print_list("Verified only", verified)
-        if known.api_servers:
+        if reported.api_servers:
             read = format_part(
-                known.through_gateways or 0, known.api_servers, "API server", "reads", "read"
+                reported.through_gateways or 0, reported.api_servers, "API server", "reads", "read"
             )
             console.print_line(f"{read} these resources through gateways")
         console.print_line(self.message)
@@ -163,18 +165,22 @@ status.params.extend((storage_prefix, limit_rate))
 
 
 async def _read(connection: ConnectionOptions, scope: Scope) -> GatewaysResult:
+    """Combine the operator's report with what etcd stores. Either may be unreadable.
+
+    The report's error is raised only if etcd shows no resource that needs a gateway either.
+    """
     from etcdmaint.api.compression import GatewaysStatus
 
     fault = None
     try:
-        result = await _reported(connection)
+        result = await _read_report(connection)
     except (EtcdmaintError, click.ClickException) as error:
         fault = error
         result = GatewaysResult(
             False, f"The operator's report cannot be read: {error}", GatewaysStatus()
         )
     try:
-        stored, names = await _stored(connection, scope, verify=fault is None)
+        stored, names = await _read_stored(connection, scope, verify=fault is None)
         result = replace(result, stored=stored, resources=sorted({*result.resources, *names}))
     except (EtcdmaintError, click.ClickException) as error:
         result = replace(result, unknown=str(error))
@@ -198,7 +204,8 @@ def _compared(result: GatewaysResult) -> GatewaysResult:
     return replace(result, converged=False, message=message)
 
 
-async def _reported(connection: ConnectionOptions) -> GatewaysResult:
+async def _read_report(connection: ConnectionOptions) -> GatewaysResult:
+    """Read the operator's report. One that is outdated does not count as converged."""
     from etcdmaint.api.compression import GatewaysStatus, StorageCompressionStatus
     from etcdmaint.kube._refused_probe import with_grant
 
@@ -209,11 +216,12 @@ async def _reported(connection: ConnectionOptions) -> GatewaysResult:
     message = "No resource is selected for gateways: run `etcdmaint gateway enable RESOURCE`."
     if obj and obj["spec"].get("gateway"):
         message = str(condition_of(status).get("message", "The operator has not seen it yet."))
-    known = status.gateways or GatewaysStatus()
+    gateways = status.gateways or GatewaysStatus()
     converged = is_converged(status)
     if obj and status.gateways and (outdated := _outdated(obj, status, now)):
-        converged, message = False, f"{outdated}: check that it runs. Its last report: {message}"
-    return GatewaysResult(converged, with_grant(message), known, resources=selected(obj))
+        converged = False
+        message = f"{outdated}: check that it runs. Its last report: {message}"
+    return GatewaysResult(converged, with_grant(message), gateways, resources=selected(obj))
 
 
 def _outdated(obj: Json, status: StorageCompressionStatus, now: datetime) -> str:
@@ -221,15 +229,18 @@ def _outdated(obj: Json, status: StorageCompressionStatus, now: datetime) -> str
     if status.observed_generation != obj["metadata"].get("generation"):
         return "The operator has not seen the latest change"
     checked = status.gateways and status.gateways.checked_at
-    if checked and (age := (now - checked).total_seconds()) > _CHECK_KEEPS:
+    if checked and (age := (now - checked).total_seconds()) > _MAX_CHECK_AGE:
         return f"The operator has not checked the API servers for {rough_duration(age)}"
     return ""
 
 
-async def _stored(
+async def _read_stored(
     connection: ConnectionOptions, scope: Scope, *, verify: bool
 ) -> tuple[StoredFrames, list[str]]:
-    """Count frames, and name the resources that need gateways. `verify` that it is the API servers' etcd."""
+    """Count the compressed values in etcd, and return them with the resources that need gateways.
+
+    `verify` first checks that this etcd is the API servers' own.
+    """
     from etcdmaint.cli.source.apiserver import check_etcd
     from etcdmaint.compression.resources import named
     from etcdmaint.health.room import can_hold
@@ -244,7 +255,7 @@ async def _stored(
         marked = tuple(map(keys.prefix_of, keys.resources)) if keys.marked else ()
         count = await count_frames(replace(scope, resources=marked), etcd)
         if marked and not count.frames:
-            # "None" is said only of everything.
+            # Only the marked resources were read. Read all values before saying that none is compressed.
             count = await count_frames(scope, etcd)
         try:
             usage = await quota_usage(etcd.cluster, connection.target.quota_bytes)

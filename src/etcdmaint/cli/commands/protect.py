@@ -1,4 +1,7 @@
-"""`etcdmaint protect`: runs the operator's quota protection as a service, without Kubernetes."""
+"""`etcdmaint protect`: runs the operator's quota protection as a service, without Kubernetes.
+
+This module only checks the flags. The service is `runs.protecting.serve`.
+"""
 
 from __future__ import annotations
 

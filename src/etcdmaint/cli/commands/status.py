@@ -1,6 +1,6 @@
 """`etcdmaint status`: shows every member within seconds, also while one of them does not respond.
 
-What no member tells is None, never a guess. Sizes are in bytes.
+What no member reports is None, never a guess. Sizes are in bytes.
 """
 
 from __future__ import annotations
@@ -39,7 +39,7 @@ def status(connection: ConnectionOptions, style: str) -> int:
     if connection.pods:  # Most applications leave compaction to etcd.
         report = replace(report, compaction=report.compaction.removesuffix(f" {NO_ELECTION}"))
     show(report, style)
-    silent = [member.error for member in report.members if member.error is not None]
-    for error in silent:
+    errors = [member.error for member in report.members if member.error is not None]
+    for error in errors:
         print_note(error)
-    return ExitCode.FAILED if silent else ExitCode.DONE
+    return ExitCode.FAILED if errors else ExitCode.DONE

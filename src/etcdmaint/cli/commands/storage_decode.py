@@ -17,7 +17,8 @@ from etcdmaint.cli.values.stored_object import (
     with_value,
 )
 
-_RAW, _HEX = "raw", "hex"
+_RAW = "raw"
+_HEX = "hex"
 
 
 @click.command("decode", epilog=f"{CODES_OF_VALUES}\n  14  etcdctl found no key")
@@ -40,11 +41,11 @@ def decode(
     """
     if not exact:
         name = input_name(click.get_current_context().params["file"])
-        found = stored_value(*given, decoder, name)
-        if found is None:
+        value_and_key = stored_value(*given, decoder, name)
+        if value_and_key is None:
             console.print_note(f"{name}: etcdctl found no key")
             return ExitCode.NO_SUCH_KEY
-        given = found
+        given = value_and_key
         if not given[0]:
             console.print_note(
                 f"{name} is empty; etcdctl prints nothing for a key that does not exist"

@@ -53,7 +53,7 @@ _MIN_PERCENT_TO_ADVISE = 10
 
 @dataclass(frozen=True, slots=True)
 class MinSize:
-    """What a policy for everything with this minSize would frame and save."""
+    """How many values a policy for all resources would compress with this minSize, and the saving."""
 
     min_size: int
     framed: int
@@ -63,9 +63,10 @@ class MinSize:
 
 @dataclass(frozen=True, slots=True)
 class ResourceSaving:
-    """The objects of a resource, and what would be saved with the minSize that is planned for.
+    """The values of one resource, and the saving with the chosen minSize.
 
-    Of the `values` some are `framed_already`, `above_ceiling` or `not_read`.
+    `framed` of the `values` would be compressed. Some are compressed already (`framed_already`), too large for
+    a frame (`above_ceiling`), or encrypted or damaged (`not_read`).
     """
 
     resource: str
@@ -98,7 +99,7 @@ class Estimate(console.CommandResult):
     conclusion: str
 
     def tell(self, *, wide: bool) -> None:
-        """As tables; `wide` has the sizes of objects, and what is not to be framed."""
+        """Print the tables. `wide` adds the sizes of objects, and the values that are left out."""
         console.print_rows(
             self.resources,
             *("resource", "values", "bytes"),
@@ -113,12 +114,12 @@ class Estimate(console.CommandResult):
         console.print_rows(self.min_sizes, "min_size", "framed", "saved_bytes", "saved_percent")
         if self.file is not None:
             console.print_line()
-            _tell_file(self.file, format_size(self.min_size))
+            _print_file_forecast(self.file, format_size(self.min_size))
             console.print_line()
             console.print_line(f"Enabling compression for all resources: {self.conclusion}.")
 
 
-def _tell_file(file: FileForecast, size: str) -> None:
+def _print_file_forecast(file: FileForecast, size: str) -> None:
     quota = "none" if file.fill.quota_known else "not known"
     if file.fill.quota is not None:
         quota = format_size(file.fill.quota)
@@ -215,7 +216,8 @@ def estimate(
             values=estimator.rewritten,
             sizes=estimator.sizes,
         )
-        # What StorageVersionMigrations have no room for is left to a command, as all is with a gateway.
+        # A command rewrites in batches: always with a gateway, and otherwise if StorageVersionMigrations
+        # would not fit the quota.
         if worklist.knows_store and (gateway or not file.fits):
             file = _in_batches(file, worklist, history)
         resources = [
@@ -254,7 +256,7 @@ def estimate(
                 f"{format_count(unread, 'value is', 'values are')} encrypted or damaged, and left out{hint}"
             )
         if resources:
-            # A source that does not tell what is in use has at least its live values.
+            # A source that does not report its bytes in use has at least its live values.
             in_use = fill.in_use or file.live
             is_partial = bool(estimator.secrets_left_out or unread or scope.resources)
             _print_saving(resources, in_use, is_partial=is_partial, gateway=gateway)
@@ -319,7 +321,7 @@ def _saved(framed: Saving, whole: int) -> tuple[int, int, int]:
 
 
 async def _history(etcd: Reading) -> int:
-    """Count the revisions that are not compacted; 0 for a file, or if etcd does not tell."""
+    """Count the revisions that are not compacted. Return 0 for a file, or if etcd cannot be asked."""
     from etcdmaint.compaction._steps import read_voter_history
 
     if isinstance(etcd, ClusterReading):
@@ -329,9 +331,9 @@ async def _history(etcd: Reading) -> int:
 
 
 async def _fill(etcd: Reading, given: int | None, otherwise: int | None) -> Fill:
-    """Find the fullest member that answers, and the smallest quota. A file tells its size alone.
+    """Return the largest sizes and the smallest quota among the members that answer, or a file's sizes.
 
-    `given` replaces the quota that members report, `otherwise` is for members that report none.
+    `given` replaces the quota that members report. `otherwise` is for members that report none.
     """
     from etcdmaint.defrag.rule import effective_quota
     from etcdmaint.etcd.types import MemberStatus
@@ -344,9 +346,12 @@ async def _fill(etcd: Reading, given: int | None, otherwise: int | None) -> Fill
     quotas = []
     for member_id, status in (await etcd.cluster.statuses(etcd.timeout)).items():
         if isinstance(status, MemberStatus):
-            used, in_use = max(used, status.db_size), max(in_use, status.db_size_in_use)
-            found = await read_quota(etcd.cluster, member_id, status, otherwise, etcd.timeout)
-            quotas.append(effective_quota(found))
+            used = max(used, status.db_size)
+            in_use = max(in_use, status.db_size_in_use)
+            member_quota = await read_quota(
+                etcd.cluster, member_id, status, otherwise, etcd.timeout
+            )
+            quotas.append(effective_quota(member_quota))
     if not quotas:
         raise ClusterNotHealthy("NoStatus", "no member reports the size of its file")
     quota = given or min((each for each in quotas if each), default=None)

@@ -40,6 +40,7 @@ if TYPE_CHECKING:
 
 
 def _targets(text: str) -> list[Location]:
+    """Parse TYPE or TYPE/NAME. Several types may be separated by commas, as in kubectl."""
     kinds, slash, name = text.partition("/")
     if slash and (not kinds or not name or "/" in name):
         raise InvalidInput("", f"{quoted(text)} is not TYPE or TYPE/NAME")
@@ -182,8 +183,8 @@ def export(
         # Unlike a scan, an export decrypts only what it selects.
         scope.chain.reads_kms_v1 = True
     plaintext = Decoder(scope.keyspace, scope.chain, show_secrets=False).plaintext
-    found = Export(selection, scope.keyspace, plaintext)
-    reader = ExportReader(found, plaintext, revision, deleted)
+    exported = Export(selection, scope.keyspace, plaintext)
+    reader = ExportReader(exported, plaintext, revision, deleted)
 
     async def read() -> int | None:
         async with reading(connection, scope) as source:
@@ -201,26 +202,30 @@ def export(
         )
         return ExitCode.CORRUPT
     with working("adding what the objects depend on"):
-        found.finish()
-    return _write(found, read_at, folder, style, force=force)
+        exported.finish()
+    return _write(exported, read_at, folder, style, force=force)
 
 
-def _write(found: Export, revision: int, folder: Path | None, style: str, *, force: bool) -> int:
+def _write(exported: Export, revision: int, folder: Path | None, style: str, *, force: bool) -> int:
+    """Print or write the manifests, and return the exit code.
+
+    If an object is unreadable or missing, nothing is written without `force`.
+    """
     from etcdmaint.cli.reports import export_output
 
-    code = export_output.report_gaps(found)
-    if not found.locations and not found.failures:
+    code = export_output.report_gaps(exported)
+    if not exported.locations and not exported.failures:
         console.print_note(
             f"nothing to export at revision {revision}; --before-deletion finds deleted objects"
         )
         return ExitCode.NO_SUCH_KEY
-    if not found.locations or (code and not force):
-        advice = "; --force exports what can be read" if found.locations else ""
+    if not exported.locations or (code and not force):
+        advice = "; --force exports what can be read" if exported.locations else ""
         console.print_note(f"nothing was exported{advice}")
         return code
     if folder is None:
-        export_output.print_manifests(found, style)
+        export_output.print_manifests(exported, style)
     else:
-        export_output.write_folder(found, folder, style)
-    export_output.report_written(found, revision)
+        export_output.write_folder(exported, folder, style)
+    export_output.report_written(exported, revision)
     return code

@@ -31,9 +31,9 @@ if TYPE_CHECKING:
     from etcdmaint.cli.source.key_reader import KeyReader
     from etcdmaint.etcd.types import KeyValue
 
-_MOST_LISTED = 500
-# What a history may hold; objects take some times as much while they are shown.
-_MOST_BYTES = 32 << 20
+_MAX_LISTED = 500
+# In stored bytes. The decoded objects take several times as much memory while they are shown.
+_MAX_HISTORY_BYTES = 32 << 20
 
 
 @dataclass(frozen=True, slots=True)
@@ -50,13 +50,13 @@ class Item:
 
 @dataclass(frozen=True, slots=True)
 class Listing(console.CommandResult):
-    """Some keys, or one at several revisions; `total` is how many there are."""
+    """Several keys, or one key at several revisions. `total` also counts keys that are not listed."""
 
     items: list[Item]
     total: int
 
     def tell(self, *, wide: bool) -> None:
-        """A line for each."""
+        """Print a line for each item."""
         console.print_rows(self.items, "name", "revision", "writes", "size", "form")
 
 
@@ -97,38 +97,42 @@ def get(
     Without a name, list the objects of the TYPE. An object is shown as kubectl shows it, in the API version
     that it is stored in. To restore objects, use `etcdmaint storage export`.
     """
-    at = _parse(target, name, namespace)
-    if (history or raw) and isinstance(at, Location) and not at.name:
+    wanted = _parse(target, name, namespace)
+    if (history or raw) and isinstance(wanted, Location) and not wanted.name:
         raise InvalidInput("NAME", "is required with --history and --raw")
 
     async def work() -> int:
-        key = at if isinstance(at, bytes) else decoder.keyspace.prefix(at.group, at.resource)
+        key = (
+            wanted
+            if isinstance(wanted, bytes)
+            else decoder.keyspace.prefix(wanted.group, wanted.resource)
+        )
         async with _reader(connection, key) as reader:
             advice = ""
-            if isinstance(at, bytes) and not at.startswith(b"/"):
+            if isinstance(wanted, bytes) and not wanted.startswith(b"/"):
                 advice = "; it was read as a KEY, because its first part is not a resource"
-            if isinstance(at, Location):
-                if not at.name:
-                    return await _list(reader, key, at.namespace, style)
-                object_at = await _in_namespace(reader, key, at)
-                key = decoder.keyspace.key(object_at)
-                advice = "" if object_at == at else "; use --namespace for another namespace"
+            if isinstance(wanted, Location):
+                if not wanted.name:
+                    return await _list(reader, key, wanted.namespace, style)
+                location = await _in_namespace(reader, key, wanted)
+                key = decoder.keyspace.key(location)
+                advice = "" if location == wanted else "; use --namespace for another namespace"
             if history:
                 return await _history(reader, key, decoder, style)
-            found = await reader.read(key)
-            if found is None:
+            entry = await reader.read(key)
+            if entry is None:
                 return _missing(key, f"{advice}; --history shows deleted objects")
             if raw:
-                decoder.print_bytes(found.value, key)
+                decoder.print_bytes(entry.value, key)
                 return 0
-            return _show(found, decoder, style)
+            return _show(entry, decoder, style)
 
     return run(work())
 
 
 @asynccontextmanager
 async def _reader(connection: ConnectionOptions, key: bytes) -> AsyncIterator[KeyReader]:
-    """Open what is to be read, and close it at the end."""
+    """Open the file or a member for reading keys, and close it at the end."""
     from etcdmaint.cli.source.key_reader import FileKeyReader, MemberKeyReader
 
     if connection.file is None:
@@ -161,14 +165,15 @@ def _is_key(target: str) -> bool:
     return False
 
 
-async def _in_namespace(reader: KeyReader, prefix: bytes, at: Location) -> Location:
+async def _in_namespace(reader: KeyReader, prefix: bytes, location: Location) -> Location:
     """Add the namespace `default` if none is given and the type has namespaces."""
-    if not at.namespace:
+    if not location.namespace:
         first = await reader.any_key(prefix)
-        # Where none is left, most types have namespaces: what was deleted last is to be found too.
+        # A slash after the prefix shows that the type has namespaces. If no key is left, assume so, as most
+        # types do: --history must also find the object that was deleted last.
         if first is None or b"/" in first.key[len(prefix) :]:
-            return replace(at, namespace="default")
-    return at
+            return replace(location, namespace="default")
+    return location
 
 
 def _missing(key: bytes, advice: str = "") -> int:
@@ -176,8 +181,9 @@ def _missing(key: bytes, advice: str = "") -> int:
     return ExitCode.NO_SUCH_KEY
 
 
-def _show(found: KeyValue, decoder: Decoder, style: str | None) -> int:
-    decoded = decoder.decode(found.value, found.key)
+def _show(entry: KeyValue, decoder: Decoder, style: str | None) -> int:
+    """Print the object, and return the exit code. Layers are shown in a table, or if decoding fails."""
+    decoded = decoder.decode(entry.value, entry.key)
     if decoded.object is None or decoded.fault or style in (console.TABLE, console.WIDE):
         return show_decoded(decoded, style or console.YAML)
     console.print_document(decoded.object, style or console.YAML)
@@ -191,7 +197,7 @@ async def _list(reader: KeyReader, prefix: bytes, namespace: str, style: str | N
     if namespace:
         prefix += f"{namespace}/".encode()
     items = [
-        _item(kv, shown(kv.key[len(prefix) :])) async for kv in reader.first(prefix, _MOST_LISTED)
+        _item(kv, shown(kv.key[len(prefix) :])) async for kv in reader.first(prefix, _MAX_LISTED)
     ]
     if not items:
         return _missing(prefix)
@@ -210,6 +216,7 @@ async def _history(reader: KeyReader, key: bytes, decoder: Decoder, style: str |
     codes: set[int] = set()
     size = 0
     async for kv in reader.revisions(key):
+        # A number is a revision that has deleted the key.
         if isinstance(kv, int):
             items.append(Item(shown(key), kv, 0, 0, "deleted"))
             continue
@@ -222,7 +229,7 @@ async def _history(reader: KeyReader, key: bytes, decoder: Decoder, style: str |
         if note := decoded.fault or decoded.warning:
             console.print_note(f"revision {kv.mod_revision}: {note}")
         size += len(kv.value)
-        if size > _MOST_BYTES:
+        if size > _MAX_HISTORY_BYTES:
             console.print_note(
                 f"revisions before {kv.mod_revision} are left out, after {format_size(size)}"
             )

@@ -61,7 +61,7 @@ def rewrite(
             "cannot be given with --to framed, because the clients of this etcd may not read compressed values",
         )
     what = "all values" if not scope.resources else "the values of --resource"
-    how = {BARE: "Write {} back uncompressed?", FRAMED: "Compress {}?"}[form]
+    question = {BARE: "Write {} back uncompressed?", FRAMED: "Compress {}?"}[form]
     if not yes:
         console.print_note(
             "each value that is written costs etcd an old revision, and watchers an event"
@@ -71,7 +71,7 @@ def rewrite(
     proposed = ProposedRewrite(connection, scope, form, history, encrypted=True)
 
     async def work() -> Rewritten | None:
-        if not yes and not await proposed.confirm(how.format(what)):
+        if not yes and not await proposed.confirm(question.format(what)):
             return None
         if form == BARE:
             await _stop_gateways(connection, scope)
@@ -88,6 +88,7 @@ def rewrite(
 
 
 async def _stop_gateways(connection: ConnectionOptions, scope: Scope) -> None:
+    """Remove the resources whose keys overlap the scope from the gateways' policy in etcd."""
     from etcdmaint.storage.gateway_keys import stop_compressing
     from etcdmaint.storage.scan import covers
 

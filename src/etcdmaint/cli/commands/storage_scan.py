@@ -20,7 +20,7 @@ from etcdmaint.etcd.types import KeyValue
 from etcdmaint.storage.groups import By, Grouper
 
 _CSV = "csv"
-_OF_THE_API_SERVER = {"from_apiserver", "kubeconfig", "context", "style"}
+_ALLOWED_WITH_APISERVER = {"from_apiserver", "kubeconfig", "context", "style"}
 
 
 @click.command("scan", epilog=CODES_OF_VALUES)
@@ -118,19 +118,20 @@ def scan(
                 grouper.add(entries)
 
         progress = ScanProgress(scope.spans)
-        past, fault = None, None
+        old_revisions = None
+        fault = None
         async with reading(connection, scope) as etcd:
             async with watched(progress):
                 await etcd.feed(progress, take)
             if history:
-                again = ScanProgress(scope.spans)
+                history_progress = ScanProgress(scope.spans)
                 try:
-                    async with watched(again, "old revisions: "):
-                        past = await etcd.history(again, grouper.group, top)
+                    async with watched(history_progress, "old revisions: "):
+                        old_revisions = await etcd.history(history_progress, grouper.group, top)
                 except EtcdmaintError as error:
-                    # What took an hour to count is told all the same.
+                    # The scan may have taken an hour, so print its result first, and raise afterwards.
                     fault = error
-            scanned = Scanned(progress, statistics, By(by), grouper.counts, past, earlier)
+            scanned = Scanned(progress, statistics, By(by), grouper.counts, old_revisions, earlier)
             report = await build_report(etcd, scope, scanned, redact=redact)
         if style == _CSV:
             print_csv(report.resources)
@@ -154,11 +155,11 @@ def scan(
 
 
 def _refuse_others() -> None:
-    """Refuse what was given beside --from-apiserver and would be ignored."""
+    """Raise InvalidInput for a flag on the command line that --from-apiserver would ignore."""
     context = click.get_current_context()
     for each in context.command.params:
         typed = context.get_parameter_source(each.name or "") is ParameterSource.COMMANDLINE
-        if typed and each.name not in _OF_THE_API_SERVER:
+        if typed and each.name not in _ALLOWED_WITH_APISERVER:
             raise InvalidInput(each.opts[0], "cannot be used with --from-apiserver")
 
 

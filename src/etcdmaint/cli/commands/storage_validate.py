@@ -34,10 +34,10 @@ _DRAFT = (
 
 @dataclass(frozen=True, slots=True)
 class Validation(console.CommandResult):
-    """What is wrong with a file, and what should be thought about twice.
+    """The problems of a file, and the warnings about it.
 
-    `hash` is of the bytes that API servers load: of an object, those that the operator publishes. It is
-    empty for a file with several objects.
+    `hash` is that of the bytes that API servers load: for a custom resource, those that the operator publishes.
+    It is empty for a file with several objects.
     """
 
     file: str
@@ -48,7 +48,7 @@ class Validation(console.CommandResult):
     warnings: Sequence[str]
 
     def tell(self, *, wide: bool) -> None:
-        """A line for each."""
+        """Print a line for each problem and warning, and one more if the file is valid."""
         for problem in self.problems:
             console.print_line(f"{self.file}: {problem}")
         for warning in self.warnings:
@@ -102,7 +102,8 @@ def validate(file: str, stage: str | None, oldest: str, render: bool, style: str
     source = sys.stdin.buffer if file == "-" else Path(file)
     data = read_whole(source, field=file, most=MAX_BYTES)
     checked = _check(data, stage, oldest, render)
-    first, several = checked[0], len(checked) > 1
+    first = checked[0]
+    several = len(checked) > 1
     problems = [problem for each in checked for problem in each.problems]
     if render and not problems:
         if several:
@@ -163,8 +164,8 @@ def _check_file(data: bytes, kind: str, stage: str | None, oldest: str, render: 
 
     if kind == _COMPRESSION:
         return _check_policy(data, stage, oldest, render)
-    if found := configuration.problems(data):
-        return _Checked(kind, found)
+    if problems := configuration.problems(data):
+        return _Checked(kind, problems)
     encryption = configuration.EncryptionConfiguration.load(data)
     return _Checked(kind, warnings=list(map(str, encryption.warnings)))
 
@@ -192,9 +193,10 @@ def _check_policy(source: bytes | Field, stage: str | None, oldest: str, render:
         reader.entries(spec["resources"])
         if not (misplaced := spec[policy_file.RELEASED_FIELD]).absent:
             reader.problems.add(misplaced, "a custom resource lists its entries in spec.resources")
-    unreleased = [Problem(at.line, at.path, UNRELEASED) for at in reader.unreleased]
-    if found := sorted([*reader.problems.all(), *(unreleased if render else ())]):
-        return _Checked(_COMPRESSION, found)
+    unreleased = [Problem(field.line, field.path, UNRELEASED) for field in reader.unreleased]
+    # A field that Kubernetes has not released is a problem for --render, and otherwise a warning.
+    if problems := sorted([*reader.problems.all(), *(unreleased if render else ())]):
+        return _Checked(_COMPRESSION, problems)
     warnings = [*Policy(selected=reader.selected).warnings, *map(str, unreleased)]
     if isinstance(source, bytes) and not reader.draft:
         return _Checked(_COMPRESSION, (), warnings, source)

@@ -31,8 +31,8 @@ if TYPE_CHECKING:
     from etcdmaint.storage.activity import Activity, Writes
     from etcdmaint.storage.groups import Group
 
-# Of what was counted before, after each interval.
-_KEPT = 0.7
+# After each interval, all counts are multiplied by this, so that older writes weigh less.
+_FADE_FACTOR = 0.7
 _COLUMNS = ("WRITES/S", "BYTES/S", "OBJECTS", "RESOURCE", "NAMESPACE", "NAME", "WRITER")
 
 
@@ -40,7 +40,7 @@ _COLUMNS = ("WRITES/S", "BYTES/S", "OBJECTS", "RESOURCE", "NAMESPACE", "NAME", "
 class WriterRow:
     """The writes of one client to one resource in one namespace; `name` may end with `*` for several objects.
 
-    `writer`: the field manager, an Event's source or a Lease's holder; "" where the object does not tell.
+    `writer`: the field manager, an Event's source or a Lease's holder; "" if the object names none.
     """
 
     writes_per_second: float
@@ -54,9 +54,10 @@ class WriterRow:
 
 @dataclass(frozen=True, slots=True)
 class WritersReport(console.CommandResult):
-    """What was written in so many `seconds`. `share_seen`: figures are extrapolated where it is less than 1.
+    """The writes of the last `seconds`, as rates.
 
-    `fault`: why no member can be watched now; "" if one can.
+    If `share_seen` is below 1, only that share of the writes was seen, and the figures are extrapolated.
+    `fault` says why no member can be watched now, or is "".
     """
 
     member: str
@@ -68,7 +69,7 @@ class WritersReport(console.CommandResult):
     fault: str = ""
 
     def summary(self) -> str:
-        """One sentence for all."""
+        """Return one sentence with the totals, or with the fault."""
         if self.fault:
             return f"No member can be watched now: {self.fault}"
         text = (
@@ -80,10 +81,10 @@ class WritersReport(console.CommandResult):
         return text
 
     def tell(self, *, wide: bool) -> None:
-        """A line for each."""
+        """Print the table, and the totals below it."""
         cells = [_cells(row) for row in self.rows]
         console.print_table(
-            _COLUMNS, cells, numbers=frozenset(_COLUMNS[:3]), spare=_spare(self.rows)
+            _COLUMNS, cells, numbers=frozenset(_COLUMNS[:3]), spare=_optional_columns(self.rows)
         )
         console.print_line()
         console.print_line(f"{self.summary()}.")
@@ -143,25 +144,25 @@ def top(
             await watching.wait()
             activity.fade(0)
 
-            def found(sort: str) -> WritersReport:
+            def current_report(sort: str) -> WritersReport:
                 return report_of(activity, f"member {source.member}", sort, by)
 
             if duration is not None:
                 with working(f"counting writes for {format_duration(duration)}"):
                     await clock.sleep(duration)
-                console.show(found(sort), style)
+                console.show(current_report(sort), style)
             elif style == console.TABLE and console.is_terminal(sys.stdout):
                 with hidden(), _Screen(sort) as screen:
                     while not screen.closed:
-                        screen.draw(found(screen.sort))
+                        screen.draw(current_report(screen.sort))
                         if not await wait_for_event(clock, interval, screen.touched):
-                            activity.fade(_KEPT)
+                            activity.fade(_FADE_FACTOR)
                         screen.touched.clear()
             else:
                 while True:
                     await clock.sleep(interval)
-                    console.show(found(sort), style)
-                    activity.fade(_KEPT)
+                    console.show(current_report(sort), style)
+                    activity.fade(_FADE_FACTOR)
             counting.cancel()
 
     run(work())
@@ -204,13 +205,13 @@ def report_of(activity: Activity, member: str, sort: str, by: str) -> WritersRep
 
 
 def _cells(row: WriterRow) -> tuple[str, ...]:
-    """As _COLUMNS has them."""
+    """Return the row's cells, in the order of _COLUMNS."""
     rates = f"{row.writes_per_second:.1f}", format_size(row.bytes_per_second)
     return (*rates, str(row.objects), row.resource, row.namespace, row.name, row.writer)
 
 
-def _spare(rows: Sequence[WriterRow]) -> tuple[str, ...]:
-    """The columns that a narrow terminal gives up, in this order, to keep a resource beside its writer."""
+def _optional_columns(rows: Sequence[WriterRow]) -> tuple[str, ...]:
+    """Return the columns that a narrow terminal drops, in order, to keep a resource next to its writer."""
     if all(row.objects == 1 for row in rows) or not any(row.namespace for row in rows):
         return "OBJECTS", "NAMESPACE", "NAME"
     return "OBJECTS", "NAME", "NAMESPACE"
@@ -238,7 +239,7 @@ class _Screen:
 
     def __enter__(self) -> Self:
         loop = asyncio.get_running_loop()
-        # Ignored where no shell could let it go on.
+        # SIGTSTP is ignored where no shell could resume the process. Leave it so.
         if signal.getsignal(signal.SIGTSTP) is signal.SIG_DFL:
             loop.add_signal_handler(signal.SIGTSTP, self._suspend)
             self._undo.callback(loop.remove_signal_handler, signal.SIGTSTP)
@@ -258,7 +259,7 @@ class _Screen:
         self._undo.close()
 
     def _suspend(self) -> None:
-        """Ctrl-Z: the shell gets the terminal as it was."""
+        """Handle Ctrl-Z: restore the terminal for the shell, stop, and take it over again on resuming."""
         self._undo.close()
         os.kill(os.getpid(), signal.SIGTSTP)
         self.__enter__()
@@ -277,7 +278,7 @@ class _Screen:
 
         width, height = self._live.console.size
         cells = [list(map(printable, _cells(row))) for row in report.rows[: max(height - 4, 1)]]
-        spare = _spare(report.rows)
+        spare = _optional_columns(report.rows)
         fitted = partial(lay_out, numbers=_COLUMNS[:3], width=width, live=True, spare=spare)
         # A table that had to be narrowed may take more lines than it has rows.
         while len(table := fitted(_COLUMNS, cells)) > height - 3 and len(cells) > 1:

@@ -40,8 +40,8 @@ async def _post(connection: ConnectionOptions, ref: ObjectRef, error: Exception)
     async with connection.kubernetes.api() as api:
         # `kubectl describe` finds Events by the UID.
         with suppress(NotFound, Forbidden):
-            found = await api.get(ref.resource, ref.namespace, ref.name)
-            ref = replace(ref, uid=found["metadata"]["uid"])
+            live_object = await api.get(ref.resource, ref.namespace, ref.name)
+            ref = replace(ref, uid=live_object["metadata"]["uid"])
         events = EventSink(api, SystemClock(), instance=socket.gethostname())
         await events.send(
             ref, Severity.WARNING, reason, one_line(f"The connect Job failed: {error}")

@@ -1,4 +1,7 @@
-"""`connect --statefulset`: an EtcdConnection beside the StatefulSet, which refers to its Secrets."""
+"""Creates the EtcdConnection of an etcd in Pods, for `etcdmaint connect --statefulset`.
+
+The object gets the StatefulSet's namespace and name, and refers to its Secrets. No Secret is copied.
+"""
 
 from __future__ import annotations
 
@@ -40,21 +43,21 @@ async def connect_statefulset(
     given: Json,
 ) -> None:
     """Write the objects, or print them in a `style`. `given` has the fields that flags have set."""
-    found = pods.statefulset
+    statefulset = pods.statefulset
     async with await connection.open() as cluster:
         # A certificate without a user gets the member list, and could maintain nothing.
         await ask_any(cluster, lambda voter: voter.range(b"\0", serializable=True))
     spec = _spec(connection, pods, cluster.members) | given
-    objects = [_object(ETCD_CONNECTIONS, found, spec)]
+    objects = [_object(ETCD_CONNECTIONS, statefulset, spec)]
     if policy:
-        ref = {"kind": ETCD_CONNECTIONS.kind, "name": found.name}
-        objects.append(_object(DEFRAG_POLICIES, found, policy | {"clusterRef": ref}))
+        ref = {"kind": ETCD_CONNECTIONS.kind, "name": statefulset.name}
+        objects.append(_object(DEFRAG_POLICIES, statefulset, policy | {"clusterRef": ref}))
     async with connection.kubernetes.api() as api:
         if style:
             console.print_document({"apiVersion": "v1", "kind": "List", "items": objects}, style)
         else:
             await _write(api, objects, cluster.cluster_id, given)
-        for warning in await _other_defragmenters(api, found):
+        for warning in await _other_defragmenters(api, statefulset):
             console.print_note(f"warning: {warning}")
     if policy and len(cluster.members) == 1:
         console.print_note(
@@ -65,23 +68,27 @@ async def connect_statefulset(
             "the policy only defragments. To have old revisions dropped too, set spec.compaction or "
             "spec.quotaProtection of the EtcdConnection. First check that the application does not read them"
         )
-    if ("tls" in spec or "auth" in spec) and found.namespace != "kube-system":
+    if ("tls" in spec or "auth" in spec) and statefulset.namespace != "kube-system":
         console.print_note(
-            f"the operator needs {found.namespace} in the chart's value secretNamespaces. It can then read "
-            "every Secret of that namespace. Keep the namespaces that the value has now. For the default, "
-            f"that is `--set 'secretNamespaces={{kube-system,{found.namespace}}}'`"
+            f"the operator needs {statefulset.namespace} in the chart's value secretNamespaces. It can then "
+            "read every Secret of that namespace. Keep the namespaces that the value has now. For the default, "
+            f"that is `--set 'secretNamespaces={{kube-system,{statefulset.namespace}}}'`"
         )
 
 
 def _spec(connection: ConnectionOptions, pods: EtcdInPods, members: Sequence[Member]) -> Json:
-    target, used = connection.target, pods.credentials
+    """Build the EtcdConnection's spec. Raises ClickException or InvalidInput if none would work."""
+    target = connection.target
+    credentials = pods.credentials
     urls = {pod.name: _address(pods, pod, members) for pod in pods.statefulset.pods}
     spec: Json = {"endpoints": [each.url for each in urls.values()]}
-    if used.ca:
-        ca = _in_secret(used.ca, "the CA")
+    if credentials.ca:
+        ca = _in_secret(credentials.ca, "the CA")
         tls = spec["tls"] = dict[str, object](caSecretRef={"name": ca.name, "key": ca.key})
-        if used.pair:
-            certificate, key = (_in_secret(each, "the client certificate") for each in used.pair)
+        if credentials.pair:
+            certificate, key = (
+                _in_secret(each, "the client certificate") for each in credentials.pair
+            )
             if certificate.name != key.name:
                 raise click.ClickException(
                     f"the operator needs {certificate} and {key} in one Secret. Name one in --client-secret"
@@ -90,9 +97,10 @@ def _spec(connection: ConnectionOptions, pods: EtcdInPods, members: Sequence[Mem
             keys = {"certificateKey": certificate.key, "privateKeyKey": key.key}
             is_usual = (certificate.key, key.key) == ("tls.crt", "tls.key")
             tls["clientCertSecretRef"] = {"name": key.name, **({} if is_usual else keys)}
+        # If a certificate lacks its member's address, the operator needs one name that all of them have.
         if any(
-            name_to_verify(url.host, pods.certificate_names[n]) != url.host
-            for n, url in urls.items()
+            name_to_verify(url.host, pods.certificate_names[pod_name]) != url.host
+            for pod_name, url in urls.items()
         ):
             if not (common := set.intersection(*map(set, pods.certificate_names.values()))):
                 raise click.ClickException(
@@ -100,10 +108,10 @@ def _spec(connection: ConnectionOptions, pods: EtcdInPods, members: Sequence[Mem
                     "the operator could not verify them"
                 )
             tls["serverName"] = name_to_verify("", sorted(common))
-    if used.password and connection.logs_in:
-        ref = _in_secret(used.password, "the password")
+    if credentials.password and connection.logs_in:
+        ref = _in_secret(credentials.password, "the password")
         spec["auth"] = {"credentialsSecretRef": {"name": ref.name, "passwordKey": ref.key}}
-        if not used.ca:
+        if not credentials.ca:
             if not click.get_current_context().params["allow_plaintext_password"]:
                 raise InvalidInput(
                     "--allow-plaintext-password",
@@ -122,27 +130,34 @@ def _spec(connection: ConnectionOptions, pods: EtcdInPods, members: Sequence[Mem
 
 def _address(pods: EtcdInPods, pod: EtcdPod, members: Sequence[Member]) -> Endpoint:
     """Return an address of one Pod that outlasts it, and that works in another namespace."""
-    found, own = pods.statefulset, pods.tunnels.endpoints[pod.name]
+    statefulset = pods.statefulset
+    tunnel = pods.tunnels.endpoints[pod.name]
     urls = [url for member in members for url in advertised(member)[0]]
-    listeners = [u for u in pod.urls("listen-client-urls") or urls if u.secure == own.secure]
+    listeners = [
+        listener
+        for listener in pod.urls("listen-client-urls") or urls
+        if listener.secure == tunnel.secure
+    ]
     if all(each.is_local and not each.is_unspecified for each in listeners):
         raise click.ClickException(
-            f"etcd offers {'TLS' if own.secure else 'plain HTTP'} only on the loopback address of Pod "
+            f"etcd offers {'TLS' if tunnel.secure else 'plain HTTP'} only on the loopback address of Pod "
             f"{pod.name}, which the operator cannot reach. The other commands work with --statefulset"
         )
+    # Prefer an advertised URL, if it names this Pod with its namespace, such as etcd-0.etcd.shop.svc.
     for url in urls:
         name, *domain = url.host.split(".")
-        is_qualified = "svc" in domain or domain[1:2] == [found.namespace]
-        if name == pod.name and is_qualified and url.secure == own.secure:
+        is_qualified = "svc" in domain or domain[1:2] == [statefulset.namespace]
+        if name == pod.name and is_qualified and url.secure == tunnel.secure:
             return url
     if not pod.dns_name:
         raise click.ClickException(
-            f"StatefulSet {found} has no serviceName, so its Pods have no address that lasts"
+            f"StatefulSet {statefulset} has no serviceName, so its Pods have no address that lasts"
         )
-    return Endpoint(pod.dns_name, own.port, own.secure)
+    return Endpoint(pod.dns_name, tunnel.port, tunnel.secure)
 
 
 def _in_secret(credential: Credential, what: str) -> KeyRef:
+    """Return the Secret's key that a credential comes from. Raises ClickException for any other source."""
     if isinstance(ref := credential.source, KeyRef) and ref.resource is SECRETS:
         return ref
     raise click.ClickException(
@@ -151,8 +166,8 @@ def _in_secret(credential: Credential, what: str) -> KeyRef:
     )
 
 
-def _object(resource: Resource, found: StatefulSet, spec: Json) -> Json:
-    metadata = {"name": found.name, "namespace": found.namespace}
+def _object(resource: Resource, statefulset: StatefulSet, spec: Json) -> Json:
+    metadata = {"name": statefulset.name, "namespace": statefulset.namespace}
     return {
         "apiVersion": resource.api_version,
         "kind": resource.kind,
@@ -162,6 +177,10 @@ def _object(resource: Resource, found: StatefulSet, spec: Json) -> Json:
 
 
 async def _write(api: KubeApi, objects: list[Json], cluster_id: int, given: Json) -> None:
+    """Store the objects, of which the first is the EtcdConnection. Raises ClickException.
+
+    An existing connection is changed only if it has this cluster's ID, or shares an endpoint with it.
+    """
     spec = objects[0]["spec"]
     if before := await stored(api, objects[0]):
         is_same = EtcdConnectionStatus.of(before).cluster_id == cluster_id
@@ -170,11 +189,17 @@ async def _write(api: KubeApi, objects: list[Json], cluster_id: int, given: Json
                 f"EtcdConnection {before['metadata']['name']} exists, and may describe another etcd. Print "
                 "the objects with -o yaml, and apply them under another name"
             )
-        kept, limit = (each.get("maxTurn") for each in (before["spec"], spec))
-        if kept and limit and parse_duration(kept, "spec.maxTurn") > parse_duration(limit, ""):
+        existing_limit, limit = (each.get("maxTurn") for each in (before["spec"], spec))
+        if (
+            existing_limit
+            and limit
+            and parse_duration(existing_limit, "spec.maxTurn") > parse_duration(limit, "")
+        ):
             console.print_note(
-                f"warning: spec.maxTurn stays {kept}, but the liveness probe allows only {limit}"
+                f"warning: spec.maxTurn stays {existing_limit}, but the liveness probe allows only {limit}"
             )
+        # Leave volumeSize to another owner. Otherwise keep the stored size if no new one is known: server-side
+        # apply would remove it.
         if owners(before, "volumeSize") - {FIELD_MANAGER}:
             spec.pop("volumeSize", None)
         elif size := before["spec"].get("volumeSize"):
@@ -192,14 +217,20 @@ async def _write(api: KubeApi, objects: list[Json], cluster_id: int, given: Json
             raise click.ClickException(fault) from None
 
 
-async def _other_defragmenters(api: KubeApi, found: StatefulSet) -> list[str]:
-    pod, warnings = found.pods[0].obj, []
-    sidecars = [c for c in pod["spec"].get("initContainers") or () if c.get("restartPolicy")]
+async def _other_defragmenters(api: KubeApi, statefulset: StatefulSet) -> list[str]:
+    """Return a warning for each sidecar and active CronJob with "defrag" in its name, image or command."""
+    pod = statefulset.pods[0].obj
+    warnings = []
+    sidecars = [
+        container
+        for container in pod["spec"].get("initContainers") or ()
+        if container.get("restartPolicy")
+    ]
     sidecars += [each for each in containers_of(pod) if each != etcd_container(pod)]
     others = {f"container {each['name']}": [each] for each in sidecars}
     try:
-        with naming_missing_right("list", CRON_JOBS.plural, found.namespace):
-            for job in await api.list(CRON_JOBS, found.namespace):
+        with naming_missing_right("list", CRON_JOBS.plural, statefulset.namespace):
+            for job in await api.list(CRON_JOBS, statefulset.namespace):
                 if not job["spec"].get("suspend"):
                     template = part_of(job, "spec", "jobTemplate", "spec", "template")
                     others[f"CronJob {job['metadata']['name']}"] = containers_of(template)
@@ -210,7 +241,7 @@ async def _other_defragmenters(api: KubeApi, found: StatefulSet) -> list[str]:
         for name, containers in others.items()
         if any(
             "defrag" in word
-            for c in containers
-            for word in (name, c.get("image", ""), *words_of(c))
+            for container in containers
+            for word in (name, container.get("image", ""), *words_of(container))
         )
     ]

@@ -33,7 +33,11 @@ _EXITS_BEHIND_SNAPSHOT = "A defragmentation during a snapshot can make k3s exit.
 
 @dataclass(slots=True)
 class ConnectionFacts:
-    """`spec` has fields of the EtcdConnection. `unknown` has a sentence for each field that is missing."""
+    """What `connect` has found out about an etcd.
+
+    `endpoints` are the voters' URLs for Pods. `spec` has further fields of the EtcdConnection. `unknown` has a
+    sentence for each field that could not be filled, by the field's name.
+    """
 
     endpoints: list[str]
     spec: dict[str, Any] = field(default_factory=dict)
@@ -43,7 +47,8 @@ class ConnectionFacts:
 
 async def gather_facts(connection: ConnectionOptions, cluster: ClusterClient) -> ConnectionFacts:
     """Ask the members at the addresses that a Pod would use. Raises ClickException if there are none."""
-    target, timeout = connection.target, connection.command_timeout
+    target = connection.target
+    timeout = connection.command_timeout
     voters = [member for member in cluster.members if member.started and not member.is_learner]
     urls = {member.id: _for_pods(connection, member) for member in voters}
     facts = ConnectionFacts(sorted({url.url for each in urls.values() for url in each}))
@@ -51,15 +56,27 @@ async def gather_facts(connection: ConnectionOptions, cluster: ClusterClient) ->
     for member in voters:
         if isinstance(fault := answers[member.id], EtcdError):
             facts.warnings.append(f"member {member} does not answer: {fault}")
-    up = {
-        i: status for i, status in answers.items() if i in urls and isinstance(status, MemberStatus)
+    answering = {
+        member_id: status
+        for member_id, status in answers.items()
+        if member_id in urls and isinstance(status, MemberStatus)
     }
-    readable = await _record_metrics(connection, {i: urls[i] for i in up}, facts)
-    if silent := [i for i in up if i not in readable and not up[i].db_size_quota]:
+    readable = await _record_metrics(
+        connection, {member_id: urls[member_id] for member_id in answering}, facts
+    )
+    # Record the quota only if a member shows it to the operator neither in its status nor in /metrics.
+    if without_quota := [
+        member_id
+        for member_id in answering
+        if member_id not in readable and not answering[member_id].db_size_quota
+    ]:
         # What the running member says goes before a file that may have changed since it started.
-        pages = await asyncio.gather(*(cluster.metrics(i, timeout) for i in silent))
+        scrapes = await asyncio.gather(
+            *(cluster.metrics(member_id, timeout) for member_id in without_quota)
+        )
         quota = min(
-            (page.quota for page in pages if page and page.quota), default=target.quota_bytes
+            (scrape.quota for scrape in scrapes if scrape and scrape.quota),
+            default=target.quota_bytes,
         )
         if quota is None:
             facts.unknown["quotaBackendBytes"] = (
@@ -80,8 +97,9 @@ async def gather_facts(connection: ConnectionOptions, cluster: ClusterClient) ->
 
 
 def _for_pods(connection: ConnectionOptions, member: Member) -> list[Endpoint]:
-    if found := [each for each in advertised(member)[0] if not each.is_local]:
-        return found
+    """Return the member's advertised URLs that are not local. Raises ClickException if it has none."""
+    if remote_urls := [each for each in advertised(member)[0] if not each.is_local]:
+        return remote_urls
     advice = "Have etcd listen on the host's address as well, and advertise that"
     if connection.place and connection.place.profile == "k0s":
         advice = _K0S
@@ -94,50 +112,58 @@ def _for_pods(connection: ConnectionOptions, member: Member) -> list[Endpoint]:
 async def _record_metrics(
     connection: ConnectionOptions, urls: dict[int, list[Endpoint]], facts: ConnectionFacts
 ) -> set[int]:
-    """Record the port at which most members serve /metrics to other hosts; return these members."""
-    target, place = connection.target, connection.place
+    """Record the port at which most members serve /metrics to other hosts, and return those members.
+
+    If that leaves out a member, a sentence with the remedy is added to `facts`.
+    """
+    target = connection.target
+    host_profile = connection.place
     access = replace(target.access, metrics_listeners=())
     exposed = (
-        e.port for e in target.access.metrics_listeners if e.is_unspecified or not e.is_local
+        listener.port
+        for listener in target.access.metrics_listeners
+        if listener.is_unspecified or not listener.is_local
     )
     best: set[int] = set()
+    # None stands for the client port, which needs no field in the spec.
     for port in (target.metrics_port,) if target.metrics_port else (None, *exposed):
         read = partial(MetricsFinder(access, port).read, timeout=connection.command_timeout)
-        pages = await asyncio.gather(*map(read, urls, urls.values()))
-        found = {member_id for member_id, page in zip(urls, pages, strict=True) if page}
-        if len(found) > len(best):
-            best = found
+        scrapes = await asyncio.gather(*map(read, urls, urls.values()))
+        readable = {member_id for member_id, scrape in zip(urls, scrapes, strict=True) if scrape}
+        if len(readable) > len(best):
+            best = readable
             facts.spec.update({"metricsPort": port} if port else {})
         if len(best) == len(urls):
             return best
-    profile = INSTALLERS[place.profile] if place else None
+    profile = INSTALLERS[host_profile.profile] if host_profile else None
     setting = profile.metrics_setting if profile else METRICS_SETTING
     remedy = f": {setting}"
     if profile and profile.one_process:
         remedy = (
             f". {_EXITS_BEHIND_SNAPSHOT} To prevent that, {setting}, restart one server at a time"
         )
-    told = (
+    message = (
         f"/metrics of {format_part(len(urls) - len(best), len(urls), 'member')} cannot be read from a Pod, so "
         f"disk latency and snapshots in progress are not known{remedy}, then connect again"
     )
     if best or target.metrics_port:
-        facts.warnings.append(told)
+        facts.warnings.append(message)
     else:
-        facts.unknown["metricsPort"] = f"{told} or set spec.metricsPort"
+        facts.unknown["metricsPort"] = f"{message} or set spec.metricsPort"
     return best
 
 
 def _record_limits(connection: ConnectionOptions, facts: ConnectionFacts) -> None:
-    """Record the time limits that no Pod will tell the operator."""
-    place, probes = connection.place, connection.host_probes
-    if probes == Probes() or place is None:
+    """Record maxTurn and the controllers' renew deadline, if the operator cannot read them from Pods."""
+    host_profile = connection.place
+    probes = connection.host_probes
+    if probes == Probes() or host_profile is None:
         facts.unknown["maxTurn"] = (
             "no liveness probe was found on this host. The operator looks for one in the Pods that it "
             "may read; otherwise set spec.maxTurn"
         )
         return
-    profile = INSTALLERS[place.profile]
+    profile = INSTALLERS[host_profile.profile]
     if not profile.labels_pods and probes.shortest and probes.shortest.budget < math.inf:
         facts.spec["maxTurn"] = format_duration(probes.shortest.budget)
     deadline = probes.renew_deadline or RENEW_DEADLINE

@@ -25,13 +25,17 @@ from etcdmaint.quantities import parse_bytes
 
 _ONLY_NEW = ("quotaProtection", "maxTurn")
 """These change what the operator does, so an existing connection does not get them."""
-_KEPT = (*_ONLY_NEW, "compaction", "controlPlane", "metricsPort", "quotaBackendBytes")
+_PRESERVED = (*_ONLY_NEW, "compaction", "controlPlane", "metricsPort", "quotaBackendBytes")
+"""If an existing connection has one of these fields, it keeps its value unless a flag sets another."""
 
 
 async def require_own_etcd(
     api: KubeApi, connection: ConnectionOptions, cluster: ClusterClient, prefix: str
 ) -> None:
-    """Never give the key of one cluster's etcd to another cluster. Raises ClickException."""
+    """Raise ClickException unless the API server stores its objects in this etcd, and has the CRD.
+
+    The key of one cluster's etcd must never be given to another cluster.
+    """
     if why := await unproven_reason(cluster, api, prefix, timeout=connection.command_timeout):
         server = (await connection.kubernetes.access()).server
         raise click.ClickException(
@@ -47,30 +51,46 @@ async def require_own_etcd(
 
 
 async def store(api: KubeApi, wanted: Json, *, given: Collection[str] = ()) -> tuple[Json, bool]:
-    """Create or update an object; return it, and whether it is new. Fields that are `given` by flags win."""
-    resource, before = KINDS[wanted["kind"]], await stored(api, wanted)
+    """Create or update an object, and print the outcome. Return the object, and whether it is new.
+
+    An existing EtcdDefragPolicy stays as it is. An existing EtcdConnection keeps its _PRESERVED fields, except
+    those that flags have set (`given`).
+    """
+    resource = KINDS[wanted["kind"]]
+    before = await stored(api, wanted)
     if before and resource is DEFRAG_POLICIES:
-        _say(wanted, "left as it is")
+        _print_outcome(wanted, "left as it is")
         return before, False
     if before and resource is ETCD_CONNECTIONS:
         spec = {name: value for name, value in wanted["spec"].items() if name not in _ONLY_NEW}
         if "controlPlane" in spec:
             spec["controlPlane"] = {"renewDeadline": spec["controlPlane"]["renewDeadline"]}
-        kept = {n: value for n, value in before["spec"].items() if n in _KEPT and n not in given}
-        spec = {name: value for name, value in spec.items() if name not in kept}
+        preserved = {
+            field: value
+            for field, value in before["spec"].items()
+            if field in _PRESERVED and field not in given
+        }
+        spec = {name: value for name, value in spec.items() if name not in preserved}
         # Server-side apply would remove a field of an earlier run that is left out now. Another owner's
         # field must be left out, or that owner could neither change nor remove it.
         spec |= nest(
-            {p: v for p, v in flatten(kept).items() if owners(before, p) == {FIELD_MANAGER}}
+            {
+                path: v
+                for path, v in flatten(preserved).items()
+                if owners(before, path) == {FIELD_MANAGER}
+            }
         )
         wanted = {**wanted, "spec": spec}
     after = await api.apply(resource, wanted["metadata"]["namespace"], wanted)
-    _say(wanted, _difference(before, after) if before else "created")
+    _print_outcome(wanted, _difference(before, after) if before else "created")
     return after, not before
 
 
 async def renew_secrets(api: KubeApi, existing: Json, secrets: list[Json]) -> None:
-    """Update the Secrets that a connection uses: the CA, then the client's."""
+    """Update the Secrets that a connection uses. `secrets` has the CA first, and then the client's.
+
+    A client certificate that expires later than this host's stays, unless the CA has changed.
+    """
     references = ("caSecretRef", "clientCertSecretRef")
     used = {part_of(existing, "spec", "tls", each).get("name") for each in references}
     same_ca = True
@@ -78,10 +98,12 @@ async def renew_secrets(api: KubeApi, existing: Json, secrets: list[Json]) -> No
         before = part_of(await stored(api, secret), "data")
         old, new = (_expiry(each.get("tls.crt", "")) for each in (before, secret["data"]))
         if secret["metadata"]["name"] not in used:
-            _say(secret, "is not used by the EtcdConnection, and not written")
+            _print_outcome(secret, "is not used by the EtcdConnection, and not written")
         elif same_ca and old and new and new < old:
             # Hosts are renewed one by one, and the next Job may run on any of them.
-            _say(secret, "left as it is: it expires later than the certificate of this host")
+            _print_outcome(
+                secret, "left as it is: it expires later than the certificate of this host"
+            )
         else:
             same_ca = before.get("ca.crt") == secret["data"].get("ca.crt")
             await store(api, secret)
@@ -98,13 +120,14 @@ def warn_of_other_quota(existing: Json, quota: int | None) -> None:
 
 
 def _expiry(encoded: str) -> datetime | None:
+    """Return when a base64-encoded PEM certificate expires, or None if it cannot be parsed."""
     try:
         return x509.load_pem_x509_certificate(base64.b64decode(encoded)).not_valid_after_utc
     except ValueError:
         return None
 
 
-def _say(obj: Json, what: str) -> None:
+def _print_outcome(obj: Json, what: str) -> None:
     metadata = obj["metadata"]
     console.print_line(f"{obj['kind']} {metadata['namespace']}/{metadata['name']} {what}")
 
@@ -112,6 +135,7 @@ def _say(obj: Json, what: str) -> None:
 def _difference(before: Json, after: Json) -> str:
     """Name the fields that have changed, without their values."""
     part = "data" if "data" in after else "spec"
-    old, new = before.get(part) or {}, after[part]
+    old = before.get(part) or {}
+    new = after[part]
     changed = [name for name in sorted({*old, *new}) if old.get(name) != new.get(name)]
     return f"changed: {', '.join(changed)}" if changed else "unchanged"

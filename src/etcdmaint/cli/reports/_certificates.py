@@ -7,7 +7,10 @@ from etcdmaint.etcd.reachability import SET_SERVER_NAME
 
 
 def for_wrong_name(message: str, step: str) -> tuple[str, str]:
-    """Return the message and the next step. Both stay as they are for any other fault."""
+    """Adapt a message and its next step to the command's flags, if a certificate lacks the address.
+
+    Both are returned unchanged for any other fault.
+    """
     if SET_SERVER_NAME not in message:
         return message, step
     if is_source_flag("--connection"):

@@ -1,4 +1,7 @@
-"""Joins the diagnosis of members that do not stay up with that of the file of this host's member."""
+"""Merges two diagnoses for `diagnose`: that of the members, and that of this host's database file.
+
+The file is read when the members do not stay up, so that their answers may not show the cause.
+"""
 
 from __future__ import annotations
 
@@ -11,48 +14,53 @@ from etcdmaint.etcd.types import AlarmKind
 from etcdmaint.health.quota import has_room
 
 
-def with_file(found: Diagnosis, asked: Facts, file: Facts) -> tuple[Diagnosis, Facts]:
-    """Return what to show, and its facts. `found` and `asked` are what the members have told.
+def with_file(live: Diagnosis, live_facts: Facts, file: Facts) -> tuple[Diagnosis, Facts]:
+    """Return the diagnosis to show, and its facts.
 
-    A full or damaged file explains the outage. Its plan then replaces the other, which may have a reset.
+    `live` and `live_facts` come from the members, and `file` from the database file. A full or damaged file
+    explains the outage. Its plan then replaces the members' plan, which may advise a reset of the cluster.
     """
-    of_file = conclude(_with_quota_of(asked, file), found.seconds)
-    if found.state is State.DAMAGED:
-        return found, asked  # One file does not show that members differ.
-    if of_file.state is State.DAMAGED or _explains_outage(file, asked):
-        # Members that are missing may be so for another reason.
+    of_file = conclude(_with_quota_of(live_facts, file), live.seconds)
+    if live.state is State.DAMAGED:
+        return live, live_facts  # One file does not show that members differ.
+    if of_file.state is State.DAMAGED or _explains_outage(file, live_facts):
+        # Keep the finding of a lost majority, without its steps: members may be missing for another reason.
         lost = (
-            replace(each, steps=()) for each in found.findings if each.state is State.NO_MAJORITY
+            replace(each, steps=()) for each in live.findings if each.state is State.NO_MAJORITY
         )
         findings = (of_file.findings[0], *lost, *of_file.findings[1:])
-        return replace(of_file, findings=findings, checks=found.checks), file
-    if asked.measured:
-        return found, asked
+        return replace(of_file, findings=findings, checks=live.checks), file
+    if live_facts.measured:
+        return live, live_facts
     # No room can be made before a member answers, and one that is only slow must not be restarted.
     shown = (replace(each, steps=()) if each.of_space else each for each in of_file.findings)
-    findings = (*found.findings, *shown)
-    unknown = (*found.unknown, *of_file.unknown)
+    findings = (*live.findings, *shown)
+    unknown = (*live.unknown, *of_file.unknown)
     return replace(
-        of_file, state=found.state, findings=findings, unknown=unknown, checks=found.checks
+        of_file, state=live.state, findings=findings, unknown=unknown, checks=live.checks
     ), file
 
 
-def _with_quota_of(asked: Facts, file: Facts) -> Facts:
-    """The advised quota is for every member, so it is no smaller than that of those that have answered."""
+def _with_quota_of(live_facts: Facts, file: Facts) -> Facts:
+    """Return the file's facts, with a pending quota of at least that of the members that answered.
+
+    The advised quota is for every member, so it must not be smaller than theirs.
+    """
     if file.installer is None:
         return file
-    least = max(file.installer.pending_quota, shared_quota(files_of(asked)))
-    return replace(file, installer=replace(file.installer, pending_quota=least))
+    min_quota = max(file.installer.pending_quota, shared_quota(files_of(live_facts)))
+    return replace(file, installer=replace(file.installer, pending_quota=min_quota))
 
 
-def _explains_outage(file: Facts, asked: Facts) -> bool:
-    """A full file does, unless its member was removed.
+def _explains_outage(file: Facts, live_facts: Facts) -> bool:
+    """Whether NOSPACE in this file explains why the members do not stay up.
 
-    An alarm in a file that has room does only where servers exit on a full etcd: the others may still be full.
+    A full file does, unless its member was removed. An alarm in a file that has room does only where servers
+    exit on a full etcd, and no majority answers: the other members may still be full.
     """
     if AlarmKind.NOSPACE not in file.alarms or (file.file and file.file.is_removed):
         return False
     if not all(has_room(each.db_size, each.quota) for each in file.measured):
         return True
-    is_served = bool(asked.measured and asked.majority)
+    is_served = bool(live_facts.measured and live_facts.majority)
     return bool(file.installer and file.installer.server) and not is_served

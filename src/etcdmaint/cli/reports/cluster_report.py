@@ -1,4 +1,4 @@
-"""Shows every member of a cluster, its checks, its lock and its history."""
+"""Reads and prints the result of `status`: the members, the checks, the lock and the history."""
 
 from __future__ import annotations
 
@@ -31,7 +31,7 @@ _COLUMNS = (
     *("MEMBER", "ROLE", "DB SIZE", "IN USE", "RECLAIMABLE", "QUOTA", "LAG", "ALARMS", "DEFRAG"),
     *("ID", "ENDPOINT", "VERSION", "TERM"),
 )
-_NARROW = 9
+_DEFAULT_COLUMN_COUNT = 9
 _DIAGNOSE = "`etcdmaint diagnose` says what to do."
 _NUMBERS = frozenset({"DB SIZE", "IN USE", "RECLAIMABLE", "QUOTA", "LAG", "TERM"})
 # The table and the lines below it show these.
@@ -49,20 +49,23 @@ class ClusterReport(ClusterSummary, CommandResult):
         return replace(cls(**values), forecast=forecast)
 
     def document(self) -> dict[str, Any]:
-        """`slot` and `reads` repeat the lock and the read error for scripts that know them by these names."""
-        found = CommandResult.document(self)
-        lock = found["lock"] or dict.fromkeys(("holder", "run", "since", "memberID"))
-        found["slot"] = {"known": self.lock_error is None, **lock, "error": self.lock_error}
-        found["reads"] = {"answered": self.read_error is None, "error": self.read_error}
-        return found
+        """Return the fields, plus `slot` and `reads`.
+
+        Those two repeat the lock and the read error, for scripts that know them by these names.
+        """
+        document = CommandResult.document(self)
+        lock = document["lock"] or dict.fromkeys(("holder", "run", "since", "memberID"))
+        document["slot"] = {"known": self.lock_error is None, **lock, "error": self.lock_error}
+        document["reads"] = {"answered": self.read_error is None, "error": self.read_error}
+        return document
 
     def tell(self, *, wide: bool) -> None:
-        """A line for each member, and a sentence for whatever is the cluster's."""
+        """Print a line for each member, and then sentences about the whole cluster."""
         armed = set(chain(self.alarms, *(member.alarms for member in self.members)))
         is_full = AlarmKind.NOSPACE in armed
         if headline := self._headline(armed):
             print_headline(headline)
-        width = len(_COLUMNS) if wide else _NARROW
+        width = len(_COLUMNS) if wide else _DEFAULT_COLUMN_COUNT
         rows = [member.cells()[:width] for member in self.members]
         print_table(_COLUMNS[:width], rows, numbers=_NUMBERS)
         print_line()
@@ -90,19 +93,21 @@ class ClusterReport(ClusterSummary, CommandResult):
         if AlarmKind.CORRUPT in armed:
             return f"etcd has found that a member's data differs (CORRUPT).\n{_DIAGNOSE}"
         if AlarmKind.NOSPACE in armed:
-            roomy = all(has_room(member.db_size, member.quota) for member in self.members)
-            return STILL_ARMED if roomy else FULL
-        if silent := [each.name for each in self.members if each.error and not each.defragmenting]:
-            part = format_part(len(silent), len(self.members), "member", "gives", "give")
+            all_have_room = all(has_room(member.db_size, member.quota) for member in self.members)
+            return STILL_ARMED if all_have_room else FULL
+        if not_answering := [
+            each.name for each in self.members if each.error and not each.defragmenting
+        ]:
+            part = format_part(len(not_answering), len(self.members), "member", "gives", "give")
             leaderless = self.read_error and all(each.role != "leader" for each in self.members)
             state = "No member that answers is the leader, and reads fail. " if leaderless else ""
-            return f"{state}{part} no status: {', '.join(silent)}.\n{_DIAGNOSE}"
+            return f"{state}{part} no status: {', '.join(not_answering)}.\n{_DIAGNOSE}"
         fullest = max(self.members, key=lambda each: each.usage, default=None)
         if fullest and fullest.usage > NEARLY_FULL:
-            is_free = (fullest.reclaimable or 0) > (fullest.db_size_in_use or 0)
+            is_mostly_free = (fullest.reclaimable or 0) > (fullest.db_size_in_use or 0)
             return (
                 f"etcd is nearly full: {fullest.name} has {int(100 * fullest.usage)} % of its quota, "
-                f"mostly {'free pages' if is_free else 'pages in use'}.\n{_DIAGNOSE}"
+                f"mostly {'free pages' if is_mostly_free else 'pages in use'}.\n{_DIAGNOSE}"
             )
         return ""
 
@@ -124,7 +129,8 @@ class ClusterReport(ClusterSummary, CommandResult):
 
 async def survey(connection: ConnectionOptions) -> ClusterReport:
     """Ask all members at once; each question takes at most --command-timeout."""
-    timeout, quota = connection.command_timeout, connection.target.quota_bytes
+    timeout = connection.command_timeout
+    quota = connection.target.quota_bytes
     async with await connection.open() as cluster:
         (_, summary), forecast = await asyncio.gather(
             read_summary(cluster, timeout=timeout, quota_bytes=quota, volumes=connection.target),
@@ -140,15 +146,16 @@ async def read_forecast(connection: ConnectionOptions) -> ForecastStatus | None:
     from etcdmaint.api.connection import ETCD_CONNECTIONS, EtcdConnectionStatus, ForecastStatus
     from etcdmaint.kube.client import KubeError
 
-    found, unknown = ForecastStatus(), "not known: the operator has not measured this etcd"
+    forecast = ForecastStatus()
+    unknown = "not known: the operator has not measured this etcd"
     try:
         async with asyncio.timeout(connection.command_timeout), connection.kubernetes.api() as api:
             obj = await api.get(ETCD_CONNECTIONS, ref.namespace, ref.name)
-            found = EtcdConnectionStatus.of(obj).forecast or found
+            forecast = EtcdConnectionStatus.of(obj).forecast or forecast
     except (KubeError, TimeoutError) as error:
         unknown = f"not known: {error or 'no answer in time'}"
-    words = {"in_use": found.in_use or unknown, "file": found.file or unknown}
-    return found.model_copy(update=words)
+    words = {"in_use": forecast.in_use or unknown, "file": forecast.file or unknown}
+    return forecast.model_copy(update=words)
 
 
 def report_of(
@@ -161,12 +168,12 @@ def report_of(
     quota_bytes: int | None = None,
     forecast: ForecastStatus | None = None,
 ) -> ClusterReport:
-    """Put the answers together; `quota_bytes` is for members that do not tell their quota."""
-    found = Survey(
+    """Build the report from the members' answers. `quota_bytes` is for members that report no quota."""
+    member_survey = Survey(
         cluster_id=cluster_id,
         observation=observation,
         read_error=read_error_of(lock),
         latest=Scrape(time.time(), observation.metrics),
         quota_bytes=quota_bytes,
     )
-    return ClusterReport.of(summarize(found, endpoints, lock, history), forecast)
+    return ClusterReport.of(summarize(member_survey, endpoints, lock, history), forecast)

@@ -1,4 +1,4 @@
-"""Shows a diagnosis: the plan, what is not known, and the checks."""
+"""Builds the result of `diagnose` from the facts, and prints its plan, its unknowns and its checks."""
 
 from __future__ import annotations
 
@@ -22,12 +22,13 @@ from etcdmaint.quantities import format_size
 __getattr__ = moved_names(__name__)
 
 _BAR_WIDTH = 50
-_SYMBOLS, _OTHER = {LIVE: "#", OLD: "=", FREE: "."}, "~"
+_SYMBOLS = {LIVE: "#", OLD: "=", FREE: "."}
+_OTHER = "~"
 
 
 @dataclass(frozen=True, slots=True)
 class Diagnosis(console.CommandResult):
-    """What was found, the worst first, and what is not known. `state` is the worst."""
+    """The findings, the worst first, and what is not known. `state` is that of the worst finding."""
 
     state: State
     findings: tuple[Finding, ...]
@@ -37,7 +38,7 @@ class Diagnosis(console.CommandResult):
     space: Mapping[str, int] = field(default_factory=dict)
     """The bytes of the fullest member's file, by part."""
     quota: int = field(default=0, metadata={"shown": False})
-    """That member's; 0 if it has none, or if that is not known."""
+    """That member's quota; 0 if it has none, or if that is not known."""
     largest: tuple[Evidence, ...] = ()
     """What most of the live data is."""
     reported: tuple[str, ...] = ()
@@ -47,51 +48,52 @@ class Diagnosis(console.CommandResult):
 
     @property
     def plan(self) -> Plan:
-        """What to do, in its order."""
+        """The steps of all findings, in the order in which to take them."""
         return plan_of(self.findings)
 
     def document(self) -> dict[str, Any]:
-        """The fields, and the steps of the plan."""
+        """Return the fields, and the steps of the plan."""
         return console.CommandResult.document(self) | {"plan": console.document_of(self.plan.steps)}
 
     def tell(self, *, wide: bool) -> None:
-        """The plan; commands stand alone on their lines, to be copied."""
+        """Print the findings with their steps. A command stands alone on its line, so it can be copied."""
         plan = self.plan
         parts = (*plan.parts, *plan.details) if wide else plan.parts
         with_bar = next((each for each in parts if each.finding and each.finding.of_space), None)
         for part in parts:
             if part.finding and part is not parts[0]:
                 console.print_line()
-            _tell_finding(part, wide=wide)
+            _print_finding(part, wide=wide)
             if part is with_bar:
-                self._tell_contents(part.finding)
-            _tell_steps(part)
+                self._print_contents(part.finding)
+            _print_steps(part)
         if with_bar is None and self.space:
             console.print_line()
             console.print_line("The fullest member's file:")
-            self._tell_contents(None)
+            self._print_contents(None)
         if plan.also and not wide:
             console.print_line()
             for text in plan.also:
                 console.print_line(text)
-        self._tell_end(wide=wide, has_details=bool(plan.details))
+        self._print_end(wide=wide, has_details=bool(plan.details))
 
-    def _tell_contents(self, finding: Finding | None) -> None:
-        """The bar, and the largest resource unless this finding has named it."""
+    def _print_contents(self, finding: Finding | None) -> None:
+        """Print the bar of the file, and the largest resources unless this finding has named them."""
         if self.space:
-            self._tell_bar()
+            self._print_bar()
         rows = self.largest[:1]
         if finding and _only_lists_contents(finding):
             rows = finding.evidence
         elif finding and finding.evidence[:1] == rows:
             rows = ()
-        told = [f"Live data in {each}" for each in rows]
+        lines = [f"Live data in {each}" for each in rows]
         if not (finding and finding.evidence == self.rewritten):
-            told += [f"Old revisions of {each}" for each in self.rewritten[:1]]
-        for text in (*told, *self.reported):
+            lines += [f"Old revisions of {each}" for each in self.rewritten[:1]]
+        for text in (*lines, *self.reported):
             console.print_detail(text)
 
-    def _tell_end(self, *, wide: bool, has_details: bool) -> None:
+    def _print_end(self, *, wide: bool, has_details: bool) -> None:
+        """Print what is not known, and the checks: in full with `wide`, and otherwise as counts."""
         # Without a majority next to nothing can be known, and nothing else matters.
         is_left_out = self.state is State.NO_MAJORITY and not wide
         if self.unknown and not is_left_out:
@@ -115,8 +117,11 @@ class Diagnosis(console.CommandResult):
             console.print_line()
             console.print_line("-o wide has the details.")
 
-    def _tell_bar(self) -> None:
-        """The file within its quota, and below it what each symbol stands for."""
+    def _print_bar(self) -> None:
+        """Print the parts of the file as a bar whose full width is the quota, and a legend below it.
+
+        The bar is scaled to the file instead if that is larger, or if no quota is known.
+        """
         size = sum(self.space.values())
         parts = sorted(self.space.items(), key=lambda each: each[0] == FREE)
         symbols = [_SYMBOLS.get(name, _OTHER) for name, _ in parts]
@@ -130,11 +135,12 @@ class Diagnosis(console.CommandResult):
 
 
 def _only_lists_contents(finding: Finding) -> bool:
-    """Whether its evidence is what etcd holds, and proves no fault."""
+    """Whether the finding's evidence only lists what etcd stores, and proves no fault."""
     return finding.of_space and finding.state in (State.WORKS, State.CHECKED)
 
 
-def _tell_finding(part: PlanPart, *, wide: bool) -> None:
+def _print_finding(part: PlanPart, *, wide: bool) -> None:
+    """Print a finding and its cause. Evidence that the cause already names is shown only with `wide`."""
     if (finding := part.finding) is None:
         return
     console.print_line(f"{part.label}: {finding.summary}")
@@ -146,7 +152,7 @@ def _tell_finding(part: PlanPart, *, wide: bool) -> None:
             console.print_detail(str(each))
 
 
-def _tell_steps(part: PlanPart) -> None:
+def _print_steps(part: PlanPart) -> None:
     for text in part.do_not:
         console.print_line(text)
     for section in part.sections:
@@ -157,7 +163,7 @@ def _tell_steps(part: PlanPart) -> None:
             console.print_line(f"{step.number}. {step.text}")
             for text in step.warnings:
                 console.print_detail(f"Warning: {text}")
-            # A shell reads on in the next line.
+            # Break a chain of commands after `&&`, where a shell continues on the next line.
             for line in filter(None, re.split(r"(?<= &&) (?=etcdmaint )", step.command)):
                 console.print_indented(line)
             for text in step.notes:
@@ -165,17 +171,18 @@ def _tell_steps(part: PlanPart) -> None:
 
 
 def conclude(facts: Facts, seconds: float) -> Diagnosis:
-    """Find what is wrong. Without anything wrong, one finding says so."""
-    found, unknown = findings_of(facts), tuple(unknown_of(facts))
-    if not facts.flags and any(step.command for finding in found for step in finding.steps):
+    """Return the diagnosis for these facts. If nothing is wrong, one finding says so."""
+    findings = findings_of(facts)
+    unknown = tuple(unknown_of(facts))
+    if not facts.flags and any(step.command for finding in findings for step in finding.steps):
         where = "Where this etcd is: add --profile, --connection or --endpoints to these commands."
         unknown = (*unknown, where)
     space = account(facts, facts.fullest) if facts.fullest else {}
     # An urgent finding names its own cause.
-    tells_history = found[0].state in CALM_STATES and space.get(OLD, 0) > space.get(LIVE, 0)
+    shows_history = findings[0].state in CALM_STATES and space.get(OLD, 0) > space.get(LIVE, 0)
     return Diagnosis(
-        found[0].state,
-        found,
+        findings[0].state,
+        findings,
         unknown,
         seconds,
         facts.checks,
@@ -183,7 +190,7 @@ def conclude(facts: Facts, seconds: float) -> Diagnosis:
         max(facts.fullest.quota or 0, 0) if facts.fullest else 0,
         facts.largest,
         facts.reported,
-        facts.rewritten if tells_history else (),
+        facts.rewritten if shows_history else (),
     )
 
 
@@ -195,7 +202,10 @@ def without_connection(
     login: bool = False,
     way: str = "",
 ) -> Diagnosis:
-    """The diagnosis where the endpoints do not lead to one cluster."""
+    """Return the diagnosis for an error that has prevented connecting to one cluster.
+
+    `way` is the source flag that names the etcd, such as --connection, or "" for etcdctl's flags.
+    """
     finding = not_connected(error, leaderless=leaderless, login=login, way=way)
     failed = CheckName.SAME_DATA if finding.state is State.DAMAGED else CheckName.MEMBERS
     checks = (

@@ -1,4 +1,4 @@
-"""The JSON fields of `storage estimate` under the names of the first release."""
+"""Adds the first release's JSON fields to the result of `storage estimate`, for scripts that use them."""
 
 from __future__ import annotations
 
@@ -11,7 +11,8 @@ def with_old_fields(
     document: dict[str, Any], estimator: Estimator, file: FileForecast | None
 ) -> dict[str, Any]:
     """Add the old fields to the document of an estimate, and return it."""
-    resources, savings = estimator.rows, estimator.savings
+    resources = estimator.rows
+    savings = estimator.savings
     for row in document["resources"]:
         resource = resources[row["resource"]]
         row |= {f"p{share}": resource.quantile(share / 100) for share in (50, 90, 99)}

@@ -20,9 +20,9 @@ from etcdmaint.objects.yaml_form import to_yaml
 from etcdmaint.quantities import format_count, format_list
 from etcdmaint.storage.export import Export
 
-_MOST_FAILURES = 20
-_MOST_RESOURCES = 8
-_LONGEST_NAME = 200
+_MAX_FAILURES_SHOWN = 20
+_MAX_RESOURCES_SHOWN = 8
+_MAX_NAME_LENGTH = 200
 _WHY = {
     Omission.SECRETS: "they are confidential",
     Omission.OWNED: "a controller owns them",
@@ -50,13 +50,14 @@ def write_folder(export: Export, folder: Path, style: str) -> None:
     written: list[Path] = []
     try:
         folder.mkdir(mode=0o700, parents=True, exist_ok=True)
-        for number, at in enumerate(counting(locations, "writing objects"), 1):
-            path = folder / f"{number:0{len(str(len(locations)))}}_{_file_name(at)}.{style}"
-            manifest = export.manifest(at)
+        for number, location in enumerate(counting(locations, "writing objects"), 1):
+            path = folder / f"{number:0{len(str(len(locations)))}}_{_file_name(location)}.{style}"
+            manifest = export.manifest(location)
             with open(path, "x", encoding="ascii", opener=_private) as file:
                 written.append(path)
                 is_yaml = style == console.YAML
                 file.write(to_yaml(manifest) if is_yaml else json.dumps(manifest, indent=2) + "\n")
+        # All files are complete, so `finally` must delete none.
         written.clear()
     except OSError as error:
         raise InvalidInput(
@@ -71,9 +72,9 @@ def _private(path: str, flags: int) -> int:
     return os.open(path, flags, 0o600)
 
 
-def _file_name(at: Location) -> str:
-    name = "_".join(filter(None, (at.resource, at.namespace, at.name)))
-    return re.sub(r"[^A-Za-z0-9._-]", "-", name)[:_LONGEST_NAME]
+def _file_name(location: Location) -> str:
+    name = "_".join(filter(None, (location.resource, location.namespace, location.name)))
+    return re.sub(r"[^A-Za-z0-9._-]", "-", name)[:_MAX_NAME_LENGTH]
 
 
 def print_manifests(export: Export, style: str) -> None:
@@ -98,12 +99,14 @@ def report_gaps(export: Export) -> int:
             console.print_note(
                 f"left out {counted}: {_WHY[reason]}; --include={reason} exports them"
             )
-    for key in sorted(export.failures)[:_MOST_FAILURES]:
+    for key in sorted(export.failures)[:_MAX_FAILURES_SHOWN]:
         console.print_note(f"{shown(key)}: {export.failures[key]}")
-    if (more := len(export.failures) - _MOST_FAILURES) > 0:
+    if (more := len(export.failures) - _MAX_FAILURES_SHOWN) > 0:
         console.print_note(f"{more} more objects cannot be exported whole")
-    for at in sorted(export.missing):
-        console.print_note(f"{named(at.group, at.resource)}/{at.name} was not found")
+    for location in sorted(export.missing):
+        console.print_note(
+            f"{named(location.group, location.resource)}/{location.name} was not found"
+        )
     otherwise = ExitCode.NO_SUCH_KEY if export.missing else ExitCode.DONE
     return min(map(code_for, export.failures.values()), default=otherwise)
 
@@ -111,11 +114,13 @@ def report_gaps(export: Export) -> int:
 def report_written(export: Export, revision: int) -> None:
     """Say what was exported, and what applying it does not restore."""
     locations = export.locations
-    counts = Counter(named(at.group, at.resource) for at in locations)
+    counts = Counter(named(location.group, location.resource) for location in locations)
     console.print_note(f"exported from revision {revision}: {_counted(counts)}")
     if runs := export.starting_again:
-        again = _counted(Counter(named(at.group, at.resource) for at in runs))
-        names = format_list(f"{at.namespace}/{at.name}".lstrip("/") for at in runs)
+        again = _counted(Counter(named(location.group, location.resource) for location in runs))
+        names = format_list(
+            f"{location.namespace}/{location.name}".lstrip("/") for location in runs
+        )
         console.print_note(
             f"warning: {again} lose their status, and may run again when applied: {names}"
         )
@@ -129,20 +134,25 @@ def report_written(export: Export, revision: int) -> None:
         )
     if export.empty:
         console.print_note(f"found nothing for: {format_list(export.empty)}")
-    for at in sorted(export.terminating):
-        name = f"{at.resource}/{at.name}"
+    for location in sorted(export.terminating):
+        name = f"{location.resource}/{location.name}"
         console.print_note(
             f"{name} was being deleted, so some of its objects may be missing: use "
             f"--before-deletion={shlex.quote(name)}, or an older snapshot"
         )
-    if any((at.group, at.resource) == DEFINITIONS and at.name in counts for at in locations):
+    if any(
+        (location.group, location.resource) == DEFINITIONS and location.name in counts
+        for location in locations
+    ):
         console.print_note(
             "applying also resets the CRDs to that revision. If the cluster lacks them, apply twice"
         )
     claims = (
-        at for at in locations if (at.group, at.resource) == BUILT_IN["persistentvolumeclaims"]
+        location
+        for location in locations
+        if (location.group, location.resource) == BUILT_IN["persistentvolumeclaims"]
     )
-    if any(part(export.manifest(at), "spec").get("volumeName") for at in claims):
+    if any(part(export.manifest(location), "spec").get("volumeName") for location in claims):
         console.print_note(
             "the data in volumes is not exported. A PersistentVolumeClaim stays Pending until the volume in "
             "its spec.volumeName exists and has no spec.claimRef.uid"
@@ -151,9 +161,9 @@ def report_written(export: Export, revision: int) -> None:
 
 def _counted(counts: Counter[str]) -> str:
     """Name the resources that have the most objects, in alphabetical order."""
-    most = dict(counts.most_common(_MOST_RESOURCES))
-    text = ", ".join(f"{resource} ({number})" for resource, number in sorted(most.items()))
-    if others := len(counts) - len(most):
-        objects = counts.total() - sum(most.values())
+    largest = dict(counts.most_common(_MAX_RESOURCES_SHOWN))
+    text = ", ".join(f"{resource} ({number})" for resource, number in sorted(largest.items()))
+    if others := len(counts) - len(largest):
+        objects = counts.total() - sum(largest.values())
         text += f" and {format_count(others, 'more resource')} ({objects})"
     return text

@@ -27,7 +27,10 @@ _CODE = re.compile(r"(`[^`]+`|(?<!\S)--[a-z][\w=-]*)")
 
 
 def check_destination(path: Path) -> None:
-    """Refuse before the diagnosis what cannot be written, or would destroy a snapshot. Raises InvalidInput."""
+    """Raise InvalidInput if the path cannot be written, or is a file with content other than HTML.
+
+    It is called before the diagnosis. A mistyped path must not overwrite a snapshot.
+    """
     try:
         if path.is_file():
             with path.open("r+b") as file:
@@ -85,7 +88,7 @@ def render(diagnosis: Diagnosis, facts: Facts, now: datetime, *, of_file: bool) 
 def _pieces(text: str) -> list[tuple[str, bool]]:
     """Split a text, and mark its commands and flags: a line must not break after their dashes."""
     pieces = enumerate(_CODE.split(text))
-    return [(each.strip("`"), True) if place % 2 else (each, False) for place, each in pieces]
+    return [(each.strip("`"), True) if index % 2 else (each, False) for index, each in pieces]
 
 
 def _parts(facts: Facts, member: MemberReport) -> dict[str, int | None]:

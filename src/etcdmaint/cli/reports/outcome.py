@@ -72,9 +72,10 @@ class DefragResult(CommandResult):
     run: RunResult
 
     def document(self) -> dict[str, Any]:
-        """The fields of an EtcdDefrag's status, and the exit code."""
-        state, ending = self.run.state, self.run.ending
-        found = {
+        """Return the fields of an EtcdDefrag's status, and the exit code."""
+        state = self.run.state
+        ending = self.run.ending
+        document = {
             "exitCode": CODES[ending],
             "ending": ending.value,
             **document_of(state),
@@ -82,28 +83,28 @@ class DefragResult(CommandResult):
             "defragmented": state.defragmented,
             "reclaimedBytes": state.reclaimed_bytes,
         }
-        found["members"] = sorted(found.pop("rows"), key=lambda row: row["name"])
-        for row in found["members"]:
+        document["members"] = sorted(document.pop("rows"), key=lambda row: row["name"])
+        for row in document["members"]:
             del row["keysExpireAt"]  # only the run of a policy skips the leader
-        return found
+        return document
 
     def tell(self, *, wide: bool) -> None:
-        """The members, and what was reclaimed."""
+        """Print a table of the members, and what was reclaimed."""
         on_terminal = sys.stdout.isatty()
         if on_terminal and self.run.state.rows and not self.run.state.dry_run:
             print_line()
-        # `advise` ends with an alarm that is left.
+        # `advise` prints the notes about an alarm that is still armed, so do not print them twice.
         advised = on_terminal and self.run.ending is Ending.ALARM_LEFT
         self.tell_except([self.run.state.alarm_notes] if advised else [], wide=wide)
 
     def tell_except(self, known: Collection[str], *, wide: bool, table: bool = True) -> None:
-        """The same, without the notes that the person has read already."""
+        """Print as `tell` does, but without the `known` notes, which the user has read already."""
         state = self.run.state
         if state.rows and table:
             members = sorted(state.rows, key=lambda row: row.name)
             columns = _DRY_COLUMNS if state.dry_run else _COLUMNS
             if sys.stdout.isatty() and not wide and _none_is_due(members):
-                # `advise` compares them with the rule, once.
+                # Leave out each member's message: `advise` compares the sizes with the rule, once for all.
                 members = [replace(row, message="") for row in members]
             print_table(
                 (*columns, "ID", "QUOTA") if wide else columns,
@@ -116,7 +117,7 @@ class DefragResult(CommandResult):
             summary = state.message.removesuffix("".join(f". {note}" for note in state.notes))
             notes = [n for n in state.notes if n not in known and n not in summary]
             summary += reclaim_clause(state)
-            # A script finds the sum in the last line.
+            # In a pipe this is one line, so that a script finds the total in the last line.
             for line in (
                 (summary, *notes) if sys.stdout.isatty() else [". ".join((summary, *notes))]
             ):
@@ -132,12 +133,12 @@ def _cells(row: MemberRow, *, wide: bool, dry_run: bool) -> list[str]:
     return [
         row.name,
         str(row.role or ""),
-        *(_foreseen(row) if dry_run else _done(row, wide=wide)),
+        *(_dry_run_cells(row) if dry_run else _outcome_cells(row, wide=wide)),
         *([f"{row.member_id:016x}", format_size(row.quota_bytes or 0)] if wide else []),
     ]
 
 
-def _done(row: MemberRow, *, wide: bool) -> list[str]:
+def _outcome_cells(row: MemberRow, *, wide: bool) -> list[str]:
     why = _why(row)
     if row.outcome is Outcome.DEFRAGMENTED and not (row.reason or wide) and sys.stdout.isatty():
         why = ""  # the figures say enough
@@ -146,7 +147,7 @@ def _done(row: MemberRow, *, wide: bool) -> list[str]:
     return [row.outcome.value, *sizes, "" if row.outcome is Outcome.SKIPPED else took(row), why]
 
 
-def _foreseen(row: MemberRow) -> list[str]:
+def _dry_run_cells(row: MemberRow) -> list[str]:
     sizes = _sizes(row.db_size_before, row.db_size_in_use_before, would_reclaim(row))
     if row.reason == WOULD_DEFRAGMENT:
         return [WOULD_DEFRAGMENT, *sizes, row.message]
@@ -168,13 +169,18 @@ def advise(result: RunResult, rule: Rule, *, full: bool = False, waited: bool = 
     """
     # In a full etcd, `--all` gives back no more than the rule found.
     full = full or result.ending is Ending.ALARM_LEFT
-    for text in ("" if full else _not_due(result, rule), _trouble(result, waited=waited)):
+    for text in ("" if full else _not_due(result, rule), _describe_trouble(result, waited=waited)):
         if text:
             print_note(text)
 
 
-def _trouble(result: RunResult, *, waited: bool) -> str:
-    state, ending = result.state, result.ending
+def _describe_trouble(result: RunResult, *, waited: bool) -> str:
+    """Return why the run did not succeed, and the next step.
+
+    For a run that is done, return the advice for the obstacles that a dry run has found, or "".
+    """
+    state = result.state
+    ending = result.ending
     if ending is Ending.DONE:
         return "; ".join(filter(None, map(_before_real_run, state.obstacles)))
     text = state.message or state.reason or ending.value
@@ -208,7 +214,7 @@ def _none_is_due(rows: Collection[MemberRow]) -> bool:
 
 
 def _not_due(result: RunResult, rule: Rule) -> str:
-    """Compare the free space with the rule if no member was defragmented for it; else ""."""
+    """If every voter was below the rule's thresholds, return a sentence that says why; else ""."""
     rows = result.state.rows
     if not rows or not _none_is_due(rows):
         return ""

@@ -19,7 +19,7 @@ _ADDRESSES = (
     "if the members run but their addresses do not work from here, list an address of each in --endpoints "
     "(one port-forward for each), or use --etcd-address-map"
 )
-_SILENT = f"{_ADDRESSES}; {ACCEPT_DOWN}"
+_NOT_ANSWERING = f"{_ADDRESSES}; {ACCEPT_DOWN}"
 _ELECTION = (
     "run this again after the election. If one member stays cut off from the others, stop it and name it "
     "in --accept-down; `etcdmaint diagnose` shows which"
@@ -27,9 +27,9 @@ _ELECTION = (
 _BUSY = "run this again when that has finished"
 
 NEXT_STEPS = {
-    **dict.fromkeys(("MemberUnreachable", "ConnectionLost"), _SILENT),
+    **dict.fromkeys(("MemberUnreachable", "ConnectionLost"), _NOT_ANSWERING),
     "RPCTimeout": "read the member's log. If it is being defragmented, wait for that, and end a backup of it "
-    f"that is stuck. Otherwise, {_SILENT}",
+    f"that is stuck. Otherwise, {_NOT_ANSWERING}",
     **dict.fromkeys(("WrongMember", "NotEtcd"), _ADDRESSES),
     **dict.fromkeys(
         ("NoLeader", "LeaderDisagreement", "TermDisagreement", "LeaderUnknown"), _ELECTION

@@ -37,9 +37,11 @@ _NOT_DUE = ("NotSelected", "BelowThreshold", "Learner")
 
 @dataclass(frozen=True, slots=True)
 class RescueResult(CommandResult):
-    """How a rescue ended; `compacted_revision` 0 where no history was dropped.
+    """How a rescue ended.
 
-    `known`: the warnings that the plan has shown. `brake`: what became of the one that was asked for.
+    `compacted_revision` is 0 if no history was dropped. `known` has the warnings that the plan has already
+    shown. `brake` says what became of the requested brake. `blames_live_data`: the advice is to raise the quota
+    or to delete data.
     """
 
     exit_code: ExitCode
@@ -55,11 +57,11 @@ class RescueResult(CommandResult):
 
     @property
     def _is_estimated(self) -> bool:
-        """Each key was written at least once, so only the rows of a sample have no writes."""
+        """Whether the rows come from a sample. Only those have no writes: each key was written once."""
         return any(not row.writes for row in self.largest_resources)
 
     def document(self) -> dict[str, Any]:
-        """Programs get no plan, and find the warnings in the notes of each run."""
+        """Return the fields except `known`: programs find those warnings in the notes of each run."""
         fields = CommandResult.document(self)
         del fields["known"]
         if self.largest_resources:
@@ -73,7 +75,7 @@ class RescueResult(CommandResult):
         return fields
 
     def tell(self, *, wide: bool) -> None:
-        """The result, each run, what fills the database, and what to do next."""
+        """Print the result, each run, what fills the database, and what to do next."""
         from etcdmaint.cli.reports.scan_report import told_apart
         from etcdmaint.defrag.record import ALARM_KEPT
 
@@ -86,26 +88,29 @@ class RescueResult(CommandResult):
             print_line(self.brake)
         if self.compacted_revision:
             print_line(f"History was dropped up to revision {self.compacted_revision}.")
-        for number, each in enumerate(self.runs, start=1):
-            state = each.run.state
+        for number, run_result in enumerate(self.runs, start=1):
+            state = run_result.run.state
             skipped = all(row.reason in _NOT_DUE for row in state.rows)
             if state.defragmented or (number == len(self.runs) and not skipped):
                 # A later run has the last word on the alarm.
-                known = [
+                shown_notes = [
                     *self.known,
                     *(state.noted(*ALARM_KEPT) if number < len(self.runs) else ()),
                 ]
                 if is_brief:
                     # The rescue's own message says these.
-                    known += [note for note in state.notes if note in self.message]
-                    known += state.noted("AlarmDisarmed") if self.exit_code == ExitCode.DONE else ()
+                    shown_notes += [note for note in state.notes if note in self.message]
+                    shown_notes += (
+                        state.noted("AlarmDisarmed") if self.exit_code == ExitCode.DONE else ()
+                    )
                 # The progress has shown each member that was defragmented.
                 if table := not is_brief or any(row.reason for row in state.rows):
                     print_line()
-                each.tell_except(known, wide=wide, table=table)
+                run_result.tell_except(shown_notes, wide=wide, table=table)
         if self.largest_resources:
             print_line()
-            rows, columns = told_apart(self.largest_resources), ("resource", "values", "bytes")
+            rows = told_apart(self.largest_resources)
+            columns = ("resource", "values", "bytes")
             if self._is_estimated:
                 print_line("What fills etcd now (estimated from a sample):")
                 print_rows(rows, *columns)
@@ -129,7 +134,7 @@ class RescueResult(CommandResult):
 def refused(
     refusal: RunOver, statuses: Sequence[MemberStatus] = (), flags: str = ""
 ) -> RescueResult:
-    """Say why the rescue does not begin.
+    """Return the result of a rescue that was refused before it changed anything.
 
     The `statuses` are of the members that have answered. The `flags` lead another command to this etcd.
     """
@@ -139,8 +144,8 @@ def refused(
     if statuses and refusal.reason in {*UNREACHABLE, "MemberNotStarted"}:
         # A member without a leader may not know of an alarm.
         if not any(each.leader for each in statuses):
-            cure = next_step("NoQuorum")
-            step = f"no member that answers has a leader: {cure}. If members exit, run {_diagnose(flags)}"
+            remedy = next_step("NoQuorum")
+            step = f"no member that answers has a leader: {remedy}. If members exit, run {_diagnose(flags)}"
         elif not any("alarm:" in text for each in statuses for text in each.errors):
             step = f"no alarm is armed, so there is nothing to rescue. Run {_diagnose(flags)}"
     why, step = for_wrong_name(str(refusal), step)
@@ -158,7 +163,7 @@ def result_of(
     profile: str = "",
     flags: str = "",
 ) -> RescueResult:
-    """Say how the rescue ended, and what to do next."""
+    """Return the result of a rescue that has begun, with the advice for how it ended."""
     from etcdmaint.cli.reports.outcome import CODES, REASONS, DefragResult
     from etcdmaint.defrag.record import Ending
 
@@ -176,13 +181,12 @@ def result_of(
         blames_live_data = not other
     elif rescued.ending is Ending.UNSAFE:
         advice = _unsafe_advice(rescued.unsafe_versions)
-    code, reason = CODES[rescued.ending], REASONS.get(rescued.ending, rescued.reason)
+    code = CODES[rescued.ending]
+    reason = REASONS.get(rescued.ending, rescued.reason)
     if rescued.ending is Ending.DONE and rescued.brake_failed:
-        code, reason, advice = (
-            ExitCode.FAILED,
-            "NotBraked",
-            "stop the writer now, or etcd fills again",
-        )
+        code = ExitCode.FAILED
+        reason = "NotBraked"
+        advice = "stop the writer now, or etcd fills again"
     return RescueResult(
         code,
         reason,
@@ -224,17 +228,23 @@ def _unsafe_advice(versions: tuple[str, ...]) -> str:
 
 
 def _full_files(rescued: Rescued) -> list[tuple[int, int]]:
-    """Return size and quota of the files that the last sweep has left without headroom."""
+    """Return size and quota of the files that the last run has left without headroom."""
     rows = rescued.sweeps[-1].state.rows if rescued.sweeps else ()
-    known = [(r.db_size_after, r.quota_bytes) for r in rows if r.db_size_after and r.quota_bytes]
-    return [(size, quota) for size, quota in known if size > HEADROOM_LIMIT * quota]
+    files = [
+        (row.db_size_after, row.quota_bytes)
+        for row in rows
+        if row.db_size_after and row.quota_bytes
+    ]
+    return [(size, quota) for size, quota in files if size > HEADROOM_LIMIT * quota]
 
 
 def _files(rescued: Rescued) -> Files:
     """Return size and quota of all files. A member that was skipped may have the largest quota."""
     rows = rescued.sweeps[-1].state.rows
     return [
-        (r.db_size_after or r.db_size_before or 0, r.quota_bytes) for r in rows if r.quota_bytes
+        (row.db_size_after or row.db_size_before or 0, row.quota_bytes)
+        for row in rows
+        if row.quota_bytes
     ]
 
 
@@ -261,6 +271,10 @@ def _other_cause_advice(rescued: Rescued) -> str:
 
 
 def _live_data_advice(rescued: Rescued, profile: str, *, with_brake: bool, kubernetes: bool) -> str:
+    """Return the advice for live data that fills the quota: raise the quota, or delete data.
+
+    `kubernetes`: the data may be Kubernetes objects, so that a brake can help.
+    """
     full = _full_files(rescued)
     larger = ""
     if full:
@@ -272,9 +286,9 @@ def _live_data_advice(rescued: Rescued, profile: str, *, with_brake: bool, kuber
     )
     if where := where_flags_are(INSTALLER_BY_PROFILE.get(profile)):
         advice += f". {where[:-1]}"
-    if (left := min((quota - size for size, quota in full), default=0)) > 0:
+    if (unused_quota := min((quota - size for size, quota in full), default=0)) > 0:
         advice += ". `etcdctl alarm disarm --endpoints=URL` lets etcd use the last "
-        advice += f"{format_size(left)} meanwhile"
+        advice += f"{format_size(unused_quota)} meanwhile"
         if kubernetes and not with_brake:
             advice += ". If one writer floods etcd, --brake keeps that room for the others"
     return advice
@@ -283,7 +297,11 @@ def _live_data_advice(rescued: Rescued, profile: str, *, with_brake: bool, kuber
 def show_plan(
     findings: Findings, keep: float, share: Fraction = HEADROOM_LIMIT, brake_step: str = ""
 ) -> None:
-    """Show what was seen and what would be done; `keep` in seconds. Members may keep a `share` of the quota."""
+    """Print the members' sizes, the steps of the rescue, and its warnings.
+
+    `keep` is the wait before history is dropped, in seconds. NOSPACE is disarmed once every file is below this
+    `share` of its quota.
+    """
     if not findings.full:
         print_line("NOSPACE is not armed: this etcd takes writes.")
         print_line(
@@ -319,15 +337,15 @@ def show_plan(
             f"Another run, by {findings.holder}, is taken over. Make sure that it has ended."
         )
         print_line()
-    kept = findings.head - findings.compacted
+    kept_revisions = findings.head - findings.compacted
     when = f", after {format_duration(keep)}" if keep else ""
     counted = f"{findings.live_keys} " if findings.live_keys else ""
     history = (
-        f"drop history{when}: {format_count(kept, 'revision is', 'revisions are')} kept now, "
+        f"drop history{when}: {format_count(kept_revisions, 'revision is', 'revisions are')} kept now, "
         f"and the newest one of each of the "
         f"{counted}live keys stays; older revisions can no longer be read, and a client that watches "
         "from one lists again"
-        if kept
+        if kept_revisions
         else "drop no history, there is none"
     )
     print_line("What will be done, one member at a time, each step only if still needed:")

@@ -1,4 +1,4 @@
-"""Reads a scan that was saved as JSON."""
+"""Reads the JSON of an earlier scan, of any release, for `storage scan --since`."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from etcdmaint.errors import InvalidInput
 from etcdmaint.files import read_whole
 from etcdmaint.storage.groups import By, Group, ValueCount
 
-_MOST_OF_A_REPORT = 64 << 20
+_MAX_REPORT_BYTES = 64 << 20
 
 
 class TopLevelScan(dict[Group, int]):
@@ -29,7 +29,7 @@ class TopLevelScan(dict[Group, int]):
 
 
 def _top_level(rows: dict[Group, int], foreign: set[str]) -> TopLevelScan:
-    """Name the keys without a folder as today: `job-` for `job-17`."""
+    """Convert the rows of 0.1.0. A foreign key without a folder is grouped as today: `job-17` as `job-`."""
     scan = TopLevelScan()
     for group, size in rows.items():
         flat = group.resource in foreign and "/" not in group.resource[1:]
@@ -40,22 +40,22 @@ def _top_level(rows: dict[Group, int], foreign: set[str]) -> TopLevelScan:
 
 def read_earlier(path: Path, by: By) -> dict[Group, int]:
     """Read the bytes of each group from an earlier scan's JSON. Raises InvalidInput."""
-    data = read_whole(path, field="--since", most=_MOST_OF_A_REPORT, name=str(path))
+    data = read_whole(path, field="--since", most=_MAX_REPORT_BYTES, name=str(path))
     try:
-        found = json.loads(data)
-        if "groups" not in found and "member" in found:
+        document = json.loads(data)
+        if "groups" not in document and "member" in document:
             # The first release counted by resource only.
-            groups = [row | {"namespace": "", "owner": ""} for row in found["resources"]]
-            found = {"by": By.RESOURCE, "groups": groups, "resources": groups}
+            groups = [row | {"namespace": "", "owner": ""} for row in document["resources"]]
+            document = {"by": By.RESOURCE, "groups": groups, "resources": groups}
         rows = {
             Group(row["resource"], row["namespace"], row["owner"]): int(row["bytes"])
-            for row in found["groups"]
+            for row in document["groups"]
         }
-        if "member" not in found:
+        if "member" not in document:
             # Only 0.2.0 and later write both `groups` and `member`.
-            resources = found.get("resources", ())
+            resources = document.get("resources", ())
             rows = _top_level(rows, {row["resource"] for row in resources if not row["known"]})
-        earlier = By(found["by"])
+        earlier = By(document["by"])
     except (ValueError, TypeError, LookupError, RecursionError):
         raise InvalidInput("--since", f"{path} is not what `storage scan -o json` writes") from None
     if earlier is not by:

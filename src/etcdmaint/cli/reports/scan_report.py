@@ -1,4 +1,4 @@
-"""What a scan found: one result, as tables for people and as JSON or YAML for programs."""
+"""Builds the result of `storage scan`, and prints it: as tables for people, or as JSON or YAML."""
 
 from __future__ import annotations
 
@@ -31,11 +31,11 @@ _FAULTS = {
     Fault.WRONG_KEY: "not decrypted by the key that they name",
     Fault.NO_KEY: "without a key in --encryption-config",
 }
-_KEY_NAMES = 5
-# Of a key that is of no resource, when keys are cut.
-_SHOWN = 16
-# Groups that people are shown.
-_ROWS = 40
+_MAX_KEY_NAMES = 5
+# How much --redact shows of a key that belongs to no resource.
+_REDACTED_KEY_LENGTH = 16
+# The table shows this many groups. JSON has all.
+_MAX_ROWS = 40
 
 
 @dataclass(frozen=True, slots=True)
@@ -51,11 +51,11 @@ class ScannedForm:
 
 @dataclass(frozen=True, slots=True)
 class ScannedResource:
-    """A resource, or the beginning of keys that belong to none that is `known`.
+    """The counts of a resource, or, if it is not `known`, of other keys with a common beginning.
 
     `writes`: how often its keys were written since they were created. `near_limit`: values above 1 MiB.
-    `stale`: the policy would have written them otherwise; of `undecided` ones that cannot be told. Null without
-    a policy.
+    `stale`: values that the policy would have written differently. `undecided`: values for which that is not
+    known. Those two are None without a policy.
     """
 
     resource: str
@@ -93,7 +93,7 @@ class ScannedKey:
 
 @dataclass(frozen=True, slots=True)
 class OldRevisions:
-    """What a key has beside its newest revision."""
+    """The number and the bytes of a key's revisions, apart from its newest one."""
 
     name: str
     old_revisions: int
@@ -102,7 +102,7 @@ class OldRevisions:
 
 @dataclass(frozen=True, slots=True)
 class ScannedGroup:
-    """Objects of one resource, namespace and owner, as far as they are told apart, and their old revisions.
+    """Objects of one resource, namespace and owner, as far as --by separates them, and their old revisions.
 
     `grown_bytes` is the growth since an earlier scan. Null for what was not read.
     """
@@ -119,11 +119,12 @@ class ScannedGroup:
 
 @dataclass(frozen=True, slots=True)
 class ScanReport(console.CommandResult):
-    """What one member or one file has. More than one of `revisions` is no single moment.
+    """The result of a scan of one member or one file.
 
-    `db_size` and `db_size_in_use` are of the database's file, null where the member does not tell. `fault`:
-    what of a file could not be read. `whole`: all of etcd was read. `history`: how far the figures of old
-    revisions go, empty where none were read. `by`: what `groups` tell apart.
+    Several `revisions` mean that the counts are not of a single moment. `db_size` and `db_size_in_use` are of
+    the database's file, or None if the member does not report them. `fault`: what could not be read of a file.
+    `whole`: all of etcd was read. `history`: a sentence on which old revisions were counted, or "" if none were
+    read. `by`: what the `groups` are grouped by.
     """
 
     source: str
@@ -153,12 +154,12 @@ class ScanReport(console.CommandResult):
     """The bytes of leases and the like, by part. They are estimates for a running etcd."""
 
     def tell(self, *, wide: bool) -> None:
-        """As tables; `wide` has each key's revision and lease."""
+        """Print the tables. `wide` adds each key's revision and lease."""
         compared = any(row.grown_bytes is not None for row in self.groups)
         if self.by is By.RESOURCE and not (self.history or compared):
-            self._tell_resources()
+            self._print_resources()
         else:
-            self._tell_groups(compared=compared)
+            self._print_groups(compared=compared)
         console.print_line()
         console.print_line(self._source())
         if self.history:
@@ -183,13 +184,14 @@ class ScanReport(console.CommandResult):
                 console.print_line(title)
                 console.print_rows(rows, *fields)
 
-    def _tell_resources(self) -> None:
+    def _print_resources(self) -> None:
         columns = ["RESOURCE", "FORM", "VALUES", "BYTES", "SHARE"]
         if any(row.stale is not None for row in self.resources):
             columns.append("STALE")
         rows = []
         for row in told_apart(self.resources):
-            lead, last = row.resource, f"{row.stale}{'?' if row.undecided else ''}"
+            lead = row.resource
+            last = f"{row.stale}{'?' if row.undecided else ''}"
             for each in sorted(row.forms, key=lambda form: -form.bytes):
                 form = str(Form(each.content, each.provider, each.key_name))
                 share = f"{100 * each.bytes / max(self.bytes, 1):.1f}%"
@@ -199,7 +201,7 @@ class ScanReport(console.CommandResult):
         rows = [row[: len(columns)] for row in rows]
         console.print_table(columns, rows, numbers=frozenset(columns[2:]))
 
-    def _tell_groups(self, *, compared: bool) -> None:
+    def _print_groups(self, *, compared: bool) -> None:
         columns = ["resource"]
         if self.by is not By.RESOURCE:
             columns = ["namespace", *columns]
@@ -210,8 +212,8 @@ class ScanReport(console.CommandResult):
             columns += ["old_revisions", "old_bytes"]
         if compared:
             columns.append("grown_bytes")
-        console.print_rows(self.groups[:_ROWS], *columns)
-        if more := self.groups[_ROWS:]:
+        console.print_rows(self.groups[:_MAX_ROWS], *columns)
+        if more := self.groups[_MAX_ROWS:]:
             console.print_line()
             console.print_line(
                 f"{len(more)} more groups have {format_size(sum(row.bytes for row in more))}; -o json has "
@@ -239,6 +241,7 @@ class ScanReport(console.CommandResult):
         parts["other"] = parts.pop(UNEXPLAINED)
         listed = describe(parts | {FREE: max(size - in_use, 0)})
         text = f"The database's file has {format_size(size)}: {listed}."
+        # Explain the other bytes only if they are over a tenth of the file.
         if 10 * parts["other"] > size:
             users = "" if self.cluster_id is None else ", or users and roles"
             text += (
@@ -251,7 +254,8 @@ class ScanReport(console.CommandResult):
         """Say which values the exit code stands for; "" for 0, and for a damaged file, which has its note."""
         if self.fault or self.exit_code == ExitCode.DONE:
             return ""
-        numbers, key_names = Counter[Fault | None](), set[str]()
+        numbers = Counter[Fault | None]()
+        key_names = set[str]()
         for row in self.resources:
             for each in row.forms:
                 form = Form(each.content, each.provider, each.key_name)
@@ -262,7 +266,7 @@ class ScanReport(console.CommandResult):
         counts = ", ".join(
             f"{numbers[fault]} {words}" for fault, words in _FAULTS.items() if numbers[fault]
         )
-        keys = f" ({', '.join(sorted(key_names)[:_KEY_NAMES])})" if key_names else ""
+        keys = f" ({', '.join(sorted(key_names)[:_MAX_KEY_NAMES])})" if key_names else ""
         return (
             f"exit code {int(self.exit_code)}, because values cannot be read: {counts}{keys}. "
             "`etcdmaint diagnose` says what to do"
@@ -271,7 +275,7 @@ class ScanReport(console.CommandResult):
 
 @dataclass(frozen=True, slots=True)
 class Scanned:
-    """What a scan has counted; `past` and `since` where old revisions and an earlier scan were read."""
+    """The raw counts of a scan. `past` has the old revisions and `since` an earlier scan, if read."""
 
     progress: ScanProgress
     statistics: StorageStatistics
@@ -281,7 +285,7 @@ class Scanned:
     since: dict[Group, int] | None
 
     def rows(self, *, redact: bool) -> list[ScannedGroup]:
-        """Each group with its history and its growth; the largest, or the one that grew most, first.
+        """Return each group with its history and growth. The one that grew most, or the largest, is first.
 
         `redact` cuts the name of a key that belongs to no resource.
         """
@@ -292,22 +296,26 @@ class Scanned:
         old = self.past.groups.counts if self.past else {}
         before = self.since or {}
         if isinstance(before, TopLevelScan):
-            live, old = before.regroup(live), before.regroup(old)
+            live = before.regroup(live)
+            old = before.regroup(old)
         none = ValueCount()
         rows = []
         for group in {**live, **old, **before}:
-            now, was = live.get(group, none), old.get(group, none)
+            live_count = live.get(group, none)
+            old_count = old.get(group, none)
             rows.append(
                 ScannedGroup(
                     _cut(group.resource)
                     if redact and (group.resource in unknown or "/" in group.resource)
                     else group.resource,
                     *group[1:],
-                    now.values,
-                    now.bytes,
-                    old_revisions=was.values if self.past else None,
-                    old_bytes=was.bytes if self.past else None,
-                    grown_bytes=None if self.since is None else now.bytes - before.get(group, 0),
+                    live_count.values,
+                    live_count.bytes,
+                    old_revisions=old_count.values if self.past else None,
+                    old_bytes=old_count.bytes if self.past else None,
+                    grown_bytes=None
+                    if self.since is None
+                    else live_count.bytes - before.get(group, 0),
                 )
             )
         if self.groups.others.values:
@@ -322,7 +330,9 @@ async def build_report(
     etcd: Reading, scope: Scope, scanned: Scanned, *, redact: bool
 ) -> ScanReport:
     """Build the report of a scan."""
-    statistics, progress, past = scanned.statistics, scanned.progress, scanned.past
+    statistics = scanned.statistics
+    progress = scanned.progress
+    past = scanned.past
     origin = await etcd.origin()
 
     def name(key: bytes) -> str:
@@ -336,8 +346,10 @@ async def build_report(
             for key, size, writes, revision, lease, form in records
         ]
 
-    total, key_bytes = statistics.total, sum(row.key_bytes for row in statistics)
-    of_file, beside_keys = origin.cluster_id is None, {}
+    total = statistics.total
+    key_bytes = sum(row.key_bytes for row in statistics)
+    of_file = origin.cluster_id is None
+    beside_keys = {}
     if not scope.resources and (
         of_file or may_hold_leases(origin.db_size_in_use or 0, total.bytes + key_bytes)
     ):
@@ -364,41 +376,52 @@ async def build_report(
         near_limit=keys(statistics.near_limit),
         largest=keys(statistics.largest),
         most_written=keys(statistics.busiest),
-        history=_reach(past) if past else "",
+        history=_describe_history(past) if past else "",
         most_old_revisions=[
             OldRevisions(name(key), number, size)
             for number, key, size in (past.busiest if past else ())
         ],
         exit_code=ExitCode.CORRUPT
         if origin.fault
-        else _code(statistics, with_keys=scope.chain is not None),
+        else _exit_code(statistics, with_keys=scope.chain is not None),
     )
 
 
 def _redacted(key: bytes, keyspace: Keyspace) -> str:
     """Cut a key after its namespace."""
-    at = keyspace.locate(key)
-    if at is None:
-        return shown(key[:_SHOWN]) + "…" if len(key) > _SHOWN else shown(key)
-    namespace = f"{at.namespace}/".encode("utf-8", "surrogateescape") if at.namespace else b""
-    return shown(keyspace.prefix(at.group, at.resource) + namespace) + "…"
+    location = keyspace.locate(key)
+    if location is None:
+        return (
+            shown(key[:_REDACTED_KEY_LENGTH]) + "…"
+            if len(key) > _REDACTED_KEY_LENGTH
+            else shown(key)
+        )
+    namespace = (
+        f"{location.namespace}/".encode("utf-8", "surrogateescape") if location.namespace else b""
+    )
+    return shown(keyspace.prefix(location.group, location.resource) + namespace) + "…"
 
 
 def _cut(name: str) -> str:
-    """Cut what keys of no known resource are counted under: it may be a whole key."""
+    """Redact the name of a row that is no known resource, because it may be a whole key."""
     folder = name[: name.find("/", 1) + 1]
     if folder not in ("", name, "/registry/"):
         return folder + "…"
-    return name if name.endswith("/") or len(name) <= _SHOWN else name[:_SHOWN] + "…"
+    return (
+        name
+        if name.endswith("/") or len(name) <= _REDACTED_KEY_LENGTH
+        else name[:_REDACTED_KEY_LENGTH] + "…"
+    )
 
 
 def told_apart(rows: Sequence[ScannedResource]) -> list[ScannedResource]:
     """Number the rows whose names look the same because they were cut, for a table."""
-    totals, seen = Counter(row.resource for row in rows), Counter[str]()
+    totals = Counter(row.resource for row in rows)
+    numbers = Counter[str]()
     numbered = []
     for row in rows:
-        seen[row.resource] += 1
-        number = f"#{seen[row.resource]}" if totals[row.resource] > 1 else ""
+        numbers[row.resource] += 1
+        number = f"#{numbers[row.resource]}" if totals[row.resource] > 1 else ""
         numbered.append(replace(row, resource=row.resource + number))
     return numbered
 
@@ -415,12 +438,12 @@ def resource_of(row: ResourceStatistics, *, redact: bool) -> ScannedResource:
         near_limit=row.near_limit,
         stale=row.stale.values if row.rule else None,
         undecided=row.undecided if row.rule else None,
-        forms=[ScannedForm(*form, held.values, held.bytes) for form, held in row.forms.items()],
+        forms=[ScannedForm(*form, count.values, count.bytes) for form, count in row.forms.items()],
         key_bytes=row.key_bytes,
     )
 
 
-def _reach(history: RevisionHistory) -> str:
+def _describe_history(history: RevisionHistory) -> str:
     """Say which old revisions were counted."""
     if history.exact:
         return (
@@ -435,14 +458,16 @@ def _reach(history: RevisionHistory) -> str:
     )
 
 
-def _code(statistics: StorageStatistics, *, with_keys: bool) -> int:
+def _exit_code(statistics: StorageStatistics, *, with_keys: bool) -> int:
     """Return the lowest exit code of what was found. Without keys, an encrypted value is no fault."""
-    found = {form.content for row in statistics for form in row.forms}
-    lost = any(row.located and row.of(Content.OPAQUE, Content.EMPTY) for row in statistics)
-    if lost or found & {Content.CHECKSUM, Content.ENVELOPE, Content.UNDECRYPTABLE}:
+    contents = {form.content for row in statistics for form in row.forms}
+    has_damaged_object = any(
+        row.located and row.of(Content.OPAQUE, Content.EMPTY) for row in statistics
+    )
+    if has_damaged_object or contents & {Content.CHECKSUM, Content.ENVELOPE, Content.UNDECRYPTABLE}:
         return ExitCode.CORRUPT
-    if Content.NEWER in found:
+    if Content.NEWER in contents:
         return ExitCode.NEWER
-    if Content.MALFORMED in found:
+    if Content.MALFORMED in contents:
         return ExitCode.MALFORMED
-    return ExitCode.NO_KEY if with_keys and Content.ENCRYPTED in found else ExitCode.DONE
+    return ExitCode.NO_KEY if with_keys and Content.ENCRYPTED in contents else ExitCode.DONE

@@ -1,7 +1,7 @@
-"""Takes the key and the value out of what `etcdctl get` prints, and tells the form by the content.
+"""Extracts the key and the value from the output of `etcdctl get`, for `storage decode`.
 
-The forms are `simple` (also with --hex and --print-value-only), `json`, `fields` and `protobuf`. Source: the
-printers in go.etcd.io/etcd/etcdctl/v3/ctlv3/command.
+The form is detected from the content: `simple` (also with --hex and --print-value-only), `json`, `fields` or
+`protobuf`. Source: the printers in go.etcd.io/etcd/etcdctl/v3/ctlv3/command.
 """
 
 from __future__ import annotations
@@ -23,6 +23,7 @@ from etcdmaint.files import as_utf8
 Pairs = list[tuple[bytes, bytes]]
 """Keys and their values. A key is empty if etcdctl did not print it."""
 
+# The first bytes of a binary stored value, and (_STORED) of any stored value, JSON included.
 _BINARY = (PROTOBUF_MAGIC, ENCRYPTED_MAGIC, b"\0k8s", cbor.SELF_DESCRIBED)
 _STORED = (*_BINARY, b'{"')
 _KEY_LINE = re.compile(rb"([/\w][^\0-\x1f]*)(\r?)\n")
@@ -75,11 +76,14 @@ def _encoded(data: bytes) -> Pairs | None:
             raise ValueError("the last line is missing")
         return _paired([_GO_ESCAPE.sub(_unescape, each) for _, each in _FIELD.findall(text)])
     if re.fullmatch(rb"\\x[\\x0-9a-f\s]+", text):
+        # --hex prints each key and each value on a line. With --keys-only or --print-value-only, there are no
+        # pairs.
         lines = [bytes.fromhex(each.replace(b"\\x", b"").decode()) for each in text.split()]
         if len(lines) > 1 and not lines[0].startswith(_STORED):
             return _paired(lines)
         return [(each, b"") if each.startswith(b"/") else (b"", each) for each in lines]
     if _is_range_response(data):
+        # Field 2 of a RangeResponse is `kvs`. Fields 1 and 5 of a KeyValue are its key and its value.
         entries = (each for number, each in protobuf.fields(data) if number == 2)
         return _paired(
             [part for kv in entries if isinstance(kv, bytes) for part in protobuf.last(kv, 1, 5)]
@@ -92,10 +96,10 @@ def _is_json_response(text: bytes) -> bool:
     if not text.startswith(b"{") or b'"cluster_id"' not in text:
         return False
     try:
-        found = json.loads(text)
+        document = json.loads(text)
     except (ValueError, RecursionError):
         return b'"kvs"' in text and b'"apiVersion"' not in text
-    return "header" in found and "kind" not in found
+    return "header" in document and "kind" not in document
 
 
 def _paired(parts: list[bytes]) -> Pairs:
@@ -122,7 +126,8 @@ def _simple(data: bytes, key: bytes, decoder: Decoder, name: str) -> Pairs | Non
     line = _KEY_LINE.match(data)
     if line is None or data.startswith(_BINARY):
         return None
-    printed_key, value = line[1], data[line.end() :].removesuffix(b"\n")
+    printed_key = line[1]
+    value = data[line.end() :].removesuffix(b"\n")
     is_key = printed_key == key or decoder.keyspace.resource(printed_key)
     if not (is_key or value.startswith(_STORED if data.startswith(b"/") else _BINARY)):
         return None

@@ -1,7 +1,7 @@
 """Decodes a stored value: what `storage get`, `decode` and `encode` share.
 
-A value has three layers at most: encryption, frame, object. What a layer is, the library decides. The data of
-a Secret is left out unless it is asked for, whichever way the value comes.
+A value has at most three *layers*: encryption, a compressed frame, and the object. The package `compression`
+recognizes them. The data of a Secret is hidden without --show-secrets, wherever the value comes from.
 """
 
 from __future__ import annotations
@@ -40,7 +40,7 @@ CODES_OF_VALUES = (
 
 @dataclass(frozen=True, slots=True)
 class Decoded(console.CommandResult):
-    """The layers from the outside in, the object where it could be read, and what is wrong.
+    """A decoded value: its layers from the outside in, the object if it is readable, and any `fault`.
 
     `warning` says what the object lacks although the value is intact.
     """
@@ -52,7 +52,7 @@ class Decoded(console.CommandResult):
     warning: str = ""
 
     def tell(self, *, wide: bool) -> None:
-        """The layers as a table, and below them the object in YAML."""
+        """Print the layers as a table, and below them the object in YAML."""
         rows = []
         for layer in self.layers:
             content, size, *more = layer.items()
@@ -75,7 +75,11 @@ def show_decoded(decoded: Decoded, style: str) -> int:
 
 @dataclass(frozen=True, slots=True)
 class Decoder:
-    """Decrypts and decompresses values; `show_secrets`: also shows the data of Secrets."""
+    """Decrypts, decompresses and prints stored values.
+
+    `chain` has the encryption keys, if any. `show_secrets` allows showing the data of Secrets, and
+    `to_terminal` allows writing raw bytes to a terminal.
+    """
 
     keyspace: Keyspace
     chain: EncryptionChain | None
@@ -84,8 +88,8 @@ class Decoder:
 
     def chain_at(self, key: bytes) -> ResourceChain | None:
         """Return the encryption of the resource that a key belongs to, if both are known."""
-        at = self.keyspace.resource(key)
-        return self.chain.for_resource(*at) if self.chain and at else None
+        resource = self.keyspace.resource(key)
+        return self.chain.for_resource(*resource) if self.chain and resource else None
 
     def layers_of(self, value: bytes, key: bytes, *, keep_frame: bool = False) -> Iterator[bytes]:
         """Yield the value, then the decrypted value, then the decompressed one.
@@ -121,24 +125,24 @@ class Decoder:
                 layers.append(_layer(value))
         except (frame.FrameError, DecryptionFailed, EncryptionKeyMissing) as error:
             return Decoded(layers, None, code_for(error), str(error))
-        read = decoding.decode(value)
-        if read is None:
+        parsed = decoding.decode(value)
+        if parsed is None:
             if self.keyspace.resource(key) is None and not value.startswith(PROTOBUF_MAGIC):
                 return Decoded(layers)
             fault = "damaged: the value is not a complete Kubernetes object"
             return Decoded(layers, None, ExitCode.CORRUPT, fault)
-        document = read.document
+        document = parsed.document
         if self.hides(value, key):
-            found = identify(value)
+            identity = identify(value)
             document = {
-                "apiVersion": found.api_version,
-                "kind": found.kind,
-                "metadata": {"namespace": found.namespace, "name": found.name},
+                "apiVersion": identity.api_version,
+                "kind": identity.kind,
+                "metadata": {"namespace": identity.namespace, "name": identity.name},
                 "hidden": "--show-secrets shows the data of a Secret",
             }
-        if read.damaged:
-            return Decoded(layers, document, ExitCode.CORRUPT, f"damaged: {read.warning}")
-        return Decoded(layers, document, warning=read.warning)
+        if parsed.damaged:
+            return Decoded(layers, document, ExitCode.CORRUPT, f"damaged: {parsed.warning}")
+        return Decoded(layers, document, warning=parsed.warning)
 
     def print_bytes(self, value: bytes, key: bytes, *, as_hex: bool = False) -> None:
         """Write the bytes. Raises InvalidInput for a Secret's data and, unless `as_hex`, for a terminal."""
@@ -156,15 +160,16 @@ class Decoder:
     def hides(self, value: bytes, key: bytes) -> bool:
         """Whether the data of a Secret can be read out of these bytes, and is not to be shown.
 
-        If the value is too damaged to tell and no key is given, any value that contains "Secret" counts.
+        If the value is too damaged to identify and no key is given, any value that contains "Secret" counts.
         """
         if self.show_secrets or value.startswith(ENCRYPTED_MAGIC):
             return False
         with contextlib.suppress(frame.FrameError):
             value = frame.decode(value)
-        at, found = self.keyspace.resource(key), identify(value)
-        unsure = at is None and found.content in (Content.OPAQUE, Content.FRAME)
-        return at == ("", "secrets") or found.is_secret or (unsure and b"Secret" in value)
+        resource = self.keyspace.resource(key)
+        identity = identify(value)
+        unsure = resource is None and identity.content in (Content.OPAQUE, Content.FRAME)
+        return resource == ("", "secrets") or identity.is_secret or (unsure and b"Secret" in value)
 
 
 def _decoder(**values: Any) -> Decoder:
@@ -194,6 +199,7 @@ def input_name(file: str) -> str:
 
 
 def _given(file: str, is_hex: bool, etcd_key: bytes) -> tuple[bytes, bytes]:
+    """Read FILE, and return its bytes, decoded from hex if --hex is set, and the key of --etcd-key."""
     name = input_name(file)
     data = read_whole(
         sys.stdin.buffer if file == "-" else Path(file), field=name, most=MOST_OF_A_VALUE
@@ -220,23 +226,23 @@ with_value = grouped(
         show_default=False,
     ),
 )
-"""The bytes in FILE, and the key that they lie at."""
+"""Passes a command the argument `given`: the bytes in FILE, and their key in etcd."""
 
 
 def _layer(value: bytes) -> dict[str, Any]:
     """Describe a layer; content and size come first."""
-    told = asdict(identify(value))
+    details = asdict(identify(value))
     if frame.is_framed(value):
-        seen = frame.describe(value)
+        header = frame.describe(value)
         names = {int(each): each.name.lower() for each in frame.Algorithm}
-        told |= {
-            "algorithm": names.get(seen.algorithm or 0, seen.algorithm),
-            "checksum": seen.stored_checksum and f"{seen.stored_checksum:08x}",
-            "intact": seen.intact,
-            "declared_length": seen.declared_length,
+        details |= {
+            "algorithm": names.get(header.algorithm or 0, header.algorithm),
+            "checksum": header.stored_checksum and f"{header.stored_checksum:08x}",
+            "intact": header.intact,
+            "declared_length": header.declared_length,
         }
     return {
         console.camel_case(name): console.document_of(each)
-        for name, each in told.items()
+        for name, each in details.items()
         if each not in ("", None)
     }
