@@ -200,9 +200,8 @@ async def read_metrics(
     tls = access.tls if endpoint.secure else None
     if endpoint.secure and tls is None:
         raise MemberUnreachable(f"{where}: https:// needs a CA to verify it with")
-    connections = (
-        access.kept_pages or MetricsConnections()
-    )  # which keeps nothing at its first reading
+    # A new MetricsConnections keeps no connection at its first reading, so it need not be closed.
+    connections = access.kept_pages or MetricsConnections()
     try:
         if (body := await connections.read_again(endpoint, timeout)) is None:
             async with asyncio.timeout(timeout):

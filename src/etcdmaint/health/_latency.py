@@ -1,8 +1,9 @@
 """Judges a member's latency histograms of disk and network, for the checks in `performance`. Pure.
 
-*Recent* operations are those between two scrapes. They decide if there are enough of them; otherwise all
-operations since the member's start do. Limits come from etcd's FAQ (a 99th percentile of 10 ms for fsync, 25 ms
-for a commit), from its default heartbeat, and from the alerts in its contrib/mixin.
+*Recent* operations are those between two scrapes, and are judged first. If they are not slow, all operations
+since the member's start are judged, unless the recent ones span at least four minutes. Limits come from etcd's
+FAQ (a 99th percentile of 10 ms for fsync, 25 ms for a commit), from its default heartbeat, and from the alerts
+in its contrib/mixin.
 """
 
 from __future__ import annotations

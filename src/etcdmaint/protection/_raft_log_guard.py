@@ -4,8 +4,8 @@ NOSPACE stops a fast writer, and so limits the raft log. Early compaction and th
 limit, so both ask this guard first. It asks whether every member can take one more *fill*: all that clients can
 write until NOSPACE. If one cannot, protection is *on hold*, and lets etcd fill.
 
-This file reads the sizes of the logs from /metrics, and `health/_next_fill.py` decides. The counts and the hold
-are stored in etcd, for other replicas and for this one's successor.
+This file reads the sizes of the logs from /metrics, and `health/_next_fill.py` decides. These sizes (the
+*counts*) and the hold are stored in etcd, for other replicas and for this one's successor.
 """
 
 from __future__ import annotations

@@ -367,7 +367,7 @@ class Protector:
                 cluster, member_id, self.sampler.believed(target), allowed
             )
             # Show an obstacle or the first result now, because the compaction may take long. Good news
-            # waits, so that the error of a failed compaction stays until the next one has succeeded.
+            # waits, so that the error of a failed compaction stays if this one fails too.
             if (not readiness.status or self.condition.status is None) and not self._hold:
                 self.condition = readiness
         finally:

@@ -20,8 +20,7 @@ def affordable_revisions(known_bytes: int = 0) -> int:
     """Return how many unread revisions a watch may begin with, before some that have `known_bytes`.
 
     Each counts as the largest request that etcd accepts by default: 48 MiB / 1.5 MiB gives 32 revisions.
-    Only a deletion of a range, or the end
-    of a lease, can make a larger revision.
+    Only a deletion of a range, or the end of a lease, can make a larger revision.
     """
     return max(_MAX_LOADED_BYTES - known_bytes, 0) // REQUEST_LIMIT
 

@@ -18,7 +18,7 @@ from etcdmaint.etcd.snapshot.bolt import meta_pages
 from etcdmaint.etcd.snapshot.database_file import FIELD, DatabaseFile
 from etcdmaint.files import MOST_UNPACKED
 
-# Files next to a member's database: a copy that a leader has sent, or the rest of a defragmentation.
+# Files next to a member's database: a copy that a leader has sent, or that a defragmentation has left.
 _LEFTOVER = re.compile(r"(^|/)snap/([0-9a-f]{16}\.snap\.db|db\.tmp[.\d]*|tmp\d+)$")
 _LISTED = 50
 

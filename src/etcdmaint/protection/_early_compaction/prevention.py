@@ -1,7 +1,7 @@
 """Keeps one cluster below its quota: samples it, and starts one early compaction at a time.
 
-The protector calls `Prevention.sample` and then `compact` in each iteration. This module observes and acts, and
-`decision` decides. Sampling goes on while a compaction runs.
+The protector calls `Prevention.sample` in each iteration, and then `compact` while etcd accepts writes. This
+module observes and acts, and `decision` decides. Sampling goes on while a compaction runs.
 
 A compaction needs room in the quota itself, because it copies the live values of each page that it changes. So
 a large one is taken in *steps*. While a snapshot is read from a member, that member frees no pages.
@@ -398,7 +398,7 @@ class Prevention:
         return self._added_by_compaction(sizes) > HELD_SHARE * (sizes.quota or math.inf)
 
     def _has_just_freed_pages(self) -> bool:
-        """Whether our last compaction was recent and freed pages on every member, as no snapshot allows."""
+        """Whether our last compaction was recent and freed pages on every member: a snapshot prevents that."""
         is_recent = self._clock.monotonic() - self._began_at < 2 * self.growth.lead
         added = map(self._added_by_compaction, self._sampler.sizes.values())
         return is_recent and all(each < 0 for each in added)

@@ -41,11 +41,12 @@ def line(pace: float, takeover: float = math.inf, copied: float = 0.0) -> float:
     """Return the share of the quota from which a flood is braked, between 75 and 88 %.
 
     `pace` is the share that the flood adds each second. It may go on unbraked for 30 seconds after an API
-    server's restart, and must still leave the reserve of 5 % to the other clients: at 0.5 % a second, that
-    gives 100 - 5 - 15 = 80 %. Above 88 %, a rescue might no longer work.
+    server's restart, and should still leave the reserve of 5 % to the other clients: at 0.5 % a second, that
+    gives 100 - 5 - 15 = 80 %. The upper limit keeps a margin to 90 %, above which no rescue helps.
 
     The seconds of a new leader's `takeover` lower the result too, but not below 85 %, so that a writer which
-    stops by itself can finish. There is also room for the share that is `copied` by the next compaction.
+    stops by itself can finish. The result also leaves room for the share that the next compaction copies
+    (`copied`).
     """
     lapsed = 1 - RESERVE - pace * _LAPSE_SECONDS
     leaderless = lapsed - pace * takeover

@@ -38,7 +38,7 @@ class RescueDialler:
         self, seeds: Sequence[Endpoint], access: Access, **options: Any
     ) -> ClusterClient:
         """Connect as `ClusterClient.connect` does. Raises WrongMember if only another cluster answers."""
-        # None of the given endpoints is known to answer any more.
+        # Skip the given endpoints if earlier connections have found no member at any of them.
         if seeds == self._seeds and self._members and access.vacant.issuperset(seeds):
             seeds = self._members
         try:

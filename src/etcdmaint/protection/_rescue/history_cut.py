@@ -36,7 +36,10 @@ class HistoryCompactor(Protocol):
         """Whether the other compactors know of this revision; also true where there are none."""
 
     async def publish(self, member: MemberClient, revision: int) -> bool:
-        """Announce the revision to the other compactors. Return whether they did not know it yet."""
+        """Announce the revision to the other compactors, and return whether it was new to them.
+
+        Call it once etcd accepts writes.
+        """
 
 
 class ProgressReporter(Protocol):
