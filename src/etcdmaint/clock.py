@@ -1,7 +1,7 @@
 """Defines the `Clock` through which code reads the time and sleeps.
 
-Code gets a clock as an argument, and never asks the operating system. So tests can pass a fake clock, and check
-deadlines and five-minute intervals in milliseconds. This module must not know what the time is used for.
+Code that gets a clock as an argument need not ask the operating system. So tests can pass a fake clock, and
+check deadlines and five-minute intervals in milliseconds. This module must not know what the time is used for.
 """
 
 from __future__ import annotations

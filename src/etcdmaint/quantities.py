@@ -189,7 +189,7 @@ def format_duration(seconds: float) -> str:
 
 
 def rough_duration(seconds: float) -> str:
-    """Format a duration with less precision: `0.25s`, `2.5s`, and whole seconds from 10 s on."""
+    """Format a duration with less precision: `250ms`, `2.5s`, and whole seconds from 10 s on."""
     if seconds >= 10:
         return format_duration(round(seconds))
     return format_duration(round(seconds, 1 if seconds >= 1 else 2))

@@ -94,10 +94,10 @@ class DefragmentedMember(Status):
 
 
 class SkippedLeader(Status):
-    """The leader that the last run skipped, and its sizes then.
+    """The leader that the last complete run skipped, and its sizes then.
 
-    The run could not move leadership, because the quota had no room for expiring keys. The leader can trigger a
-    run again at `retry_at`, at the latest.
+    Moving leadership would have delayed the expiry of too many leased keys. The leader can trigger a run again
+    at `retry_at`, at the latest.
     """
 
     member_id: MemberId

@@ -263,7 +263,11 @@ class Keyspace:
         return sorted({self.root + prefix + b"/" for prefix in _PREFIXES.values()})
 
     def beginning(self, key: bytes) -> bytes:
-        """Return the prefix of the key's resource, or the key's first folder if the resource is unknown."""
+        """Return the prefix of the key's resource.
+
+        If the resource is unknown, return the key's first folder below `root`, or its first folder at all if it
+        is outside `root`.
+        """
         if resource := self.resource(key):
             prefix = self.prefix(*resource)
             return prefix if key.startswith(prefix) else key

@@ -108,14 +108,14 @@ async def list_brakes(api: KubeApi) -> list[Brake]:
 
 
 async def set_brake(api: KubeApi, brake: Brake, *, dry_run: bool = False) -> None:
-    """Create a brake. Unless it is automatic, it replaces an existing brake of the same scope."""
+    """Create a brake. A person's brake replaces one that a person has set with the same scope."""
     if brake.automatic:
         await api.create(ETCD_BRAKES, "", brake.to_wire(), dry_run=dry_run)
         return
     try:
         await api.create(ETCD_BRAKES, "", brake.to_wire(), dry_run=dry_run)
     except KubeError as error:
-        # The policy denies a second creation of a brake that is in force, so that also means "it exists".
+        # A brake that is in force denies a dry run of its own creation, so that also means "it exists".
         if not (isinstance(error, Conflict) or _is_denial_by(brake, error)):
             raise
         if not dry_run:

@@ -46,10 +46,11 @@ _RELEASED_SPEC = {"holderIdentity": "", "leaseDurationSeconds": 1}
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class LeaseTiming:
-    """The election's times, in seconds. The defaults survive 78 s without an API server.
+    """The election's times, in seconds.
 
     The holder renews every `retry_period`, and stops acting `renew_deadline` after its last renewal. Others may
-    take the Lease once it has not changed for `duration`.
+    take the Lease once it has not changed for `duration`. The defaults survive 78 s without an API server, as
+    Kubernetes' own controllers can.
     """
 
     duration: float = 137.0

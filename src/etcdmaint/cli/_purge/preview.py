@@ -21,7 +21,7 @@ from etcdmaint.cli._purge.result import NAME_FORMAT, name_of
 from etcdmaint.compression.resources import Location, named
 from etcdmaint.quantities import format_count, format_duration, format_list
 
-# The keys are the age groups in the objects' descriptions: indexes into `AGES` of `_purge/count.py`.
+# The keys are the age groups in the objects' descriptions. `AGES` in `etcdmaint._purge.count` has their bounds.
 _AGES: Final = {
     0: "under an hour",
     1: "of 1 to 24 hours",

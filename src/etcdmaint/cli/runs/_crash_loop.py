@@ -51,7 +51,7 @@ class CrashLoop:
     _has_seen_restarts: bool = False
     _advised: bool = False
     _earlier_statuses: Sequence[MemberStatus] = ()
-    """The members that have answered in the last part of the rescue, which has made its plan."""
+    """The statuses of the members that answered in the previous part of the rescue, such as its planning."""
 
     async def _with_longer_waits(self, deps: RunDependencies) -> RunDependencies:
         """Return `deps`, with waits that are as long as a cycle if Pods restart."""

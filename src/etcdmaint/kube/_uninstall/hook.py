@@ -25,10 +25,12 @@ _IGNORE_HOOKS = ("kubectl", "kustomize-controller")
 class UninstallHook:
     """What the Job's own object says about it.
 
-    `by_argo` means that Argo CD has created the Job, and `applied_as_manifest` that a tool which ignores hooks
-    has. The Job does not show whether Helm has. Helm keeps a release's state in Secrets, which this Job must
-    not be able to read. Its field manager is the name of the program that embeds it, and Helm 4 applies hooks
-    just as kubectl does.
+    `by_argo` means that Argo CD has created the Job. `applied_as_manifest` means that a tool which ignores
+    hooks has created it.
+
+    Nothing here proves that Helm has created it. Helm keeps a release's state in Secrets, which this Job must
+    not be able to read. Helm's field manager is the name of the program that embeds Helm, and Helm 4 applies
+    hooks just as kubectl does.
     """
 
     job: ObjectRef

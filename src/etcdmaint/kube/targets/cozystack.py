@@ -1,8 +1,9 @@
 """Reads from an EtcdCluster and its EtcdMembers whether the cluster can be dialled, and how.
 
 Cozystack's etcd operator owns these objects. This module makes no request. It ignores their conditions: those
-freeze while everything is down, and all turn false under NOSPACE, which is when maintenance is needed. Only a
-sign that the other operator is changing the members makes maintenance wait.
+freeze while everything is down, and all turn false under NOSPACE, which is when maintenance is needed.
+Maintenance waits only while the cluster has no members, or the other operator sets it up, changes its members
+or takes a snapshot.
 """
 
 from __future__ import annotations
