@@ -1,6 +1,8 @@
-"""A step with all that belongs to it. Whatever moves or drops a step does so here, and takes all along. Pure.
+"""Groups each advised step with all that belongs to it, so that they are moved or dropped together. Pure.
 
-`Finding.steps` is flat, as JSON has it: there a warning stands before its step, and the rest after it.
+`Finding.steps` is a flat list, as in the JSON output. There a warning stands before its step. Its notes,
+*sequels* (steps that continue it) and *alternatives* (steps that replace it) stand after it. The modules of
+`_planning` turn that list into `Advice` with `group_steps`, change it, and flatten it again.
 """
 
 from __future__ import annotations
@@ -11,13 +13,14 @@ from dataclasses import dataclass, replace
 from etcdmaint.diagnosis._model.effects import Effect
 from etcdmaint.diagnosis.findings import Role, Step
 
+# The roles that begin an `Advice`, in the order of a plan.
 ORDER = (Role.DO_NOT, Role.PREPARATION, Role.CURE, Role.FOLLOW_UP, Role.PREVENTION, Role.DETAIL)
 AT_ONCE = (Role.PREPARATION, Role.CURE, Role.FOLLOW_UP)
 
 
 @dataclass(frozen=True, slots=True)
 class AnnotatedStep:
-    """One numbered step."""
+    """One step that gets a number in the plan, with the warnings before it and the notes after it."""
 
     step: Step
     warnings: tuple[Step, ...] = ()
@@ -37,12 +40,12 @@ class Advice:
 
     @property
     def role(self) -> Role:
-        """Its place in a plan."""
+        """The role that decides its position in a plan."""
         return self.lead.role if self.lead.role in ORDER else Role.CURE
 
     @property
     def steps(self) -> tuple[Step, ...]:
-        """All of it, flat."""
+        """All its steps, warnings and notes, as a flat list."""
         return tuple(s for each in self.items for s in (*each.warnings, each.step, *each.notes))
 
     def does(self, effect: Effect) -> bool:
@@ -50,7 +53,7 @@ class Advice:
         return any(each.step.effect & effect for each in self.items)
 
     def as_role(self, role: Role) -> Advice:
-        """The same at another place of the plan."""
+        """Return the same advice with another role, and so at another position in the plan."""
         first = replace(self.items[0], step=replace(self.lead, role=role))
         return Advice((first, *self.items[1:]))
 
@@ -70,26 +73,28 @@ def group_steps(steps: Iterable[Step]) -> list[Advice]:
                 groups.append([])
             groups[-1].append(AnnotatedStep(step, warnings))
             warnings = ()
+    # Warnings that no step follows stand alone.
     groups += [[AnnotatedStep(each)] for each in warnings]
     return sorted((Advice(tuple(each)) for each in groups), key=lambda each: ORDER.index(each.role))
 
 
 def flatten_steps(advice: Iterable[Advice]) -> tuple[Step, ...]:
-    """The steps for a `Finding`."""
+    """Return the advice as the flat steps of a `Finding`."""
     return tuple(step for each in advice for step in each.steps)
 
 
 def without_steps(steps: Iterable[Step], drop: Callable[[Step], bool]) -> tuple[Step, ...]:
     """Drop steps with their warnings, notes and sequels. An alternative takes the place of its step."""
-    found = []
+    remaining = []
     for advice in group_steps(steps):
-        kept, is_dropped = [], False
+        items = []
+        is_dropped = False
         for each in advice.items:
             is_dropped = drop(each.step) or (is_dropped and each.step.role is Role.SEQUEL)
-            kept += [] if is_dropped else [each]
-        if kept:
-            found.append(Advice(tuple(kept)).as_role(advice.lead.role))
-    return flatten_steps(found)
+            items += [] if is_dropped else [each]
+        if items:
+            remaining.append(Advice(tuple(items)).as_role(advice.lead.role))
+    return flatten_steps(remaining)
 
 
 def does_at_once(steps: Iterable[Step], effect: Effect) -> bool:

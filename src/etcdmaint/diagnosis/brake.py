@@ -1,4 +1,9 @@
-"""Advises a brake where new objects of one resource fill etcd."""
+"""Advises a brake where new objects of one resource fill etcd.
+
+A *brake* makes the API server deny new objects for a while, by resource, namespace and writer (its *scope*). It
+needs etcdmaint's admission policy in the cluster. `examination.py` looks for that policy, and the modules of
+`_planning` add the steps. The `cause` is the group of objects that grows.
+"""
 
 from __future__ import annotations
 
@@ -18,7 +23,7 @@ from etcdmaint.diagnosis.findings import Evidence, Facts, Role, Step
 if TYPE_CHECKING:
     from etcdmaint.etcd.client import MemberClient
 
-_USER = " Replace USER with the writer's user name, which the audit log shows."
+_REPLACE_USER = " Replace USER with the writer's user name, which the audit log shows."
 
 
 async def has_brake_policy(member: MemberClient, keyspace: Keyspace) -> bool:
@@ -51,16 +56,16 @@ def brake_now(facts: Facts, cause: Evidence) -> Iterator[Step]:
             through=route.identity,
         )
     lead = "If you cannot stop the writer, deny" if facts.brake_policy else "Then deny"
-    objects = _denied(cause, scope)
-    text = f"{lead} {objects} for an hour.{_USER if scope.lacks_user else ''} Nothing is deleted:"
-    # Its checks need the policy.
+    objects = _describe_denied(cause, scope)
+    text = f"{lead} {objects} for an hour.{_REPLACE_USER if scope.lacks_user else ''} Nothing is deleted:"
+    # The command's checks can run in advance only if the policy is installed.
     call = AdvisedCall(Verb.BRAKE, brake=scope) if facts.brake_policy else None
     role = Role.ALTERNATIVE if call else Role.SEQUEL
     command = route.for_objects("etcdmaint", "brake", scope.resource, *scope.advised.flags())
     yield Step(text, command, call, role=role, effect=Effect.STOPS_WRITER, through=route.identity)
 
 
-def _denied(cause: Evidence, scope: BrakeScope) -> str:
+def _describe_denied(cause: Evidence, scope: BrakeScope) -> str:
     if _run_scope(cause):
         whose = f" that {scope.manager} creates" if scope.manager else ""
         return f"all new {scope.resource}{whose}{' in that namespace' if scope.namespace else ''}"
@@ -70,7 +75,10 @@ def _denied(cause: Evidence, scope: BrakeScope) -> str:
 
 
 def _run_scope(cause: Evidence) -> BrakeScope | None:
-    """A brake matches the manager that creates a run, and not the controller that writes it later."""
+    """Return the scope that denies new workflow runs, if many of those are the cause; else None.
+
+    A brake matches the manager that creates a run, and not the controller that writes it later.
+    """
     if (runs := many_runs_of(cause)) and (submitter := runs.submitter).resource:
         return BrakeScope.of_writer(submitter.resource, cause.namespace, submitter.manager)
     return None
@@ -79,14 +87,14 @@ def _run_scope(cause: Evidence) -> BrakeScope | None:
 def brake_in_rescue(
     facts: Facts, cause: Evidence, *flags: str, rescue: AdvisedCall | None = None
 ) -> Iterator[Step]:
-    """Advise a rescue with a brake. The policy cannot be installed under NOSPACE."""
+    """Yield the step for a rescue with a brake, if the policy is there: NOSPACE prevents its installation."""
     cause = reported_flood(facts) or cause  # The largest group may be a bystander.
     if facts.brake_policy and facts.route.reaches_both and (scope := _scope_of(facts, cause)):
         text = "If the writer is not stopped, or NOSPACE stays armed, rescue with a brake on its new objects."
         call = replace(rescue or AdvisedCall(Verb.RESCUE), brake=scope)
         command = facts.command(call.verb, *call.run_flags, *flags)
         yield Step(
-            (text + _USER if scope.lacks_user else text)[:-1] + ":",
+            (text + _REPLACE_USER if scope.lacks_user else text)[:-1] + ":",
             command,
             call,
             role=Role.FOLLOW_UP,
@@ -95,6 +103,10 @@ def brake_in_rescue(
 
 
 def _scope_of(facts: Facts, cause: Evidence) -> BrakeScope | None:
+    """Return the scope of a brake on the cause; None if no brake can or should be set.
+
+    The cause must be Kubernetes objects of this cluster, and have over half of what was counted.
+    """
     is_object = not (
         cause.resource in facts.subtrees
         or "/" in cause.resource

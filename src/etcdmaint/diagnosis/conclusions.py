@@ -1,4 +1,8 @@
-"""Turns facts into findings, the worst first. Pure.
+"""Turns the `Facts` of a diagnosis into findings, the worst first. Pure.
+
+`findings_of` applies each *rule*: a function that takes the facts and yields findings. Most rules have a module
+of their own. Those in this file report the failed health checks that no other rule explains, a lack of
+compaction, and a busy writer.
 
 Every check that failed gives a finding. "Nothing is wrong" is said only of checks that passed, and names them.
 """
@@ -28,8 +32,7 @@ from etcdmaint.health.configuration import MANY_REVISIONS, judge_compaction
 from etcdmaint.health.result import OPTIONAL, Check, CheckName, CheckResult
 from etcdmaint.quantities import format_count, format_size
 
-_BUSY = 100.0
-"""Writes a second."""
+_BUSY_WRITES_PER_SECOND = 100.0
 _SMALLEST_QUOTA = "The smallest stops the writes of all, so give all members the same."
 _MAJORITY_REMAINS = (
     "etcd has a majority all the same. "
@@ -91,14 +94,14 @@ _EFFECTS = {
     CheckName.SAME_RELEASE: Effect.RESTARTS_MEMBERS,
     CheckName.KNOWN_DEFECTS: Effect.RESTARTS_MEMBERS,
 }
-# No sentence of its own: a lesser finding is cut after its first.
+# This is no sentence of its own, because the plan shows only the first sentence of a minor finding.
 _MAY_LACK_ROOT = "; if authentication is on, its compactor may lack the role root"
 _GIVE_ROOT = Step(
     "Give the etcd user the role root, or use one that has it. etcd denies maintenance to this user.",
     role=Role.PREPARATION,
 )
 _UNLESS_KEPT = "Unless etcd keeps this history on purpose: "
-# What the all-clear calls the checks.
+# The names under which the finding "nothing is wrong" lists the checks.
 _AREAS = {
     "members": (CheckName.QUORUM, CheckName.MEMBERS, CheckName.VOTERS),
     "revisions": (CheckName.SAME_DATA,),
@@ -119,7 +122,7 @@ _AREAS = {
 
 
 def findings_of(facts: Facts) -> tuple[Finding, ...]:
-    """Find what is wrong. Without anything wrong, one finding says so."""
+    """Return what is wrong, the worst first. If nothing is, one finding says so."""
     rules = (
         members.silent,
         membership.stray_endpoint_findings,
@@ -136,38 +139,41 @@ def findings_of(facts: Facts) -> tuple[Finding, ...]:
         _busy,
         fragmentation.fragmented,
     )
-    found = [volume.after_failed_copy(facts, finding) for rule in rules for finding in rule(facts)]
-    found = [volume.on_full_directory(facts, finding) for finding in found]
+    findings = [
+        volume.after_failed_copy(facts, finding) for rule in rules for finding in rule(facts)
+    ]
+    findings = [volume.on_full_directory(facts, finding) for finding in findings]
     if damaged := [*members.damaged(facts), *file_findings.cannot_start(facts)]:
-        # Nothing else may be done first.
-        found = [*damaged, *(replace(finding, steps=()) for finding in found)]
+        # The other findings lose their steps, because nothing may be done before the damage is repaired.
+        findings = [*damaged, *(replace(finding, steps=()) for finding in findings)]
     if facts.file:
-        found = file_findings.with_checks(facts, facts.file, found)
-    found = [*(found or [_healthy(facts)]), *gateways.in_use(facts), *gateways.in_file(facts)]
-    found += [*slow_disk.slow_earlier(facts), *_slow_network_at_times(facts)]
-    found = [file_findings.never_working(facts, finding) for finding in found]
-    return reconcile_findings(facts, found)
+        findings = file_findings.with_checks(facts, facts.file, findings)
+    findings = [*(findings or [_healthy(facts)]), *gateways.in_use(facts), *gateways.in_file(facts)]
+    findings += [*slow_disk.slow_earlier(facts), *_slow_network_at_times(facts)]
+    findings = [file_findings.never_working(facts, finding) for finding in findings]
+    return reconcile_findings(facts, findings)
 
 
 def unknown_of(facts: Facts) -> Iterator[str]:
     """Say what could not be found out; checks with the same reason share a line."""
     yield from facts.unknown
     yield from values.not_examined(facts)
-    names: dict[str, list[str]] = {}
-    shown = _unchecked(facts)
+    checks_by_reason: dict[str, list[str]] = {}
+    unchecked = _unchecked(facts)
     for check in facts.checks:
         is_cache = check.name is CheckName.API_SERVER_CACHE and facts.kubernetes and facts.majority
         if is_cache and check.result is CheckResult.NOT_CHECKED:
-            shown.append(check)
-    for check in shown:
-        names.setdefault(check.message, []).append(check.name)
-    for reason, checks in names.items():
+            unchecked.append(check)
+    for check in unchecked:
+        checks_by_reason.setdefault(check.message, []).append(check.name)
+    for reason, checks in checks_by_reason.items():
         yield f"{', '.join(checks)}: not checked, {reason}."
     if any(member.quota is None for member in facts.measured) and facts.checks:
         yield "The quota: give it with --quota-backend-bytes, or give --metrics-port."
 
 
 def _unchecked(facts: Facts) -> list[Check]:
+    """Return the required checks that could not be made. With --deep, that of the hashes is required too."""
     optional = OPTIONAL - {CheckName.SAME_HASHES} if facts.deep else OPTIONAL
     required = (check for check in facts.checks if check.name not in optional)
     return [check for check in required if check.result is CheckResult.NOT_CHECKED]
@@ -179,6 +185,7 @@ def _finding(check: Check, lead: str, *steps: Step) -> Finding:
 
 
 def _failed_checks(facts: Facts) -> Iterator[Finding]:
+    """Yield a finding for each failed check that has no rule of its own, unless another finding explains it."""
     explained: set[CheckName] = set()
     if facts.silent and facts.majority is False:
         explained |= {CheckName.LEADER, CheckName.PROPOSALS}
@@ -199,7 +206,7 @@ def _failed_checks(facts: Facts) -> Iterator[Finding]:
 
 
 def _slow_network_at_times(facts: Facts) -> list[Finding]:
-    """The finding for peers that were slow, and are not seen to be now. It goes after all others."""
+    """Return the finding for peers that were slow, and are not seen to be now. It goes after all others."""
     name = CheckName.PEER_LATENCY
     step = Step(f"If it returns: {_ADVICE[name][1]}", role=Role.DETAIL, effect=_EFFECTS[name])
     return [
@@ -210,40 +217,45 @@ def _slow_network_at_times(facts: Facts) -> list[Finding]:
 
 
 def _uncompacted(facts: Facts) -> Iterator[Finding]:
+    """Yield the finding that history is not compacted, or that its compactor may lack the role root."""
     check = next((each for each in facts.checks if each.name is CheckName.COMPACTION), None)
     if check is None:
-        kept = facts.never_compacted or MANY_REVISIONS + 1
+        revisions = facts.never_compacted or MANY_REVISIONS + 1
         check = judge_compaction(
-            kept, facts.compacted_seconds_ago, never=bool(facts.never_compacted)
+            revisions, facts.compacted_seconds_ago, never=bool(facts.never_compacted)
         )
     # Under an alarm, the rescue has its own warning about the user.
-    first = (_GIVE_ROOT,) if facts.is_denied and not facts.alarms else ()
+    give_root = (_GIVE_ROOT,) if facts.is_denied and not facts.alarms else ()
     hint = _MAY_LACK_ROOT if facts.may_lack_root else ""
     if check.has_failed:
         steps = _compaction_steps(facts, urgent=check.urgent)
         check = replace(check, message=check.message + hint)
-        yield _finding(check, "", *first, *steps, space.lasting_compaction(facts))
-    elif hint or first:
+        yield _finding(check, "", *give_root, *steps, space.lasting_compaction(facts))
+    elif hint or give_root:
         summary = f"this etcd shows no recent compaction{hint}."
-        yield Finding(State.WORKS, summary, steps=first)
+        yield Finding(State.WORKS, summary, steps=give_root)
 
 
 def _compaction_steps(facts: Facts, *, urgent: bool) -> list[Step]:
-    """Look first while there is time: etcd may be within its first retention."""
+    """Return the steps against a lack of compaction: find the reason, and compact once.
+
+    Unless it is `urgent`, the reason comes first: etcd may be within its first retention.
+    """
     text = "See who should compact it, and why it does not:"
-    look = Step(text, facts.command("status"), role=Role.FOLLOW_UP, effect=Effect.MEASURES)
+    find_reason = Step(text, facts.command("status"), role=Role.FOLLOW_UP, effect=Effect.MEASURES)
     if facts.alarms:
-        return [look]
+        return [find_reason]
     if urgent:
-        return [space.compact_now(facts), look]
+        return [space.compact_now(facts), find_reason]
     return [
-        replace(look, role=Role.CURE),
+        replace(find_reason, role=Role.CURE),
         reclaim.compact_once_step(facts, _UNLESS_KEPT, Role.FOLLOW_UP),
     ]
 
 
 def _busy(facts: Facts) -> Iterator[Finding]:
-    if facts.writes_per_second < _BUSY or not facts.writers:
+    """Yield a finding that names the top writers, if etcd takes at least 100 writes a second."""
+    if facts.writes_per_second < _BUSY_WRITES_PER_SECOND or not facts.writers:
         return
     share = facts.writers[0].percent
     whose = "nearly all" if share > 80 else f"{share}%"
@@ -272,6 +284,7 @@ def _coverage(facts: Facts) -> str:
 
 
 def _healthy(facts: Facts) -> Finding:
+    """Return the finding for an etcd with no other one. It claims no more than was checked."""
     text = "nothing is wrong in what was checked."
     if facts.live is None:
         text = "nothing wrong was found, but what etcd holds could not be looked at."
@@ -282,7 +295,7 @@ def _healthy(facts: Facts) -> Finding:
     ):
         text = "no check failed, but not everything could be checked."
     if member := facts.fullest:
-        # No writes are also counted where none could be watched.
+        # A rate of 0 is left out, because it can also mean that the writes could not be watched.
         writes = round(facts.writes_per_second)
         rate = f"; {format_count(writes, 'write')} a second" if writes else ""
         text += f" The fullest member, {member.name}, has {member.size_of_quota}{rate}."

@@ -1,4 +1,10 @@
-"""Gathers the facts of a diagnosis, from a cluster. It changes nothing."""
+"""Gathers the `Facts` of a diagnosis from a running etcd. It changes nothing.
+
+The command `diagnose` first takes a *survey*: every member's status and /metrics. `Examination.facts` then
+measures what one member stores, watches the writes for some seconds, and runs the health checks on the result.
+A measurement that fails or takes too long is listed in `Facts.unknown`, and the others go on. `conclusions.py`
+turns the facts into findings.
+"""
 
 from __future__ import annotations
 
@@ -60,7 +66,7 @@ from etcdmaint.storage.source import ClusterSource, choose
 # An overloaded member is slow to give the metrics that show it.
 _METRICS_SECONDS = 4.0
 _TICKET_HELD = "Another client holds the lock that a rescue takes."
-_CONNECTIONS = Location(
+_CONNECTION_CRD = Location(
     "apiextensions.k8s.io", "customresourcedefinitions", "", f"etcdconnections.{ETCDMAINT_GROUP}"
 )
 
@@ -80,9 +86,10 @@ class _OneMember(ClusterSource):
 
 @dataclass(slots=True)
 class Examination:
-    """Looks at what a surveyed cluster stores and who writes, within the given seconds.
+    """Measures what a surveyed cluster stores and who writes, within the given seconds.
 
-    `counting_seconds` are for a member near by. The time on the way to a distant one is added.
+    `counting_seconds` limits each count on a member near by. For a distant one, the network's time is added.
+    `watching_seconds` is how long the writes are watched. `survey` is updated with the later readings.
     """
 
     cluster: ClusterClient
@@ -101,28 +108,31 @@ class Examination:
         compare_hashes: Callable[[], Awaitable[Comparison]] | None = None,
         compare_cache: Callable[[], Awaitable[Comparison]] | None = None,
     ) -> Facts:
-        """Return what could be seen. What could not is listed in `Facts.unknown`."""
-        led = any(status.leader for _, _, status in self.survey.answers())
+        """Return what could be measured. What could not is listed in `Facts.unknown`.
+
+        `compare_hashes` compares the members' checksums, and `compare_cache` the API server's cache with etcd.
+        """
+        has_leader = any(status.leader for _, _, status in self.survey.answers())
         facts = evidence.of_summary(self.report)
         compacting = frozenset(
             each.name for each in readings(self.survey) if each.now.is_compacting
         )
         facts = replace(
-            facts, majority=self.survey.has_quorum, has_leader=led, compacting=compacting
+            facts, majority=self.survey.has_quorum, has_leader=has_leader, compacting=compacting
         )
-        if (member_id := self._reader()) is not None:
-            facts = await self._of_member(facts, member_id)
+        if (member_id := self._member_to_read()) is not None:
+            facts = await self._measure_member(facts, member_id)
         if compare_cache is not None and facts.kubernetes and facts.majority:
             self.survey = replace(self.survey, cache=await compare_cache())
         if compare_hashes is not None:
             # Last, so that the members' latencies do not include it.
             self.survey = replace(self.survey, hashes=await compare_hashes())
-        seen = self.survey.observation
-        voters = [each.id for each in seen.voters]
+        observation = self.survey.observation
+        voters = [each.id for each in observation.voters]
         facts = replace(
             facts,
             differences=self.survey.data.differences or self.survey.hashes.differences,
-            checks=tuple(_by_bytes(each, facts) for each in run_checks(self.survey)),
+            checks=tuple(_judge_by_old_bytes(each, facts) for each in run_checks(self.survey)),
             restarted=tuple(
                 each.name
                 for each in readings(self.survey)
@@ -130,7 +140,7 @@ class Examination:
                 and 10 * (each.now.put_bytes or 0) < (each.now.in_use or 0)
             ),
             distant_leader=distant_leader(
-                self.survey.latest.members, voters, seen.leader, self.survey.reads.values()
+                self.survey.latest.members, voters, observation.leader, self.survey.reads.values()
             ),
             loads=loads_behind(self.survey),
             slow_disk=slowest_disk(self.survey),
@@ -139,13 +149,17 @@ class Examination:
             unknown=tuple(self._unknown),
         )
         if member_id is not None and facts.majority and history_stays(facts, self.survey):
-            page = self.survey.latest.members.get(member_id)
-            facts = await with_roles(facts, self.cluster.client(member_id), page)
+            metrics = self.survey.latest.members.get(member_id)
+            facts = await with_roles(facts, self.cluster.client(member_id), metrics)
         return facts
 
     async def is_overtaken(self, facts: Facts) -> bool:
-        """Whether a rescue has ended since these facts were gathered, so that their sizes are outdated."""
-        if AlarmKind.NOSPACE in facts.alarms and facts.majority and (member_id := self._reader()):
+        """Return whether a rescue has ended since these facts were gathered, so that they are outdated."""
+        if (
+            AlarmKind.NOSPACE in facts.alarms
+            and facts.majority
+            and (member_id := self._member_to_read())
+        ):
             client = self.cluster.client(member_id)
             with suppress(EtcdError):
                 alarms = await client.alarms(timeout=_METRICS_SECONDS)
@@ -156,8 +170,12 @@ class Examination:
         return False
 
     async def _link_to(self, member_id: int) -> Link:
-        """A member whose reads were slow counts as near by: it must not get more requests at once."""
-        client, timed = self.cluster.client(member_id), self.survey.reads.get(member_id)
+        """Return the link to a member, whose round trip decides how many requests are sent at once.
+
+        A member whose reads were slow counts as near by: it must not get more requests at once.
+        """
+        client = self.cluster.client(member_id)
+        timed = self.survey.reads.get(member_id)
         if timed is None or not timed.seconds:
             return await Link.to(client)
         if median_low(timed.seconds) - timed.on_the_way > SLOW_SECONDS:
@@ -165,11 +183,13 @@ class Examination:
         # Also on loopback, which may be a forwarded port.
         return await Link.measured(client, timed.round_trip)
 
-    async def _of_member(self, facts: Facts, member_id: int) -> Facts:
-        client, status = self.cluster.client(member_id), self.survey.observation.status(member_id)
+    async def _measure_member(self, facts: Facts, member_id: int) -> Facts:
+        """Add all that is read from one member: its contents, the writes, and the state of etcdmaint there."""
+        client = self.cluster.client(member_id)
+        status = self.survey.observation.status(member_id)
         assert status is not None
         # Before anything slow: a rescue may end meanwhile.
-        facts = await self._with_rescue(facts, client)
+        facts = await self._with_rescue_signs(facts, client)
         link = await self._link_to(member_id)
         self.counting_seconds = link.allow(self.counting_seconds)
         facts = replace(facts, round_trip=link.round_trip)
@@ -186,51 +206,69 @@ class Examination:
         if facts.kubernetes:
             facts = await self._with_installed(facts, client)
         facts = replace(facts, protected=await self._is_protected(client))
-        written, strays = await asyncio.gather(self._written(facts, member_id), self._strays())
+        written, strays = await asyncio.gather(
+            self._with_writes(facts, member_id), self._stray_endpoints()
+        )
         facts = await contents.with_submitters(replace(written, strays=strays))
+        # Some seconds have passed, so a second reading shows which leases are renewed.
         if facts.lease_sample:
             facts = await self._with_leases(facts, sampler)
         if AlarmKind.NOSPACE not in facts.alarms:
             return facts
-        facts = await self._with_rescue(facts, client)
+        facts = await self._with_rescue_signs(facts, client)
         why = next_fill_warning(self.survey, may_be_protected=facts.protected is not False)
         return replace(facts, next_fill=why)
 
     async def _with_installed(self, facts: Facts, client: MemberClient) -> Facts:
         """Add which parts of etcdmaint the Kubernetes of this etcd has."""
-        async with self._trying("What gateways have compressed", self.counting_seconds / 2):
+        async with self._best_effort("What gateways have compressed", self.counting_seconds / 2):
             prefix = self.keyspace.root.decode("utf-8", "replace")
             facts = await with_gateways(facts, client, prefix)
-        async with self._trying("Whether brakes are installed", self.counting_seconds / 2):
+        async with self._best_effort("Whether brakes are installed", self.counting_seconds / 2):
             facts = replace(facts, brake_policy=await has_brake_policy(client, self.keyspace))
-            key = self.keyspace.key(_CONNECTIONS)
+            key = self.keyspace.key(_CONNECTION_CRD)
             defined = await client.range(key, count_only=True, serializable=True)
             return replace(facts, has_operator=bool(defined.count))
         return facts
 
-    def _reader(self) -> int | None:
-        """The member that is best to read from, or else the one that has applied most."""
-        seen = self.survey.observation
+    def _member_to_read(self) -> int | None:
+        """Return the ID of the member that is best to read from; None if none answers.
+
+        If none qualifies, take the one that has applied most, and a voter before a learner.
+        """
+        observation = self.survey.observation
         with suppress(ClusterNotHealthy):
-            return choose(seen.members, seen.statuses, seen.metrics).id
+            return choose(observation.members, observation.statuses, observation.metrics).id
         ranked = ((not s.is_learner, s.raft_applied_index, i) for i, _, s in self.survey.answers())
         return best[2] if (best := max(ranked, default=None)) else None
 
     async def _with_leases(self, facts: Facts, sampler: LeaseSampler) -> Facts:
         """Sample the leases if the leader's defragmentation may be advised. A second call finds renewals."""
-        seen = replace(self.survey.observation, metrics=self.survey.latest.members)
-        large = any(is_due(each) or each.usage > NEARLY_FULL for each in facts.measured)
-        if large and seen.status(seen.leader) and len(facts.voters) > 1 and not facts.alarms:
-            async with self._trying("Whether expiring keys have room", self.counting_seconds):
-                leader = self.cluster.client(seen.leader)
+        observation = replace(self.survey.observation, metrics=self.survey.latest.members)
+        may_be_defragmented = any(
+            is_due(each) or each.usage > NEARLY_FULL for each in facts.measured
+        )
+        if (
+            may_be_defragmented
+            and observation.status(observation.leader)
+            and len(facts.voters) > 1
+            and not facts.alarms
+        ):
+            async with self._best_effort("Whether expiring keys have room", self.counting_seconds):
+                leader = self.cluster.client(observation.leader)
                 if facts.lease_sample:
                     return replace(facts, lease_sample=await sampler.check_renewals(leader))
                 prefix = self.keyspace.root.decode("utf-8", "replace")
-                return replace(facts, lease_sample=await sampler.sample(leader, seen, prefix))
+                return replace(
+                    facts, lease_sample=await sampler.sample(leader, observation, prefix)
+                )
         return facts
 
-    async def _with_rescue(self, facts: Facts, client: MemberClient) -> Facts:
-        """Under NOSPACE, add the signs of a rescue that show now. Those of an earlier call stay."""
+    async def _with_rescue_signs(self, facts: Facts, client: MemberClient) -> Facts:
+        """Under NOSPACE, add the signs that a rescue is running. Those of an earlier call stay.
+
+        A *ticket* is a key, written in advance, that replaces the lock while etcd refuses writes.
+        """
         if AlarmKind.NOSPACE not in facts.alarms:
             return facts
         with suppress(EtcdError):
@@ -246,14 +284,15 @@ class Examination:
         return facts
 
     async def _is_protected(self, client: MemberClient) -> bool | None:
+        """Return whether quota protection is on; None if only its tickets show that it has run here."""
         if self.protected is None:
             with suppress(EtcdError):
                 if (await client.range(TICKETS_KEY, serializable=True)).count:
                     return None  # Tickets outlive the process that wrote them.
         return bool(self.protected)
 
-    async def _strays(self) -> tuple[str, ...]:
-        """The given endpoints that no member advertises, and at which none answers."""
+    async def _stray_endpoints(self) -> tuple[str, ...]:
+        """Return the given endpoints that no member advertises, and at which no member answers."""
         members = {each.id for each in self.cluster.members}
 
         async def stray(client: MemberClient) -> str:
@@ -262,23 +301,25 @@ class Examination:
                     return ""
             return client.endpoint.url
 
-        found = await asyncio.gather(*map(stray, self.cluster.other_endpoints(members)))
-        return tuple(filter(None, found))
+        urls = await asyncio.gather(*map(stray, self.cluster.other_endpoints(members)))
+        return tuple(filter(None, urls))
 
-    def _trying(self, what: str, seconds: float) -> AbstractAsyncContextManager[None]:
+    def _best_effort(self, what: str, seconds: float) -> AbstractAsyncContextManager[None]:
         return best_effort(self._unknown, what, seconds)
 
-    async def _watched(self, facts: Facts, member_id: int) -> Activity:
-        now = TurnoverActivity(SystemClock(), self.keyspace, self.decrypt_for)
+    async def _watch_writes(self, facts: Facts, member_id: int) -> Activity:
+        """Watch the writes for `watching_seconds`. A failure is listed as unknown, and the rest is kept."""
+        activity = TurnoverActivity(SystemClock(), self.keyspace, self.decrypt_for)
         try:
             with suppress(TimeoutError):
                 async with asyncio.timeout(self.watching_seconds):
-                    await follow(_OneMember(self.cluster, self.cluster.client(member_id)), now)
+                    await follow(_OneMember(self.cluster, self.cluster.client(member_id)), activity)
         except EtcdmaintError as error:
             self._unknown.append(f"Who writes: {error}.")
             if facts.majority:
-                await asyncio.sleep(self.watching_seconds - now.seconds)
-        return now
+                # Still wait, so that the metrics around the watch show the growth.
+                await asyncio.sleep(self.watching_seconds - activity.seconds)
+        return activity
 
     async def _scrape(self, member_ids: list[int]) -> Scrape:
         seconds = _METRICS_SECONDS
@@ -287,45 +328,48 @@ class Examination:
         )
 
     async def _statuses(self, member_ids: list[int]) -> dict[int, MemberStatus]:
-        found = {}
+        statuses = {}
 
         async def ask(member_id: int) -> None:
             with suppress(EtcdError):
-                found[member_id] = await self.cluster.client(member_id).status()
+                statuses[member_id] = await self.cluster.client(member_id).status()
 
         await asyncio.gather(*map(ask, member_ids))
-        return found
+        return statuses
 
-    async def _written(self, facts: Facts, member_id: int) -> Facts:
-        """Watch the writes and time some reads, between two readings of the metrics.
+    async def _with_writes(self, facts: Facts, member_id: int) -> Facts:
+        """Add the writers, the growth and the time until etcd is full, and update `survey`.
 
-        The first reading is taken anew, so that our own counting is not taken for the clients' load.
+        The writes are watched, and some reads timed, between two readings of the metrics. The first reading is
+        taken anew, so that our own counting is not taken for the clients' load.
         """
-        first = self.survey.latest
-        surveyed = {each: told for each, told in self.survey.latest.members.items() if told}
+        survey_scrape = self.survey.latest
+        surveyed = {
+            each: metrics for each, metrics in self.survey.latest.members.items() if metrics
+        }
         answering = [each for each, _, _ in self.survey.answers()]
         earlier = await self._scrape([*{*surveyed, *answering}])
         async with asyncio.TaskGroup() as group:
             timing = self.watching_seconds if facts.majority else 0.0
             reads = group.create_task(time_reads(self.cluster, timing))
-            now = await self._watched(facts, member_id)
-        facts = evidence.with_writers(facts, now)
-        latest = await self._scrape([each for each, told in earlier.members.items() if told])
+            activity = await self._watch_writes(facts, member_id)
+        facts = evidence.with_writers(facts, activity)
+        latest = await self._scrape([each for each, metrics in earlier.members.items() if metrics])
         self.survey = replace(self.survey, earlier=earlier, latest=latest, reads=reads.result())
         seconds = max(latest.at - earlier.at, self.watching_seconds)
         before = earlier.members.get(member_id)
         after = latest.members.get(member_id)
-        growth = _grown(before, after) / seconds
-        elapsed = max(time.time() - first.at, seconds)
-        members = growth_since(self.survey, await self._statuses(answering), elapsed)
-        by_status = members[self.survey.observation.name(member_id)]
+        growth = _in_use_growth(before, after) / seconds
+        elapsed = max(time.time() - survey_scrape.at, seconds)
+        growth_by_member = growth_since(self.survey, await self._statuses(answering), elapsed)
+        by_status = growth_by_member[self.survey.observation.name(member_id)]
         file_growth = by_status.file / elapsed
         # The member that has run longest has seen most compactions.
         oldest = min(surveyed, key=lambda each: surveyed[each].process_start or 0, default=0)
         signs = GrowthSigns(
             before=surveyed.get(oldest) or MemberMetrics(),
             after=latest.members.get(oldest) or MemberMetrics(),
-            at=first.at,
+            at=survey_scrape.at,
             in_use_growth=growth,
             file_growth=file_growth,
             live=facts.live or 0,
@@ -333,17 +377,27 @@ class Examination:
             kubernetes=facts.kubernetes,
             may_be_protected=facts.protected is not False,
         )
-        pace = pace_of(self.report, now, signs)
-        full_in, full_by = _deadline(self.report, pace, now.seconds)
+        pace = pace_of(self.report, activity, signs)
+        full_in, full_by = _deadline(self.report, pace, activity.seconds)
         # Without /metrics, only the statuses show the growth.
         measured = MeasuredWrites(seconds=elapsed, put=None, in_use=by_status.in_use)
         if before and after and before.put_bytes is not None and after.put_bytes is not None:
             put = after.put_bytes - before.put_bytes
-            measured = MeasuredWrites(seconds=seconds, put=put, in_use=_grown(before, after))
-        facts = without_minor_writers(replace(facts, growth=members, pace=pace), now, measured)
-        self._unknown += what_was_missed(facts, now)
-        held = any(facts.growth_of(each).full_in < HOUR for each in members_with_snapshot(facts))
-        if self.report.forecast is None and full_in is None and not (facts.alarms or held):
+            measured = MeasuredWrites(
+                seconds=seconds, put=put, in_use=_in_use_growth(before, after)
+            )
+        facts = without_minor_writers(
+            replace(facts, growth=growth_by_member, pace=pace), activity, measured
+        )
+        self._unknown += what_was_missed(facts, activity)
+        snapshot_fills_etcd = any(
+            facts.growth_of(each).full_in < HOUR for each in members_with_snapshot(facts)
+        )
+        if (
+            self.report.forecast is None
+            and full_in is None
+            and not (facts.alarms or snapshot_fills_etcd)
+        ):
             self._unknown.append(
                 "When etcd will be full: that takes hours of measurements. To see those of the operator, "
                 "name etcd only by --connection."
@@ -353,21 +407,25 @@ class Examination:
         return replace(facts, full_in=full_in, full_by=full_by)
 
 
-def _grown(before: MemberMetrics | None, after: MemberMetrics | None) -> int:
-    """The bytes in use that writes have added."""
+def _in_use_growth(before: MemberMetrics | None, after: MemberMetrics | None) -> int:
+    """Return the bytes by which writes have grown the size in use; 0 if that is unknown or only noise."""
     if not (before and after and before.in_use and after.in_use):
         return 0
     # What was written just before the survey is committed just after it: that is no growth.
-    grown, moving = (
-        after.in_use - before.in_use,
-        before.proposals_applied != after.proposals_applied,
-    )
+    grown = after.in_use - before.in_use
+    moving = before.proposals_applied != after.proposals_applied
     return grown if moving and grown > NOISE_BYTES else 0
 
 
-def _by_bytes(check: Check, facts: Facts) -> Check:
-    """Judge a lack of compaction by the bytes of old revisions, which the check itself cannot know."""
-    member, old = facts.fullest, facts.old
+def _judge_by_old_bytes(check: Check, facts: Facts) -> Check:
+    """Judge a failed compaction check again by the bytes of old revisions, which the check cannot know.
+
+    It passes if they take under a tenth of the live data, unless live data explains too little of the size in
+    use. It stays urgent only if what is in use apart from live data takes over a tenth of the quota. Any other
+    check is returned as it is.
+    """
+    member = facts.fullest
+    old = facts.old
     if check.name is not CheckName.COMPACTION or not check.has_failed or not member or old is None:
         return check
     if (
@@ -375,5 +433,5 @@ def _by_bytes(check: Check, facts: Facts) -> Check:
         and 10 * max(old, (member.db_size_in_use or 0) // 2 - facts.live) < facts.live
     ):
         return check.name.passed(f"old revisions take only about {format_size(old)}")
-    beside_live = (member.db_size_in_use or 0) - (facts.live or 0)
-    return replace(check, urgent=check.urgent and 10 * beside_live > (member.quota or 0))
+    non_live_bytes = (member.db_size_in_use or 0) - (facts.live or 0)
+    return replace(check, urgent=check.urgent and 10 * non_live_bytes > (member.quota or 0))

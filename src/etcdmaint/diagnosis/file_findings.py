@@ -1,4 +1,8 @@
-"""Findings on a snapshot or a data directory. They say what was checked, never that it works. Pure."""
+"""Builds the findings on a snapshot or a data directory, for `conclusions.py`. Pure.
+
+A file does not show whether its etcd works. So these findings say what was checked, never that it works.
+`facts.file` has what was read from the member's database, raft snapshot and write-ahead log.
+"""
 
 from __future__ import annotations
 
@@ -58,10 +62,11 @@ def cannot_start(facts: Facts) -> Iterator[Finding]:
 
 
 def _ways_out(facts: Facts, files: MemberFiles) -> tuple[Step, ...]:
+    """Return the remedies for a member that cannot start: a restore if it is alone, else its replacement."""
     if len(files.members) == 1:
         return (_RESTORE,)
-    own = f"{files.wal.member_id:x}" if files.wal and files.wal.member_id else "ID"
-    remove = facts.route.etcdctl("member", "remove", own)
+    member_id = f"{files.wal.member_id:x}" if files.wal and files.wal.member_id else "ID"
+    remove = facts.route.etcdctl("member", "remove", member_id)
     replace_member = Step(
         f"If the other members have a majority, nothing is lost. Run `{remove}`, add the "
         f"member again, and {_REJOIN}",
@@ -123,12 +128,14 @@ def with_checks(facts: Facts, files: MemberFiles, findings: Sequence[Finding]) -
 
 
 def never_working(facts: Facts, finding: Finding) -> Finding:
-    """Give a finding that is not urgent the state that is true of a file."""
+    """Change the state WORKS to CHECKED if the facts come from a file."""
     of_file = facts.file is not None and finding.state is State.WORKS
     return replace(finding, state=State.CHECKED) if of_file else finding
 
 
 def _members(files: MemberFiles) -> Iterator[Finding]:
+    """Yield the finding that lists the members which the database knows."""
+
     def described(member: Member) -> str:
         notes = [f"{member.id:x}", *member.peer_urls]
         notes += ["learner"] * member.is_learner

@@ -1,9 +1,11 @@
 """Forecasts when an etcd database reaches its quota, from hourly samples of its size.
 
-The pace is the median of the slopes between all pairs of samples of two days, so that neither a saw-tooth nor
-a burst counts. Where the last six hours have led above everything before them, their slowest two hours count
-if they were faster: so a leak shows within hours, and the daily rise of a steady etcd does not. The other ways
-that were tried are in docs/decisions/0103-forecast.md.
+The operator keeps the samples and the forecast in the status of an EtcdConnection.
+
+The *pace*, or growth rate, is the median of the slopes between all pairs of samples of two days, so that
+neither a saw-tooth nor a burst counts. Where the last six hours have led above everything before them, their
+slowest two hours count if they were faster. So a leak shows within hours, and the daily rise of a steady etcd
+does not. The other methods that were tried are in docs/decisions/0103-forecast.md.
 """
 
 from __future__ import annotations
@@ -18,20 +20,20 @@ from statistics import median
 from etcdmaint.api.connection import SizeSample
 
 KEPT = 48
-"""Samples, one an hour."""
+"""How many samples are kept, one an hour."""
 
 LEAST = 6
-"""Samples without which nothing is forecast."""
+"""How many samples a forecast needs."""
 
 _SHRUNK = 0.9
 """Below this share of the size before, space was given back on purpose: no saw-tooth."""
 _FURTHEST = timedelta(days=14)
-"""Two days of samples tell no more."""
+"""Two days of samples allow no forecast beyond this."""
 
 
 @dataclass(frozen=True, slots=True)
 class Forecast:
-    """What can be said of one size; `full_at` is None where that is not known, or far away."""
+    """The forecast of one size, in words. `full_at` is None where that is not known, or far away."""
 
     text: str
     full_at: datetime | None = None
@@ -42,21 +44,21 @@ class Forecast:
 
 
 def with_sample(samples: Sequence[SizeSample], new: SizeSample) -> tuple[SizeSample, ...]:
-    """The samples to keep, the newest last; two of one hour become one.
+    """Return the samples to keep after adding `new`, the newest last. Two of one hour become one.
 
-    A revision that has fallen is another history: the etcd was restored, and nothing before it counts.
+    If the revision has fallen, the etcd was restored, and no earlier sample counts.
     """
     earlier = [each for each in samples if each.hour < new.hour]
     if any(each.revision > new.revision for each in earlier):
         return (new,)
-    same = [new, *(each for each in samples if each.hour == new.hour)]
+    of_same_hour = [new, *(each for each in samples if each.hour == new.hour)]
     extremes = {
-        "in_use_low": min(each.in_use_low for each in same),
-        "in_use_high": max(each.in_use_high for each in same),
+        "in_use_low": min(each.in_use_low for each in of_same_hour),
+        "in_use_high": max(each.in_use_high for each in of_same_hour),
     }
     oldest = new.hour - timedelta(hours=KEPT)
-    kept = (each for each in earlier if each.hour > oldest)
-    return (*kept, new.model_copy(update=extremes))
+    recent = (each for each in earlier if each.hour > oldest)
+    return (*recent, new.model_copy(update=extremes))
 
 
 def forecast_in_use(
@@ -96,25 +98,28 @@ def _after_last_cure(
 
 
 def highest(highs: Sequence[int]) -> int:
-    """The highest size of the last six hours, or since a clean-up among them.
+    """Return the highest of the last six hourly sizes, or of those since the last fall by over a tenth.
 
-    The newest hour has just begun, and proves none.
+    The newest hour has just begun, so its low size proves no fall.
     """
     lately = highs[-LEAST:]
-    for at in range(len(lately) - 2, 0, -1):
-        if lately[at] < _SHRUNK * lately[at - 1]:
-            return max(lately[at:])
+    for index in range(len(lately) - 2, 0, -1):
+        if lately[index] < _SHRUNK * lately[index - 1]:
+            return max(lately[index:])
     return max(lately)
 
 
 def forecast_file(samples: Sequence[SizeSample], quota: int | None, now: datetime) -> Forecast:
-    """When the file reaches the quota, without a defragmentation: then etcd raises NOSPACE."""
-    since: list[tuple[datetime, int]] = []
-    for each in samples:
-        if since and each.db_size < _SHRUNK * since[-1][1]:
-            since.clear()
-        since.append((each.hour, each.db_size))
-    return _forecast(since, since[-1][1], quota, now)
+    """Forecast when the file reaches the quota without a defragmentation. etcd then raises NOSPACE.
+
+    Only the samples since the file last shrank count.
+    """
+    sizes: list[tuple[datetime, int]] = []
+    for sample in samples:
+        if sizes and sample.db_size < _SHRUNK * sizes[-1][1]:
+            sizes.clear()
+        sizes.append((sample.hour, sample.db_size))
+    return _forecast(sizes, sizes[-1][1], quota, now)
 
 
 def _forecast(
@@ -128,17 +133,23 @@ def _forecast(
         # A sample belongs to an hour of the clock, so two can be a minute apart.
         return Forecast(f"not known yet: needs up to {LEAST - len(sizes)} h more of measurements")
     pace = pace_of(sizes)
-    left = (quota - size) / pace if pace > 0 else math.inf
-    if left >= _FURTHEST.total_seconds():
+    seconds_left = (quota - size) / pace if pace > 0 else math.inf
+    if seconds_left >= _FURTHEST.total_seconds():
         return Forecast("not full within two weeks at this pace")
-    told = f"{left / 3600:.0f} h" if left < 72 * 3600 else f"{left / 86400:.0f} days"
-    return Forecast(f"full in {told} at this pace", now + timedelta(seconds=left))
+    duration = (
+        f"{seconds_left / 3600:.0f} h"
+        if seconds_left < 72 * 3600
+        else f"{seconds_left / 86400:.0f} days"
+    )
+    return Forecast(f"full in {duration} at this pace", now + timedelta(seconds=seconds_left))
 
 
 def pace_of(sizes: Sequence[tuple[datetime, int]]) -> float:
-    """Bytes a second by which a size grows; the newest sample is the last."""
+    """Return the bytes a second by which a size grows. The newest sample is the last."""
     pace = median(_slope(a, b) for a, b in combinations(sizes, 2))  # Theil and Sen
-    before, lately = sizes[:-LEAST], sizes[-LEAST:]
+    before = sizes[:-LEAST]
+    lately = sizes[-LEAST:]
+    # A new high may be a leak that has just begun: take the slowest two of the last six hours, if faster.
     if before and lately[-1][1] > max(size for _, size in before):
         return max(pace, min(map(_slope, lately, lately[2:])))
     return pace

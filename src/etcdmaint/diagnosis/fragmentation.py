@@ -1,4 +1,9 @@
-"""The finding that a file has many free pages, and the command that gives them back. Pure."""
+"""Builds the finding that a file has many free pages, and the step that gives them back. Pure.
+
+`conclusions.py` calls `fragmented`. The other modules that advise a defragmentation take its warnings and its
+duration from here. A voter is *due* if `ADVISED_DEFRAG_RULE` selects it, for example because over half of a
+large file is free.
+"""
 
 from __future__ import annotations
 
@@ -31,7 +36,8 @@ from etcdmaint.health.versions import find_hazards, parse_version
 from etcdmaint.quantities import format_size, rough_duration
 
 # As in the alert etcdDatabaseHighFragmentationRatio.
-_FRAGMENTED, _FRAGMENTED_BYTES = Fraction(1, 2), 100 << 20
+_FRAGMENTED = Fraction(1, 2)
+_FRAGMENTED_BYTES = 100 << 20
 _UNSAFE = Step(
     "This release can lose data if a member crashes while it is defragmented. Upgrade first, or save a "
     "snapshot and accept that with --allow-unsafe-version.",
@@ -40,7 +46,10 @@ _UNSAFE = Step(
 
 
 def fragmented(facts: Facts) -> Iterator[Finding]:
-    """A defragmentation would give much back."""
+    """Yield a finding if a defragmentation would give much back.
+
+    It yields none under NOSPACE, or while a voter does not answer: the findings on those come first.
+    """
     if AlarmKind.NOSPACE in facts.alarms or facts.silent:
         return
     # The finding on space has the steps for a learner that is nearly full.
@@ -53,6 +62,7 @@ def fragmented(facts: Facts) -> Iterator[Finding]:
         return
     worst = max(due, key=lambda member: member.reclaimable or 0)
     if (pace := facts.pace) and pace.kept.regular:
+        # The bytes by which history still grows until its peak.
         reused = pace.history_rate * pace.kept.least - pace.history
         if 2 * reused > (worst.reclaimable or 0):
             return  # History takes them again before the next compaction.
@@ -87,13 +97,13 @@ def _sizes(member: MemberReport) -> MemberSizes:
 
 
 def _alerts(member: MemberReport) -> bool:
-
+    """Return whether the usual alert etcdDatabaseHighFragmentationRatio fires for this member."""
     sizes = _sizes(member)
     return is_fragmented(_FRAGMENTED, sizes) and (member.db_size_in_use or 0) > _FRAGMENTED_BYTES
 
 
 def is_due(member: MemberReport) -> bool:
-    """Whether the command of `defrag_command` does something for it."""
+    """Return whether the member is a voter that the advised `defrag` command would defragment."""
     return member.role != "learner" and _is_sparse(member)
 
 
@@ -102,7 +112,7 @@ def _is_sparse(member: MemberReport) -> bool:
 
 
 def defrag_command(facts: Facts, *flags: str) -> str:
-    """The command that defragments each member that is due, with options only where the defaults do not."""
+    """Return the command that defragments each due member, with a rule only if the default does not do."""
     call = advised_run(
         facts, Verb.DEFRAG, due_rule(list(filter(is_due, facts.measured))), accept_down=False
     )
@@ -110,27 +120,27 @@ def defrag_command(facts: Facts, *flags: str) -> str:
 
 
 def unsafe_flags(facts: Facts) -> list[str]:
-    """The flag without which these releases are not defragmented."""
+    """Return the flag --allow-unsafe-version, if `defrag` would refuse a member's release without it."""
     return advised_run(facts, Verb.DEFRAG, accept_down=False).run_flags
 
 
 def unsafe_warning(facts: Facts) -> list[Step]:
-    """What is known against defragmenting these releases. It goes before each command that does."""
+    """Return the warning on known defects of these releases, if any. It goes before each defragmentation."""
     if unsafe_flags(facts):
         return [_UNSAFE]
     releases = sorted({each.version for each in facts.members if each.version})
-    known = [text for each in releases if parse_version(each) for _, text in find_hazards(each)]
+    hazards = [text for each in releases if parse_version(each) for _, text in find_hazards(each)]
     upgrade = "" if AlarmKind.NOSPACE in facts.alarms else " If this can wait, upgrade first."
-    text = f"{'. '.join(known)}.{upgrade}"
-    return [Step(text, role=Role.WARNING, tells_of=CheckName.KNOWN_DEFECTS)] if known else []
+    text = f"{'. '.join(hazards)}.{upgrade}"
+    return [Step(text, role=Role.WARNING, tells_of=CheckName.KNOWN_DEFECTS)] if hazards else []
 
 
 def blocking(facts: Facts) -> str:
     """Say whom a defragmentation stops, as the predicate of a sentence."""
     if len(facts.voters) == 1:
         return "stops every client"
-    spare = 2 * (len(facts.voters) - len(facts.silent) - 1) > len(facts.voters)
-    return "blocks one member at a time" if spare else "stops all writes"
+    keeps_majority = 2 * (len(facts.voters) - len(facts.silent) - 1) > len(facts.voters)
+    return "blocks one member at a time" if keeps_majority else "stops all writes"
 
 
 def defrag_duration(facts: Facts) -> str:

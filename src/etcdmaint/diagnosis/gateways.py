@@ -1,4 +1,9 @@
-"""Says that etcd holds values that are compressed, and whether that is a risk."""
+"""Reports that etcd stores compressed values, and whether that is a risk.
+
+A *gateway* is etcdmaint's proxy between an API server and etcd. It compresses values on their way in, and
+decompresses them on their way out. An API server before Kubernetes 1.38 cannot read such a value (a *frame*)
+without one. `examination.py` calls `with_gateways`, and `conclusions.py` the other functions.
+"""
 
 from __future__ import annotations
 
@@ -12,7 +17,10 @@ from etcdmaint.quantities import format_list
 
 
 async def with_gateways(facts: Facts, member: MemberClient, prefix: str) -> Facts:
-    """Add which of the marked resources hold compressed values. Needs no quorum. Raises EtcdError."""
+    """Add how many gateways report to this etcd, and which of their resources have compressed values.
+
+    It needs no quorum. Raises EtcdError.
+    """
     # The diagnosis of a file needs no policy and no YAML, which are slow to import.
     from etcdmaint.storage.frame_count import has_frames
     from etcdmaint.storage.gateway_keys import read_from
@@ -59,6 +67,7 @@ def at_risk(facts: Facts) -> Iterator[Finding]:
 
 
 def _make_readable(facts: Facts) -> Step:
+    """Return the step for an API server that cannot read the compressed values."""
     encrypted = any(facts.framed.values())
     if facts.gateways and not encrypted:
         return Step("On its host, see which flags it needs:", _command(facts, "gateway", "status"))

@@ -1,4 +1,7 @@
-"""Names who wrote most of the latest revisions, in the moment before a compaction drops them."""
+"""Names who wrote most of the latest revisions, in the moment before a compaction drops them.
+
+Quota protection, in the operator and on the command line, reports that as the cause of an incident.
+"""
 
 from __future__ import annotations
 
@@ -16,51 +19,55 @@ from etcdmaint.etcd.client import MemberClient
 from etcdmaint.storage.activity import Activity
 from etcdmaint.storage.latest_changes import MOST_BYTES, MOST_REVISIONS, latest_changes
 
-_SECONDS = 2.0
-_LEAST_SHARE = 0.001
+_MAX_SECONDS = 2.0
+_MIN_SHARE = 0.001
 """Of the size in use. A whole history that has less explains nothing, as after another client's compaction."""
 _LONGEST_NAME = 253
 
 
 async def latest_writer(member: MemberClient, prefix: str) -> IncidentCause | None:
-    """Read the latest revisions for at most two seconds and about 8 MiB; None if that shows nothing.
+    """Return the group that wrote most of the latest revisions; None if those show nothing.
 
-    The result has no value and no name of an object.
+    It reads for at most two seconds and about 8 MiB. The result has no value and no name of an object.
     """
-    found, enough = None, 0.0
+    activity = None
+    min_bytes = 0.0
     with suppress(EtcdmaintError, TimeoutError):
-        async with asyncio.timeout(_SECONDS):
+        async with asyncio.timeout(_MAX_SECONDS):
             history = await read_history(member)
             if history.kept <= MOST_REVISIONS:
-                enough = min(MOST_BYTES / 8, _LEAST_SHARE * (await member.status()).db_size_in_use)
+                min_bytes = min(MOST_BYTES / 8, _MIN_SHARE * (await member.status()).db_size_in_use)
             async with aclosing(
                 latest_changes(member, history.revision, history.kept - 1)
             ) as windows:
                 async for changes in windows:
-                    found = Activity(
+                    activity = Activity(
                         SystemClock(), Keyspace(prefix.encode()), lambda _group, _resource: None
                     )
-                    found.add(entry for entry in changes if entry.version)
-    if found is None or _bytes(found) <= enough:
+                    activity.add(entry for entry in changes if entry.version)
+    if activity is None or _written_bytes(activity) <= min_bytes:
         return None
-    first = top_by_bytes(found)[0]
+    top_group = top_by_bytes(activity)[0]
     return IncidentCause(
-        resource=first.resource[:_LONGEST_NAME],
-        namespace=first.namespace[:_LONGEST_NAME] or None,
-        writer=_without_names(first.writer, found)[:_LONGEST_NAME] or None,
-        percent=first.percent,
+        resource=top_group.resource[:_LONGEST_NAME],
+        namespace=top_group.namespace[:_LONGEST_NAME] or None,
+        writer=_without_names(top_group.writer, activity)[:_LONGEST_NAME] or None,
+        percent=top_group.percent,
     )
 
 
-def _without_names(writer: str, found: Activity) -> str:
-    """Remove what may name a Secret. Owners (Kind/name) and External Secrets put a name after a slash."""
+def _without_names(writer: str, activity: Activity) -> str:
+    """Return the writer's name without what may name a Secret.
+
+    Owners (Kind/name) and External Secrets put a name after a slash. A written Secret's name becomes "*".
+    """
     writer = writer.partition("/")[0]
-    keys = (key for each in found.groups.values() for key in each.keys if b"/secrets/" in key)
+    keys = (key for each in activity.groups.values() for key in each.keys if b"/secrets/" in key)
     names = {key.rpartition(b"/")[2].decode(errors="replace") for key in keys}
     for name in sorted((each for each in names if each and each in writer), key=len, reverse=True):
         writer = re.sub(rf"(?<![a-z0-9]){re.escape(name)}(?![a-z0-9])", "*", writer)
     return writer
 
 
-def _bytes(found: Activity) -> float:
-    return sum(each.bytes for each in found.groups.values())
+def _written_bytes(activity: Activity) -> float:
+    return sum(each.bytes for each in activity.groups.values())

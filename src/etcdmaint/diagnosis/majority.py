@@ -1,7 +1,8 @@
-"""The ways out of a lost majority, and how to recognize one where no member serves clients.
+"""Recognizes a lost majority where no member serves clients, and lists the remedies (`WAYS_OUT`).
 
-A member that starts without a majority accepts connections at its client URLs, and answers nothing there.
-Only an address of --listen-metrics-urls still answers.
+A member that starts without a majority accepts connections at its client URLs, and answers nothing there. Only
+an address of --listen-metrics-urls still answers. `members.py` calls `serves_nothing` if no connection could be
+made.
 """
 
 from __future__ import annotations
@@ -53,44 +54,53 @@ _START = (
 
 
 def ways_out(facts: Facts) -> list[Step]:
-    """The ways out, without the API servers where the keys show that there are none."""
+    """Return the remedies for a lost majority. The API servers are left out if the keys show there are none."""
     may_have = facts.kubernetes or facts.live is None or bool(facts.file_fault)
     return [each for each in WAYS_OUT if may_have or each is not _API_SERVERS]
 
 
 async def has_no_leader(error: EtcdError, access: Access, metrics_port: int | None) -> bool:
-    """Whether an endpoint that hangs says in its /metrics that it has no leader."""
-    places: set[Endpoint] = set()
-    for fault in _with(endpoint_faults(error), Unreachable.NOT_RESPONDING):
+    """Return whether an endpoint that hangs says in its /metrics that it has no leader.
+
+    It asks the endpoint's host at `metrics_port`, and at the known addresses of --listen-metrics-urls.
+    """
+    metrics_endpoints: set[Endpoint] = set()
+    for fault in _faults_by(endpoint_faults(error), Unreachable.NOT_RESPONDING):
         endpoint = Endpoint.parse(fault.endpoint)
         if metrics_port:
             secure = {False, access.tls is not None}
-            places.update(Endpoint(endpoint.host, metrics_port, each) for each in secure)
+            metrics_endpoints.update(Endpoint(endpoint.host, metrics_port, each) for each in secure)
         for listener in access.metrics_listeners:
             if listener.is_unspecified or listener.host == endpoint.host:
-                places.add(replace(listener, host=endpoint.host))
+                metrics_endpoints.add(replace(listener, host=endpoint.host))
             elif listener.is_local and endpoint.is_local:
-                places.add(listener)
+                metrics_endpoints.add(listener)
 
-    async def leaderless(place: Endpoint) -> bool:
+    async def leaderless(metrics_endpoint: Endpoint) -> bool:
         try:
-            return (await read_metrics(place, access, timeout=METRICS_SECONDS)).has_leader is False
+            return (
+                await read_metrics(metrics_endpoint, access, timeout=METRICS_SECONDS)
+            ).has_leader is False
         except EtcdError:
             return False
 
-    return any(await asyncio.gather(*map(leaderless, places)))
+    return any(await asyncio.gather(*map(leaderless, metrics_endpoints)))
 
 
 def serves_nothing(error: EtcdError, *, leaderless: bool = False) -> Finding | None:
-    """Explain endpoints that accept connections and do not answer; None if there is none."""
+    """Return the finding for endpoints that accept connections and do not answer.
+
+    Return None if there is none, or if another endpoint fails in a way that a stopped member does not.
+    `leaderless` is the result of `has_no_leader`.
+    """
     faults = endpoint_faults(error)
-    hanging = _with(faults, Unreachable.NOT_RESPONDING)
+    hanging = _faults_by(faults, Unreachable.NOT_RESPONDING)
     if not hanging or not all(why_unreachable(each).may_be_down for each in faults):
         return None
     missing = [each for each in faults if each not in hanging]
     verb = "accepts connections and serves" if len(hanging) == 1 else "accept connections and serve"
-    lost = leaderless or 2 * len(_with(faults, Unreachable.REFUSED)) >= len(faults)
-    sign = ", as a member does that starts without a majority" if lost else ""
+    is_majority_lost = leaderless or 2 * len(_faults_by(faults, Unreachable.REFUSED)) >= len(faults)
+    sign = ", as a member does that starts without a majority" if is_majority_lost else ""
     summary = f"{_addresses(hanging)} {verb} nothing{sign}."
     if leaderless:
         summary += " Its metrics say that it has no leader."
@@ -99,7 +109,7 @@ def serves_nothing(error: EtcdError, *, leaderless: bool = False) -> Finding | N
     if not leaderless:
         summary += (
             " If these are all the members, etcd has no majority."
-            if lost
+            if is_majority_lost
             else " The cause is not known. A member does that if it is at its limit of open files, hangs, is "
             "still starting, or has started without a majority. A slow connection needs a longer "
             "--dial-timeout."
@@ -115,12 +125,14 @@ def serves_nothing(error: EtcdError, *, leaderless: bool = False) -> Finding | N
             "starts elections again and again, and names the peers that it cannot reach."
         ),
     )
-    steps: tuple[Step, ...] = (start, *checks) if lost and missing else (*checks, start)
-    steps += WAYS_OUT if lost else ()
-    return Finding(State.NO_MAJORITY if lost else State.UNKNOWN, summary, f"{error}.", steps=steps)
+    steps: tuple[Step, ...] = (start, *checks) if is_majority_lost and missing else (*checks, start)
+    steps += WAYS_OUT if is_majority_lost else ()
+    return Finding(
+        State.NO_MAJORITY if is_majority_lost else State.UNKNOWN, summary, f"{error}.", steps=steps
+    )
 
 
-def _with(faults: Sequence[EtcdError], why: Unreachable) -> list[EtcdError]:
+def _faults_by(faults: Sequence[EtcdError], why: Unreachable) -> list[EtcdError]:
     return [each for each in faults if each.endpoint and why_unreachable(each) is why]
 
 

@@ -1,4 +1,8 @@
-"""Findings on the members: whether they hold the same data, have a majority, and answer. Pure."""
+"""Builds the findings on the members: whether they have the same data, a majority, and answer. Pure.
+
+`conclusions.py` applies the rules `damaged` and `silent`. `diagnose` uses `not_connected` if it reaches no
+cluster at all. A *silent* member does not answer from here, which does not prove that it is down.
+"""
 
 from __future__ import annotations
 
@@ -70,7 +74,7 @@ _CHANGE_NOTHING = Step(
 
 
 def damaged(facts: Facts) -> Iterator[Finding]:
-    """The members differ, or a file cannot be read whole."""
+    """Yield the findings that the members' data differ, that CORRUPT is armed, or that a file is damaged."""
     for each in facts.differences:
         again = Step(
             "Compare the members again:", facts.command("diagnose", "--deep"), role=Role.FOLLOW_UP
@@ -78,13 +82,17 @@ def damaged(facts: Facts) -> Iterator[Finding]:
         yield Finding(
             State.DAMAGED,
             f"{each.message}.",
-            steps=(_CHANGE_NOTHING, Step(each.advice_with(partial(_removal, facts))), again),
+            steps=(
+                _CHANGE_NOTHING,
+                Step(each.advice_with(partial(_removal_command, facts))),
+                again,
+            ),
         )
     if AlarmKind.CORRUPT in facts.alarms:
         # etcd's periodic check compares only with the leader, which may be the one that differs.
         suspects = [each.member for each in facts.armed_alarms if each.alarm is AlarmKind.CORRUPT]
-        differ = {each for found in facts.differences for each in found.member_ids}
-        names = ", ".join(each.name for each in facts.members if each.member_id in differ)
+        differing_ids = {each for difference in facts.differences for each in difference.member_ids}
+        names = ", ".join(each.name for each in facts.members if each.member_id in differing_ids)
         names = names or ", ".join(filter(None, suspects))
         hashes = facts.route.etcdctl("endpoint", "hashkv", "--cluster")
         which = f"If it confirms that {names}" if names else "If it shows a member that"
@@ -115,15 +123,16 @@ def damaged(facts: Facts) -> Iterator[Finding]:
 def not_connected(
     error: EtcdmaintError, *, leaderless: bool = False, login: bool = False, way: str = ""
 ) -> Finding:
-    """The endpoints do not lead to one cluster. `leaderless`: the metrics of one say that it has no leader.
+    """Return the finding for endpoints that do not lead to one cluster, from the `error` of connecting.
 
-    With a `login`, that is the first call, and a call that times out has reached a member that serves.
-    `way` is the flag that names this etcd, unless etcdctl's do.
+    - `leaderless`: the metrics of one endpoint say that it has no leader.
+    - `login`: the first call was a login. If that times out, it has reached a member that serves.
+    - `way`: the flag that names this etcd, such as --connection; "" if etcdctl's flags do.
     """
     faults = endpoint_faults(error) if isinstance(error, EtcdError) else []
     if login and not leaderless and any(isinstance(each, RPCTimeout) for each in faults):
         return Finding(State.UNKNOWN, "the login takes too long.", f"{error}.", steps=_SLOW_LOGIN)
-    # Pods that crash-loop in turn have no majority either, and need no restore.
+    # Pods that crash-loop one after another have no majority either, and need no restore.
     pods = sum(why_unreachable(each) is Unreachable.POD_NOT_RUNNING for each in faults)
     if 2 * pods >= len(faults) > 0:
         error = MemberUnreachable(str(error), observed=Unreachable.POD_NOT_RUNNING)
@@ -148,7 +157,10 @@ def not_connected(
 
 
 def silent(facts: Facts) -> Iterator[Finding]:
-    """Some members do not answer. The advice follows what each connection showed."""
+    """Yield the findings on members that do not answer, and on a majority that is lost.
+
+    The advice follows what each connection showed.
+    """
     again = Step(
         "See whether every member answers:",
         facts.command("status"),
@@ -157,8 +169,9 @@ def silent(facts: Facts) -> Iterator[Finding]:
     )
     blocked = sum(bool(member.defragmenting) for member in facts.voters)
     if missing := facts.silent:
-        state, consequence = _majority(facts)
-        steps, summary = _while_missing(facts, state), f"{_how_missing(missing)}. {consequence}"
+        state, consequence = _judge_majority(facts)
+        steps = _while_missing(facts, state)
+        summary = f"{_describe_missing(missing)}. {consequence}"
         cause = " ".join(filter(None, map(_why_silent, missing)))
         yield Finding(state, summary, cause, steps=(*steps, _after_return(facts) or again))
     # If the majority needs a blocked member, it is back when that defragmentation ends.
@@ -192,7 +205,10 @@ def silent(facts: Facts) -> Iterator[Finding]:
 
 
 def _after_return(facts: Facts) -> Step | None:
-    """A member that the rescue leaves out keeps its full file, and arms NOSPACE again."""
+    """Return the step that defragments a member which has missed the rescue; None if none will miss it.
+
+    Such a member keeps its full file, and arms NOSPACE again.
+    """
     is_awaited = facts.restarted or facts.statefulset
     if AlarmKind.NOSPACE not in facts.alarms or not facts.accept_down or is_awaited:
         return None
@@ -210,7 +226,7 @@ def _after_return(facts: Facts) -> Step | None:
     )
 
 
-def _how_missing(missing: list[MemberReport]) -> str:
+def _describe_missing(missing: list[MemberReport]) -> str:
     names = ", ".join(member.name for member in missing)
     if all(member.role == "unstarted" for member in missing):
         return f"member {names} was added and has never started"
@@ -222,13 +238,14 @@ def _how_missing(missing: list[MemberReport]) -> str:
 
 
 def _while_missing(facts: Facts, state: State) -> list[Step]:
+    """Return the steps while voters do not answer: bring them back, and what to do if that fails."""
     missing = facts.silent
     # A rescue goes on without members that are down, but not without others that it cannot reach.
     steps = _bring_back(facts, Role.CURE if facts.accept_down else Role.PREPARATION)
     if state is State.NO_MAJORITY:
         if 2 * len(missing) < len(facts.voters) or not all(each.may_be_down for each in missing):
             steps.append(Step(CHECK_PEERS))
-        # They lose data, so a read that has timed out is not evidence enough.
+        # The remedies for a lost majority lose data, so a read that has timed out is not evidence enough.
         down = sum(each.may_be_down for each in missing)
         if 2 * down >= len(facts.voters) and not facts.has_leader:
             steps += ways_out(facts)
@@ -241,16 +258,16 @@ def _while_missing(facts: Facts, state: State) -> list[Step]:
 
 
 def _bring_back(facts: Facts, role: Role) -> list[Step]:
-    removable = _majority(facts)[0] is State.AT_RISK and bool(facts.accept_down)
+    removable = _judge_majority(facts)[0] is State.AT_RISK and bool(facts.accept_down)
     return _advice(facts, facts.silent, role, removable=removable)
 
 
-def _removal(facts: Facts, member_id: int) -> str:
+def _removal_command(facts: Facts, member_id: int) -> str:
     return facts.route.etcdctl("member", "remove", f"{member_id:x}")
 
 
 def _why_silent(member: MemberReport) -> str:
-    """What its connection showed, without what the finding says anyway."""
+    """Say what the member's connection showed, without what the finding says anyway."""
     if member.unreachable is Unreachable.NOT_STARTED:
         return ""
     why = (member.error or "").removeprefix(f"{member.name} gives no status: ")
@@ -258,7 +275,7 @@ def _why_silent(member: MemberReport) -> str:
 
 
 def before_restart(facts: Facts, role: Role) -> Iterator[Step]:
-    """What goes before a restart of the members, if those that answer are only just a majority."""
+    """Yield what goes before a restart of the members, if those that answer are only just a majority."""
     answering = len(facts.voters) - len(facts.silent)
     if facts.silent and 2 * (answering - 1) <= len(facts.voters) < 2 * answering:
         # Members that are not known to be down come before every cure anyway.
@@ -269,19 +286,20 @@ def before_restart(facts: Facts, role: Role) -> Iterator[Step]:
         yield Step(text, role=Role.WARNING)
 
 
-def _majority(facts: Facts) -> tuple[State, str]:
+def _judge_majority(facts: Facts) -> tuple[State, str]:
+    """Return the state of an etcd with silent voters, and a sentence on its majority."""
     voters = len(facts.voters)
-    answer = voters - len(facts.silent)
-    counted = format_part(answer, voters, "member", "answers", "answer")
-    if not answer and facts.majority is not False:
+    answering = voters - len(facts.silent)
+    counted = format_part(answering, voters, "member", "answers", "answer")
+    if not answering and facts.majority is not False:
         return State.UNKNOWN, "No member gave its status, so sizes and alarms are not known."
-    if facts.majority is False or (2 * answer <= voters and not facts.majority):
+    if facts.majority is False or (2 * answering <= voters and not facts.majority):
         return State.NO_MAJORITY, f"{counted}, with no majority: writes there fail."
-    if 2 * answer <= voters:
+    if 2 * answering <= voters:
         return State.AT_RISK, "etcd has a majority all the same, so at least one runs."
     if not all(member.may_be_down for member in facts.silent):
         return State.AT_RISK, f"{counted}: there is a majority."
-    spare = answer - voters // 2 - 1
+    spare = answering - voters // 2 - 1
     more = (
         f"{spare} more member{'s' if spare > 1 else ''} may fail"
         if spare
@@ -290,7 +308,8 @@ def _majority(facts: Facts) -> tuple[State, str]:
     return State.AT_RISK, f"{counted}: there is a majority, and if the rest is down, {more}."
 
 
-def _way(facts: Facts) -> str:
+def _source_flag(facts: Facts) -> str:
+    """Return the flag by which the user has named this etcd; "" for etcdctl's flags."""
     named = {
         "--connection": facts.connection,
         "--statefulset": facts.statefulset,
@@ -302,7 +321,11 @@ def _way(facts: Facts) -> str:
 def _advice(
     facts: Facts, members: list[MemberReport], role: Role, *, removable: bool
 ) -> list[Step]:
-    names: dict[Unreachable, list[str]] = {}
+    """Return the steps that bring these members back, one for each reason why they cannot be reached.
+
+    With `removable`, the removal of those that may be down is offered as an alternative.
+    """
+    names_by_reason: dict[Unreachable, list[str]] = {}
     steps = []
     for member in members:
         if member.unreachable is Unreachable.NOT_STARTED:
@@ -316,18 +339,20 @@ def _advice(
                 )
             )
         else:
-            names.setdefault(member.unreachable or Unreachable.UNKNOWN, []).append(member.name)
-    for why, them in names.items():
+            names_by_reason.setdefault(member.unreachable or Unreachable.UNKNOWN, []).append(
+                member.name
+            )
+    for why, member_names in names_by_reason.items():
         flag = Effect.SETS_FLAG if why is Unreachable.BAD_ADDRESS else Effect.NONE
-        text = f"{', '.join(them)}: {why.advice_beside(_way(facts))}"
+        text = f"{', '.join(member_names)}: {why.advice_beside(_source_flag(facts))}"
         steps.append(Step(text, role=role, effect=Effect.RESTORES_MEMBER | flag))
         steps += [_RESTARTS] if why is Unreachable.REFUSED else []
-    if Unreachable.OTHER_CLUSTER in names:
+    if Unreachable.OTHER_CLUSTER in names_by_reason:
         steps.append(_REJOIN)
-    if Unreachable.OTHER_MEMBER in names:
+    if Unreachable.OTHER_MEMBER in names_by_reason:
         steps.append(_OWN_ADDRESS)
     if gone := [each for each in members if each.may_be_down and removable]:
-        commands = ", ".join(f"`{_removal(facts, each.member_id)}`" for each in gone)
+        commands = ", ".join(f"`{_removal_command(facts, each.member_id)}`" for each in gone)
         steps.append(
             Step(
                 f"Only if it or its data is gone for good, run {commands}. Then add its replacement.",

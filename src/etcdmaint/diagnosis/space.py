@@ -1,4 +1,8 @@
-"""The finding that etcd is full, or soon will be: what takes the space decides what helps. Pure."""
+"""Builds the finding that etcd is full, or soon will be. Pure.
+
+`conclusions.py` calls `full`. This file chooses the state and the summary. What takes the space decides what
+helps: `_planning/causes.py` finds the cause, and `_planning/space_steps.py` the steps.
+"""
 
 from __future__ import annotations
 
@@ -29,147 +33,185 @@ from etcdmaint.storage.account import OLD as OLD
 from etcdmaint.storage.account import UNEXPLAINED as UNEXPLAINED
 from etcdmaint.storage.account import USERS as USERS
 
-_HELD = (
+_ON_HOLD = (
     " Quota protection has left etcd to a person, because the members cannot bear more raft log."
 )
 
 
 def full(facts: Facts) -> Iterator[Finding]:
-    """NOSPACE is armed, a file is near its quota or the end of its volume, or it grows towards that."""
+    """Yield the findings on space, if NOSPACE is armed, or a file is near or grows towards its limit.
+
+    The limit is the quota, or the end of the volume.
+    """
     # The cluster has gone on without a removed member.
     if (member := facts.fullest) is None or (facts.file and facts.file.is_removed):
         return
-    fill = SpaceAnalysis(facts, member)
-    held = _by_snapshot(fill)
-    yield from snapshots.snapshot_findings(facts, excluded=member if held else None)
-    at_rest = not fill.is_nearly_full and fill.seconds_left == math.inf and not facts.alarms
+    space = SpaceAnalysis(facts, member)
+    by_snapshot = _snapshot_finding(space)
+    yield from snapshots.snapshot_findings(facts, excluded=member if by_snapshot else None)
+    at_rest = not space.is_nearly_full and space.seconds_left == math.inf and not facts.alarms
     if at_rest and (crowded := volume.taken_by_others(facts)):
         yield crowded
-    elif finding := held or writers.absorbed_history_finding(facts, member) or _by_contents(fill):
+    elif (
+        finding := by_snapshot
+        or writers.absorbed_history_finding(facts, member)
+        or _contents_finding(space)
+    ):
         yield volume.with_room_first(facts, replace(finding, of_space=True))
 
 
-def _sizes(fill: SpaceAnalysis) -> str:
-    return f"{fill.member.name} has {fill.member.size_of_quota}.{volume.describe_limiting_volume(fill.facts)}"
+def _describe_sizes(space: SpaceAnalysis) -> str:
+    return (
+        f"{space.member.name} has {space.member.size_of_quota}."
+        f"{volume.describe_limiting_volume(space.facts)}"
+    )
 
 
-def _refuses_writes(fill: SpaceAnalysis) -> str:
-    """An alarm can outlive its cause."""
-    facts = fill.facts
-    is_full = not fill.all_have_room and all(each.quota for each in facts.measured)
+def _refuses_writes(space: SpaceAnalysis) -> str:
+    """Return the summary under NOSPACE. It says "full" only if that is known: an alarm outlives its cause."""
+    facts = space.facts
+    is_full = not space.all_have_room and all(each.quota for each in facts.measured)
     why = facts.armed(AlarmKind.NOSPACE)
-    if facts.is_stopped and AlarmKind.NOSPACE not in fill.member.alarms:
+    if facts.is_stopped and AlarmKind.NOSPACE not in space.member.alarms:
         why = "its file is at its quota, where a write arms NOSPACE"
     refuses = f"etcd {'is full, and ' * is_full}takes no writes: {why}."
     if facts.is_stopped and facts.file and len(facts.file.members) > 1:
         # The other members may have been healed since.
         refuses = f"According to this member's file, {refuses}"
-    if installer := host_steps.exiting_server(fill):
+    if installer := host_steps.exiting_server(space):
         refuses += f" {installer.name} does not start on a full etcd."
-    return f"{refuses} {_sizes(fill)}{_HELD * facts.held}"
+    return f"{refuses} {_describe_sizes(space)}{_ON_HOLD * facts.held}"
 
 
-def _by_snapshot(fill: SpaceAnalysis) -> Finding | None:
-    """The finding for a member that would have room without the pages that a snapshot may hold."""
-    facts, member, parts = fill.facts, fill.member, fill.parts
-    limit = NEARLY_FULL * (comparable_quota(member.quota) or fill.armed * fill.size)
-    in_use, surplus = member.db_size_in_use or 0, parts.get(SURPLUS, 0)
-    # Without a leaner member, held pages cannot be told from others that no key explains.
+def _snapshot_finding(space: SpaceAnalysis) -> Finding | None:
+    """Return the finding for a member that would have room without the pages that a snapshot may pin.
+
+    etcd reuses no page while a snapshot is read from it, as by a slow backup.
+    """
+    facts = space.facts
+    member = space.member
+    parts = space.parts
+    limit = NEARLY_FULL * (comparable_quota(member.quota) or space.armed * space.size)
+    in_use = member.db_size_in_use or 0
+    surplus = parts.get(SURPLUS, 0)
+    # Without a second member to compare with, pinned pages look like any others that no key explains.
     alone = len(facts.measured) == 1 and facts.old is not None and 4 * parts[UNEXPLAINED] > in_use
-    held = parts[UNEXPLAINED] if alone else surplus
-    if member not in snapshots.members_with_snapshot(facts) or not in_use - held <= limit < in_use:
+    pinned_bytes = parts[UNEXPLAINED] if alone else surplus
+    if (
+        member not in snapshots.members_with_snapshot(facts)
+        or not in_use - pinned_bytes <= limit < in_use
+    ):
         return None
     steps = snapshots.steps_to_end_snapshot(facts, member)
     cause = f"{'' if surplus else 'probably that '}{snapshots.describe_snapshot(facts, member)}."
-    if fill.armed:
+    if space.armed:
         stop = space_steps.stop_before_rescue(facts, facts.rewritten if facts.held else ())
         steps = (*steps, *stop, *rescue_steps(facts, None))
-        return Finding(State.READ_ONLY, _refuses_writes(fill), cause, steps=steps)
+        return Finding(State.READ_ONLY, _refuses_writes(space), cause, steps=steps)
     # The end of the snapshot frees its pages, and makes no more room than that for new keys.
-    if fill.is_flooded and facts.pace and facts.pace.live_rate * HOUR > facts.pace.room + held:
+    if (
+        space.is_flooded
+        and facts.pace
+        and facts.pace.live_rate * HOUR > facts.pace.room + pinned_bytes
+    ):
         steps += tuple(space_steps.stop_now(facts, Role.CURE))
-    summary = f"etcd is nearly full. {_sizes(fill)}{snapshots.describe_growth(facts, member)}"
+    summary = (
+        f"etcd is nearly full. {_describe_sizes(space)}{snapshots.describe_growth(facts, member)}"
+    )
     return Finding(State.AT_RISK, summary, cause, steps=steps)
 
 
-def _by_contents(fill: SpaceAnalysis) -> Finding | None:
-    if fill.armed:
-        state, summary = State.READ_ONLY, _refuses_writes(fill)
-    elif summary := _near_a_limit(fill):
+def _contents_finding(space: SpaceAnalysis) -> Finding | None:
+    """Return the finding that blames the file's contents or the writers; None if there is no risk."""
+    if space.armed:
+        state = State.READ_ONLY
+        summary = _refuses_writes(space)
+    elif summary := _near_a_limit(space):
         state = State.AT_RISK
-    elif growing := _growing(fill):
+    elif growing := _growing(space):
         state, summary = growing
     else:
         return None
-    cause = cause_of(fill)
-    if fill.armed and fill.facts.is_stopped and fill.facts.profile:
-        steps = host_steps.while_down(fill)
-    elif fill.armed:
-        steps = space_steps.while_full(fill, cause)
+    cause = cause_of(space)
+    if space.armed and space.facts.is_stopped and space.facts.profile:
+        steps = host_steps.while_down(space)
+    elif space.armed:
+        steps = space_steps.while_full(space, cause)
     else:
-        steps = space_steps.while_writable(fill, cause, is_urgent=state is State.AT_RISK)
+        steps = space_steps.while_writable(space, cause, is_urgent=state is State.AT_RISK)
     return Finding(state, summary, cause.text, cause.evidence, steps)
 
 
-def _near_a_limit(fill: SpaceAnalysis) -> str:
-    """The summary for a file or a volume that is nearly full; "" if none is."""
-    facts, soon = fill.facts, _deadline(fill.facts)
-    if fill.member.usage >= 1:
-        return f"etcd has reached its quota. {_sizes(fill)} The next write can arm NOSPACE."
-    told = _sizes(fill) + (f" It is {soon}." if soon else "") + _history(fill)
+def _near_a_limit(space: SpaceAnalysis) -> str:
+    """Return the summary for a file or a volume that is nearly full; "" if none is."""
+    facts = space.facts
+    deadline = _describe_deadline(space.facts)
+    if space.member.usage >= 1:
+        return (
+            f"etcd has reached its quota. {_describe_sizes(space)} The next write can arm NOSPACE."
+        )
+    figures = (
+        _describe_sizes(space)
+        + (f" It is {deadline}." if deadline else "")
+        + _describe_history(space)
+    )
     if volume.nearly_full(facts):
-        return f"a volume is nearly full. {told}"
-    if facts.pace and fill.seconds_left == math.inf:
+        return f"a volume is nearly full. {figures}"
+    if facts.pace and space.seconds_left == math.inf:
         may_grow = snapshots.members_with_snapshot(facts) or facts.flood_reported
         calm = "" if may_grow else " The present writes do not fill it."
-        told += facts.file_growth() or calm
-    return f"etcd is nearly full. {told}" if fill.is_nearly_full else ""
+        figures += facts.file_growth() or calm
+    return f"etcd is nearly full. {figures}" if space.is_nearly_full else ""
 
 
-def _growing(fill: SpaceAnalysis) -> tuple[State, str] | None:
-    """The state and the summary of a file that has room, and may lose it."""
-    facts, told = fill.facts, _sizes(fill) + _history(fill)
+def _growing(space: SpaceAnalysis) -> tuple[State, str] | None:
+    """Return the state and the summary of a file that has room, and may lose it; None if it will not."""
+    facts = space.facts
+    figures = _describe_sizes(space) + _describe_history(space)
     if facts.flood_reported:
-        return State.AT_RISK, f"the operator sees live data fill etcd. {told}"
-    if soon := _deadline(facts):
+        return State.AT_RISK, f"the operator sees live data fill etcd. {figures}"
+    if deadline := _describe_deadline(facts):
         is_far = (
-            fill.seconds_left > FAR_SECONDS
+            space.seconds_left > FAR_SECONDS
             and facts.full_by != BY_OPERATOR
-            and not fill.history_fills
+            and not space.history_fills
         )
-        if is_far or fill.has_just_begun:
-            return State.BUSY, f"etcd grows, and has room. It is {soon}. {told}"
-        return State.AT_RISK, f"etcd is {soon}. {told}"
-    if fill.seconds_left < math.inf:
-        state = State.BUSY if fill.has_just_begun else State.AT_RISK
-        return state, f"history may fill etcd. {told} A few seconds do not show how much is kept."
-    if facts.never_compacted and 0 < (fill.member.quota or 0) < 4 * fill.history:
-        fills = "fills" if (fill.member.quota or 0) < 4 * fill.parts[OLD] else "probably fills"
+        if is_far or space.has_just_begun:
+            return State.BUSY, f"etcd grows, and has room. It is {deadline}. {figures}"
+        return State.AT_RISK, f"etcd is {deadline}. {figures}"
+    if space.seconds_left < math.inf:
+        state = State.BUSY if space.has_just_begun else State.AT_RISK
+        return (
+            state,
+            f"history may fill etcd. {figures} A few seconds do not show how much is kept.",
+        )
+    if facts.never_compacted and 0 < (space.member.quota or 0) < 4 * space.history:
+        fills = "fills" if (space.member.quota or 0) < 4 * space.parts[OLD] else "probably fills"
         return (
             State.AT_RISK,
-            f"this etcd has never been compacted, and its history {fills} it. {told}",
+            f"this etcd has never been compacted, and its history {fills} it. {figures}",
         )
     return None
 
 
-def _deadline(facts: Facts) -> str:
+def _describe_deadline(facts: Facts) -> str:
     if facts.full_in is None:
         return ""
     return f"full in about {rough_deadline(facts.full_in)}, {facts.full_by}"
 
 
-def _history(fill: SpaceAnalysis) -> str:
-    pace = fill.facts.pace
+def _describe_history(space: SpaceAnalysis) -> str:
+    pace = space.facts.pace
     return (
-        f" {pace.seen}" if pace and pace.history_rate >= 1 and fill.seconds_left < math.inf else ""
+        f" {pace.seen}" if pace and pace.history_rate >= 1 and space.seconds_left < math.inf else ""
     )
 
 
 def compact_now(facts: Facts) -> Step:
-    """Compact once, unless that would take room and free none."""
+    """Return the step that compacts once, or that waits while a snapshot is read."""
     return reclaim.compact_once_step(facts)
 
 
 def lasting_compaction(facts: Facts) -> Step:
-    """Have history compacted regularly."""
+    """Return the step that has history compacted regularly."""
     return cures.regular_compaction_step(facts)

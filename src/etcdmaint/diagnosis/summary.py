@@ -1,6 +1,7 @@
-"""Summarizes a survey for people: every member, the lock and the history.
+"""Summarizes an etcd cluster for the reports of `status` and `diagnose`: its members, lock and history.
 
-What no member tells is None, never a guess. Sizes are in bytes.
+`read_summary` takes a *survey*, which is every member's status and /metrics, and `summarize` turns it into a
+`ClusterSummary`. What no member reports is None, never a guess. Sizes are in bytes.
 """
 
 from __future__ import annotations
@@ -33,7 +34,7 @@ if TYPE_CHECKING:
 
 T = TypeVar("T")
 REFUSALS = (PermissionDenied, AuthenticationRequired)
-"""What etcd says only once it has read."""
+"""Errors that etcd returns only after a linearizable read has found a majority."""
 
 NO_ELECTION = (
     "No compaction election is recorded: there is no key compact_rev_key. "
@@ -43,7 +44,12 @@ NO_ELECTION = (
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class MemberReport:
-    """One member; `error` says why it has no figures. As etcd tells it, a `quota` of -1 is none."""
+    """One member's line of the summary. `error` says why it has no figures.
+
+    - `quota`: -1 for none, as etcd reports it.
+    - `lag`: how many of the leader's raft entries it has not applied yet.
+    - `sends_backup`: whether a snapshot is being read from it. With `hides_backup`, its metrics may miss one.
+    """
 
     name: str
     member_id: int
@@ -79,7 +85,7 @@ class MemberReport:
 
     @property
     def may_be_down(self) -> bool:
-        """Whether it is silent in a way that a stopped member is."""
+        """Whether it fails to answer in a way that a stopped member does."""
         return bool(self.error) and (self.unreachable or Unreachable.UNKNOWN).may_be_down
 
     @property
@@ -90,7 +96,7 @@ class MemberReport:
 
     @property
     def size_of_quota(self) -> str:
-        """The same in words."""
+        """The file's size and the quota in words, such as "1Gi of its quota of 2Gi"."""
         return _size(self.db_size) + (f" of its quota of {_size(self.quota)}" if self.usage else "")
 
     def cells(self) -> list[str]:
@@ -133,9 +139,13 @@ class Holder:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ClusterSummary:
-    """The whole cluster. `lock` is None where no run holds it, and where `lock_error` says why that is not
-    known; `read_error` says why no linearizable read is answered (H2). `alarms` are those of no member.
-    `compaction` is a sentence on how far `history` is compacted, and what compact_rev_key says of it (C30)."""
+    """The whole cluster.
+
+    - `alarms`: those that belong to no member.
+    - `lock`: None if no run holds it, or if `lock_error` says why that is not known.
+    - `read_error`: why no linearizable read is answered (H2).
+    - `compaction`: a sentence on how far `history` is compacted, and what compact_rev_key says of it (C30).
+    """
 
     cluster_id: int
     members: tuple[MemberReport, ...]
@@ -159,7 +169,7 @@ async def read_summary(
     count_keys: bool = False,
     volumes: Volumes | None = None,
 ) -> tuple[Survey, ClusterSummary]:
-    """Take a survey, and read the lock and the history beside it. The arguments are `take_survey`'s."""
+    """Take a survey, and read the lock and the history meanwhile. The arguments are `take_survey`'s."""
 
     async def any_answer(question: Callable[..., Awaitable[T]]) -> T | EtcdError:
         try:
@@ -170,12 +180,13 @@ async def read_summary(
         except EtcdError as error:
             return error
 
+    # The read of the lock also serves as the survey's test of a majority.
     async def read() -> EtcdError | None:
         return read_error_of(await lock)
 
     async with asyncio.TaskGroup() as group:
         lock = group.create_task(any_answer(read_lock))
-        asked = group.create_task(any_answer(read_history))
+        history_task = group.create_task(any_answer(read_history))
         survey = await take_survey(
             cluster,
             read(),
@@ -184,7 +195,7 @@ async def read_summary(
             quota_bytes=quota_bytes,
             count_keys=count_keys,
         )
-    if isinstance(history := asked.result(), History):
+    if isinstance(history := history_task.result(), History):
         survey = replace(survey, compacted_revision=history.compacted_revision)
     if volumes is not None:
         survey = survey.with_disks(volumes)
@@ -206,11 +217,12 @@ def summarize(
     lock: HeldLock | EtcdError | None,
     history: History | EtcdError,
 ) -> ClusterSummary:
-    """Put the answers together."""
-    observation, alarms = survey.observation, armed_alarms(survey.observation)
+    """Return the summary of a survey, with the results of reading the lock and the history."""
+    observation = survey.observation
+    alarms = armed_alarms(survey.observation)
     lock_error = str(lock) if isinstance(lock, EtcdError) else None
-    told = [each.last_compaction for each in observation.metrics.values() if each]
-    seconds = max((each for each in told if each), default=None)
+    compaction_times = [each.last_compaction for each in observation.metrics.values() if each]
+    seconds = max((each for each in compaction_times if each), default=None)
     compacted_at = datetime.fromtimestamp(seconds, UTC) if seconds else None
     holder = None
     if lock is not None and not isinstance(lock, EtcdError):
@@ -235,33 +247,38 @@ def summarize(
 
 
 def _member(member: Member, survey: Survey, endpoint: str | None) -> MemberReport:
+    """Return one member's report, from its status, its metrics and the leader's status."""
     observation = survey.observation
-    found, answer = observation.status(member.id), observation.statuses.get(member.id)
+    status = observation.status(member.id)
+    answer = observation.statuses.get(member.id)
     # A member that is cut off names no leader, and its lag is the one that matters.
-    named = {status.leader for _, status in observation.voices()} - {0}
-    lead = observation.status(named.pop()) if len(named) == 1 else None
+    leader_ids = {voter_status.leader for _, voter_status in observation.voices()} - {0}
+    leader_status = observation.status(leader_ids.pop()) if len(leader_ids) == 1 else None
     name = observation.name(member.id)
     metrics = observation.metrics.get(member.id)
     inflight = metrics.defrag_inflight if metrics else None
     quotas = {
-        "status": found and found.db_size_quota,
+        "status": status and status.db_size_quota,
         "metrics": metrics and metrics.quota,
         "spec": survey.quota_bytes,
     }
-    role, error = None, None
+    role = None
+    error = None
     figures: dict[str, Any] = {}
-    if found is not None:
-        role = "leader" if found.leader == member.id else "follower"
+    if status is not None:
+        role = "leader" if status.leader == member.id else "follower"
         figures = {
-            "version": found.version,
-            "db_size": found.db_size,
-            "db_size_in_use": found.db_size_in_use,
-            "reclaimable": (free := max(0, found.db_size - found.db_size_in_use)),
-            "reclaimable_percent": round(100 * free / (found.db_size or 1), 1),
-            "raft_index": found.raft_index,
-            "raft_applied_index": found.raft_applied_index,
-            "raft_term": found.raft_term,
-            "lag": max(0, lead.raft_index - found.raft_applied_index) if lead else None,
+            "version": status.version,
+            "db_size": status.db_size,
+            "db_size_in_use": status.db_size_in_use,
+            "reclaimable": (free := max(0, status.db_size - status.db_size_in_use)),
+            "reclaimable_percent": round(100 * free / (status.db_size or 1), 1),
+            "raft_index": status.raft_index,
+            "raft_applied_index": status.raft_applied_index,
+            "raft_term": status.raft_term,
+            "lag": max(0, leader_status.raft_index - status.raft_applied_index)
+            if leader_status
+            else None,
         }
     elif inflight:
         error = f"{name} does not answer because it is being defragmented ({endpoint})"
@@ -290,6 +307,7 @@ def _member(member: Member, survey: Survey, endpoint: str | None) -> MemberRepor
 
 
 def _compaction(history: History | EtcdError, compacted_at: datetime | None) -> str:
+    """Say how far and when history was compacted, and what is unusual about that."""
     if isinstance(history, EtcdError):
         return f"How far history is compacted is not known: {history}"
     text = "History has never been compacted"
@@ -302,7 +320,10 @@ def _compaction(history: History | EtcdError, compacted_at: datetime | None) -> 
 
 
 def _by_whom(history: History) -> str:
-    """Say what is unusual about the two revisions; "" if the elected compactor has compacted."""
+    """Say how the compacted revision differs from that in compact_rev_key; "" if they agree.
+
+    kube-apiservers elect their compactor by writing the revision into that key, and the winner then compacts.
+    """
     if not history.key_version:
         return NO_ELECTION
     if history.key_revision is None:

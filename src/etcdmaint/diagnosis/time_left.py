@@ -1,4 +1,8 @@
-"""Gives the time until etcd reaches its quota, where the writes or the operator's samples show it."""
+"""Estimates the time until etcd reaches its quota, for `Facts.full_in`.
+
+There are two sources: the writes that `diagnose` has watched for some seconds, and the forecast that the
+operator has made from hours of samples. Only a time below three days is given.
+"""
 
 from __future__ import annotations
 
@@ -33,18 +37,24 @@ def time_left(
 def _deadline(
     report: ClusterSummary, pace: Pace | None, watched: float
 ) -> tuple[float | None, str]:
-    seconds, source = None, ""
+    """Return the seconds until etcd is full, or None, and what they rest on, as the end of a sentence.
+
+    The operator's forecast wins, unless the writes of the `watched` seconds fill etcd within ten minutes.
+    """
+    seconds = None
+    source = ""
     if pace and pace.room > 0 and (full_in := pace.full_in(pace.kept.least)) < SOON_SECONDS:
-        unless = "nothing is deleted"
+        condition = "nothing is deleted"
         if pace.history_rate > pace.live_rate and pace.full_in(0) > 2 * full_in:
-            unless = "it is compacted no sooner" if pace.kept.regular else "nothing compacts it"
+            condition = "it is compacted no sooner" if pace.kept.regular else "nothing compacts it"
         if pace.full_in(pace.kept.most) > min(full_in / 1.5, FAR_SECONDS):
-            seconds, watched = full_in, max(watched, 1)
-            source = f"if as much is written as in these {watched:.0f} seconds, and {unless}"
+            seconds = full_in
+            watched = max(watched, 1)
+            source = f"if as much is written as in these {watched:.0f} seconds, and {condition}"
     if report.forecast is not None and (seconds is None or seconds > HISTORY_SECONDS):
-        left = _left_by_operator(report.forecast, report.members)
-        if left < SOON_SECONDS:
-            return left, BY_OPERATOR
+        by_operator = _left_by_operator(report.forecast, report.members)
+        if by_operator < SOON_SECONDS:
+            return by_operator, BY_OPERATOR
     return seconds, source
 
 
@@ -58,11 +68,11 @@ def _left_by_operator(forecast: ForecastStatus, members: Sequence[MemberReport])
     in_use_is_full = any((each.db_size_in_use or 0) >= limit for each, limit in limits)
     file_is_full = any((each.db_size or 0) >= limit for each, limit in limits)
     now = datetime.now(UTC)
-    left = math.inf
+    seconds_left = math.inf
     for full_at, is_full in (
         (forecast.in_use_full_at, in_use_is_full),
         (forecast.file_full_at, file_is_full),
     ):
         if full_at and (full_at > now or is_full):
-            left = min(left, max((full_at - now).total_seconds(), 0.0))
-    return left
+            seconds_left = min(seconds_left, max((full_at - now).total_seconds(), 0.0))
+    return seconds_left

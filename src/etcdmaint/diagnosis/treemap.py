@@ -1,6 +1,7 @@
-"""Lays out live data as a treemap: a rectangle for each resource, divided among its namespaces. Pure.
+"""Lays out live data as a treemap for the HTML report of `diagnose`. Pure.
 
-The layout is the squarified one: a row of rectangles grows for as long as that makes them more square.
+Each resource gets a rectangle, which is divided among its namespaces. The layout is the squarified one: a row
+of rectangles grows for as long as that makes them more square.
 """
 
 from __future__ import annotations
@@ -11,11 +12,12 @@ from typing import NamedTuple
 
 from etcdmaint.diagnosis.findings import Evidence
 
-_RESOURCES, _NAMESPACES = 20, 12
+_MAX_RESOURCES = 20
+_MAX_NAMESPACES = 12
 
 
 class Rectangle(NamedTuple):
-    """A place inside another rectangle, in percent of that one's sides."""
+    """A rectangle inside another, in percent of that one's sides."""
 
     left: float = 0
     top: float = 0
@@ -45,45 +47,60 @@ def treemap(stored: Iterable[Evidence], aspect: float) -> tuple[Tile, ...]:
                 Tile(each.namespace, each.objects, each.bytes)
             )
     tiles = (
-        replace(_joined(name, parts), parts=_largest(parts, _NAMESPACES))
+        replace(_joined(name, parts), parts=_largest(parts, _MAX_NAMESPACES))
         for name, parts in resources.items()
     )
-    return _placed(_largest(tiles, _RESOURCES), aspect)
+    return _placed(_largest(tiles, _MAX_RESOURCES), aspect)
 
 
 def _joined(name: str, tiles: Sequence[Tile]) -> Tile:
     return Tile(name, sum(each.objects for each in tiles), sum(each.bytes for each in tiles))
 
 
-def _largest(tiles: Iterable[Tile], most: int) -> tuple[Tile, ...]:
+def _largest(tiles: Iterable[Tile], max_tiles: int) -> tuple[Tile, ...]:
+    """Return the largest tiles. If more than one other is left, one tile stands for all of those."""
     ranked = sorted(tiles, key=lambda each: (-each.bytes, each.name))
-    if len(ranked) > most + 1:
-        ranked[most:] = [
-            replace(_joined(f"{len(ranked) - most:,} others", ranked[most:]), rest=True)
+    if len(ranked) > max_tiles + 1:
+        ranked[max_tiles:] = [
+            replace(_joined(f"{len(ranked) - max_tiles:,} others", ranked[max_tiles:]), rest=True)
         ]
     return tuple(ranked)
 
 
 def _placed(tiles: Sequence[Tile], aspect: float) -> tuple[Tile, ...]:
-    places = _squarified([each.bytes for each in tiles], aspect)
+    """Return the tiles with their rectangles, and their parts with rectangles inside those."""
+    rectangles = _squarified([each.bytes for each in tiles], aspect)
     return tuple(
-        replace(tile, place=at, parts=_placed(tile.parts, aspect * at.width / at.height))
-        for tile, at in zip(tiles, places, strict=True)
+        replace(
+            tile,
+            place=rectangle,
+            parts=_placed(tile.parts, aspect * rectangle.width / rectangle.height),
+        )
+        for tile, rectangle in zip(tiles, rectangles, strict=True)
     )
 
 
 def _squarified(sizes: list[int], aspect: float) -> Iterator[Rectangle]:
+    """Yield a rectangle for each of the `sizes`, which come largest first.
+
+    Each row is laid along the shorter side of the area that is still free.
+    """
     left, top, width, height = Rectangle()
     while sizes:
-        shape, total, count = aspect * width / height, sum(sizes), 1
+        shape = aspect * width / height
+        total = sum(sizes)
+        count = 1
         # The area of a square on the shorter side, in the unit of `sizes`.
         square = total / max(shape, 1 / shape)
-        while count < len(sizes) and _worst(sizes[: count + 1], square) <= _worst(
+        while count < len(sizes) and _worst_ratio(sizes[: count + 1], square) <= _worst_ratio(
             sizes[:count], square
         ):
             count += 1
-        row, sizes, start = sizes[:count], sizes[count:], 0.0
-        share, rest = sum(row) / total, sum(sizes) / total
+        row = sizes[:count]
+        sizes = sizes[count:]
+        start = 0.0
+        share = sum(row) / total
+        rest = sum(sizes) / total
         for size in row:
             part = size / sum(row)
             if shape >= 1:
@@ -92,12 +109,14 @@ def _squarified(sizes: list[int], aspect: float) -> Iterator[Rectangle]:
                 yield Rectangle(left + start * width, top, part * width, share * height)
             start += part
         if shape >= 1:
-            left, width = left + share * width, rest * width
+            left = left + share * width
+            width = rest * width
         else:
-            top, height = top + share * height, rest * height
+            top = top + share * height
+            height = rest * height
 
 
-def _worst(row: list[int], square: float) -> float:
-    """The largest ratio of sides in this row."""
+def _worst_ratio(row: list[int], square: float) -> float:
+    """Return the largest ratio of sides among this row's rectangles. A square has 1."""
     ideal = sum(row) ** 2 / square
     return max(max(row) / ideal, ideal / min(row))

@@ -1,4 +1,8 @@
-"""Findings on single values: those that the given keys do not decrypt, damaged ones, and large ones. Pure."""
+"""Builds the findings on single values: those that cannot be decrypted, are damaged, or are large. Pure.
+
+The count of live data has collected them in `Facts.value_faults`. `conclusions.py` calls `faulty` for the
+findings, and `not_examined` for what could not be checked.
+"""
 
 from __future__ import annotations
 
@@ -11,7 +15,7 @@ from etcdmaint.storage.value_faults import REQUEST_LIMIT, Fault, FaultGroup, Fau
 
 _Groups = Mapping[FaultGroup, FaultyValues]
 
-_NAMED = 3
+_MAX_NAMED = 3
 _LISTS_FAIL = "An API server with this configuration fails every list that includes one of them."
 _KEEP = Step("Do not delete these objects while a copy of their key may exist.", role=Role.DO_NOT)
 _SAME_FILE = Step("Check that --encryption-config is the file that the API servers use.")
@@ -106,10 +110,11 @@ _FINDINGS: dict[Fault, tuple[State, str, str, str, tuple[Step, ...]]] = {
 def faulty(facts: Facts) -> Iterator[Finding]:
     """Report each kind of fault once, with the resources and the first keys that have it."""
     for fault, (state, singular, plural, consequence, steps) in _FINDINGS.items():
-        if not (groups := _having(facts, fault)):
+        if not (groups := _groups_with(facts, fault)):
             continue
         number = sum(each.values for each in groups.values())
         largest = sorted((row for each in groups.values() for row in each.largest), reverse=True)
+        # Within a tenth of the limit, the next update may fail.
         if fault is Fault.NEAR_REQUEST_LIMIT and 10 * largest[0][0] > 9 * REQUEST_LIMIT:
             state = State.AT_RISK
         keys = [f"{shown(key)} ({format_size(size)})" for size, key in largest]
@@ -118,12 +123,12 @@ def faulty(facts: Facts) -> Iterator[Finding]:
             for group, each in groups.items()
             if group.form
         ]
-        cause = f"{_first(forms, len(forms), '; ')}. Keys: " if forms else ""
+        cause = f"{_join_first(forms, len(forms), '; ')}. Keys: " if forms else ""
         yield Finding(
             state,
             f"{_counted(facts, number)} {singular if number == 1 else plural}. {consequence}",
-            f"{cause}{_first(keys, number, ', ')}.",
-            steps=(*steps, _LAST[fault](facts)) if fault in _LAST else steps,
+            f"{cause}{_join_first(keys, number, ', ')}.",
+            steps=(*steps, _LAST_STEP[fault](facts)) if fault in _LAST_STEP else steps,
         )
 
 
@@ -145,7 +150,7 @@ def _rewrite(facts: Facts) -> Step:
     )
 
 
-_LAST = {Fault.DAMAGED: _remove_key, Fault.NO_KEY: _rewrite, Fault.NO_IDENTITY: _rewrite}
+_LAST_STEP = {Fault.DAMAGED: _remove_key, Fault.NO_KEY: _rewrite, Fault.NO_IDENTITY: _rewrite}
 
 
 def not_examined(facts: Facts) -> Iterator[str]:
@@ -154,17 +159,18 @@ def not_examined(facts: Facts) -> Iterator[str]:
         yield (
             "Whether any value outside the sample is damaged or near a limit: `storage scan` reads all."
         )
-    if groups := _having(facts, Fault.NOT_DECRYPTED):
+    if groups := _groups_with(facts, Fault.NOT_DECRYPTED):
         number = sum(each.values for each in groups.values())
         keys = {f"{group.form.provider} {group.form.key_name}" for group in groups if group.form}
         how = "give --encryption-config"
         if any(key.startswith("kms:v1 ") for key in keys):
             how = "run `storage scan` with --encryption-config and --decrypt-kms"
-        names = _first([shown(key.encode()) for key in sorted(keys)], len(keys), ", ")
+        names = _join_first([shown(key.encode()) for key in sorted(keys)], len(keys), ", ")
         yield f"Whether {_counted(facts, number)} encrypted by {names} can be read: {how}."
 
 
-def _having(facts: Facts, fault: Fault) -> _Groups:
+def _groups_with(facts: Facts, fault: Fault) -> _Groups:
+    """Return the groups of values that have this fault, those with the most values first."""
     groups = (each for each in facts.value_faults.items() if each[0].fault is fault)
     return dict(sorted(groups, key=lambda each: -each[1].values))
 
@@ -173,7 +179,8 @@ def _counted(facts: Facts, number: int) -> str:
     return f"{'at least ' if facts.estimated else ''}{format_count(number, 'value')}"
 
 
-def _first(names: Iterable[str], total: int, separator: str) -> str:
-    first = list(names)[:_NAMED]
+def _join_first(names: Iterable[str], total: int, separator: str) -> str:
+    """Join the first three names, and say how many more of the `total` there are."""
+    first = list(names)[:_MAX_NAMED]
     more = f"{separator}and {total - len(first)} more" if total > len(first) else ""
     return separator.join(first) + more

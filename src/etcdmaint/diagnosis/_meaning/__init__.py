@@ -1,1 +1,1 @@
-"""What the measurements mean: how full etcd is, and what else is wrong. Pure."""
+"""Interprets the measured facts. Begin with `space_analysis.py`: how full etcd is, and with what. Pure."""

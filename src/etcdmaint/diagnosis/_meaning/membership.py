@@ -1,4 +1,8 @@
-"""Findings on the members: the number of voters, a distant leader, and endpoints of no member. Pure."""
+"""Builds findings on the member list: the number of voters, a distant leader, and stray endpoints. Pure.
+
+`conclusions.py` and `overload.py` apply these rules. A *stray* endpoint was given by the user, and belongs to
+no member.
+"""
 
 from __future__ import annotations
 
@@ -17,7 +21,7 @@ _ADD = (
 
 
 def voter_findings(facts: Facts) -> Iterator[Finding]:
-    """The number of voters is even, or there is a learner. Each step ends with an odd number."""
+    """Yield a finding for an even number of voters, or a learner. Its step leads to an odd number."""
     check = next((each for each in facts.checks if each.name is CheckName.VOTERS), None)
     silent = any(member.error and not member.defragmenting for member in facts.members)
     if check is None or not check.has_failed or silent:
@@ -39,13 +43,17 @@ def voter_findings(facts: Facts) -> Iterator[Finding]:
 
 
 def distant_leader_findings(facts: Facts) -> Iterator[Finding]:
-    """The leader is far from the other voters. A transfer is advised only if nothing else is urgent."""
-    if (found := facts.distant_leader) is None:
+    """Yield a finding if the leader is far from the other voters.
+
+    A transfer is advised only if nothing else is urgent.
+    """
+    if (distance := facts.distant_leader) is None:
         return
     names = {each.member_id: each.name for each in facts.members}
-    leader, nearest = names[found.leader], names[found.nearest]
-    at = next(each for each in facts.members if each.member_id == found.leader)
-    move = facts.route.etcdctl("move-leader", f"{found.nearest:x}", at=at)
+    leader = names[distance.leader]
+    nearest = names[distance.nearest]
+    leader_report = next(each for each in facts.members if each.member_id == distance.leader)
+    move = facts.route.etcdctl("move-leader", f"{distance.nearest:x}", at=leader_report)
     step = Step(
         f"If {leader} is far away, and not just short of CPU, run `{move}`. "
         "A new leader gives every lease its whole time again. So check first that the quota has "
@@ -57,14 +65,17 @@ def distant_leader_findings(facts: Facts) -> Iterator[Finding]:
     yield Finding(
         State.WORKS,
         f"the leader {leader} is distant, which slows every write. By etcd's metrics, a round trip from a "
-        f"majority takes about {1000 * found.seconds:.0f} ms to it, and "
-        f"{max(1, 1000 * found.nearest_seconds):.0f} ms to {nearest}.",
+        f"majority takes about {1000 * distance.seconds:.0f} ms to it, and "
+        f"{max(1, 1000 * distance.nearest_seconds):.0f} ms to {nearest}.",
         steps=() if urgent else (step,),
     )
 
 
 def stray_endpoint_findings(facts: Facts) -> Iterator[Finding]:
-    """An endpoint that was given belongs to no member. Beside a silent member, it may be a tunnel to that."""
+    """Yield a finding if a given endpoint belongs to no member.
+
+    It yields none while a member does not answer, because the endpoint may be a tunnel to that one.
+    """
     if not facts.strays or any(member.error for member in facts.members):
         return
     is_even = len(facts.voters) % 2 == 0

@@ -16,12 +16,12 @@ from etcdmaint.diagnosis.findings import Facts
 from etcdmaint.storage.activity import Activity
 
 # A commit copies the last pages of the file, so a few large writes can grow the size in use severalfold.
-_MOST_GROWTH_BY_COPIES = 10
+_MAX_GROWTH_BY_COPIES = 10
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class MeasuredWrites:
-    """What the watched member has taken in so many `seconds` around the watch, in bytes."""
+    """The bytes that the watched member reports to have taken, in so many `seconds` around the watch."""
 
     seconds: float
     put: int | None
@@ -51,8 +51,12 @@ def _unexplained_rate(facts: Facts, watch: Activity, measured: MeasuredWrites) -
     in_file = watched * file_bytes_of(watch) / max(seen_bytes, 1)
     # Without the count of puts, only the size in use can show what the skipped revisions held.
     is_only_measure = measured.put is None and watch.share < 1
-    most = in_file * (2 if is_only_measure else _MOST_GROWTH_BY_COPIES)
-    return measured.in_use / measured.seconds if measured.in_use > most + NOISE_BYTES else 0.0
+    explainable_bytes = in_file * (2 if is_only_measure else _MAX_GROWTH_BY_COPIES)
+    return (
+        measured.in_use / measured.seconds
+        if measured.in_use > explainable_bytes + NOISE_BYTES
+        else 0.0
+    )
 
 
 def what_was_missed(facts: Facts, watch: Activity) -> list[str]:

@@ -9,7 +9,7 @@ from etcdmaint.diagnosis.findings import Finding, Role, State, Step
 
 
 def no_etcd_finding(cause: str, kubernetes_flags: Sequence[str]) -> Finding:
-    """Name each way to an etcd, and the way without one."""
+    """Return the finding whose steps name each means to reach an etcd, and what to do without access to one."""
     scan = with_api(kubernetes_flags, "etcdmaint", "storage", "scan", "--from-apiserver")
     delete = with_api(kubernetes_flags, "kubectl", "delete")
     steps = (

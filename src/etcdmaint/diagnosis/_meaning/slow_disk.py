@@ -1,4 +1,7 @@
-"""The one finding for a slow disk, with the figure of the worst member. The checks have all figures. Pure."""
+"""Builds the one finding for a slow disk, for `conclusions.py`. Pure.
+
+It has the figure of the worst member. The health checks have those of all members.
+"""
 
 from __future__ import annotations
 
@@ -15,7 +18,7 @@ _ADVICE = (
 
 
 def slow_now(facts: Facts) -> Iterator[Finding]:
-    """The finding for a disk that is slow, as far as the latest measurements show."""
+    """Yield the finding for a disk that is slow, as far as the latest measurements show."""
     worst = facts.slow_disk
     if (failed := _failed(facts)) and not (worst and worst.is_over):
         state = State.AT_RISK if any(each.urgent for each in failed) else State.WORKS
@@ -24,7 +27,7 @@ def slow_now(facts: Facts) -> Iterator[Finding]:
 
 
 def slow_earlier(facts: Facts) -> Iterator[Finding]:
-    """The finding for a disk with no recent slow operation. It goes after all others."""
+    """Yield the finding for a disk that was slow, but not recently. It goes after all others."""
     if _failed(facts) and (worst := facts.slow_disk) and worst.is_over:
         step = Step(f"If it returns: {_ADVICE}", role=Role.DETAIL, effect=Effect.RESTARTS_MEMBERS)
         yield Finding(State.WORKS, f"slow disk in the past. {worst}.", steps=(step,))

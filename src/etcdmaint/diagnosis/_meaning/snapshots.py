@@ -1,7 +1,8 @@
-"""The finding that a snapshot holds a member's pages, as a slow backup does (etcd-io/etcd#18509). Pure.
+"""Builds the finding that a snapshot pins a member's pages, as a slow backup does (etcd-io/etcd#18509). Pure.
 
-No page is used again while a snapshot is read. So every write takes new pages, a compaction takes more,
-and a defragmentation blocks the member until the snapshot ends.
+No page is used again while a snapshot is read. So every write takes new pages, a compaction takes more, and a
+defragmentation blocks the member until the snapshot ends. `space.py` reports that, and the modules that advise
+a compaction ask `members_with_snapshot` first.
 """
 
 from __future__ import annotations
@@ -20,45 +21,46 @@ from etcdmaint.health.quota import NEARLY_FULL
 
 
 def leanest_member(facts: Facts, member: MemberReport) -> MemberReport | None:
-    """The member that holds the same data in the fewest pages, if it needs markedly less.
+    """Return the member that stores the same data in the fewest pages, if that is markedly less than `member`.
 
-    etcd counts freed pages as in use until a later commit, and for as long as a snapshot is read.
-    Beside a snapshot, a smaller difference is no chance.
+    etcd counts freed pages as in use until a later commit, and for as long as a snapshot is read. So the other
+    member must need under 75 %. If a snapshot is known to be read from `member`, under 95 % is no chance
+    either.
     """
     if facts.differences or AlarmKind.CORRUPT in facts.alarms:
         return None
     share = 0.95 if facts.growth_of(member).snapshot else 0.75
-    found = (
+    leaner_members = (
         each
         for each in facts.measured
         if each.lag is not None
         and each.lag <= SETTLED_LAG
         and 0 < (each.db_size_in_use or 0) < share * (member.db_size_in_use or 0)
     )
-    return min(found, key=lambda each: each.db_size_in_use or 0, default=None)
+    return min(leaner_members, key=lambda each: each.db_size_in_use or 0, default=None)
 
 
 def members_with_snapshot(facts: Facts) -> list[MemberReport]:
-    """The members from which a snapshot is read, or which grow like that where /metrics does not tell."""
+    """Return the members from which a snapshot is read, or which grow like that if /metrics cannot show it."""
 
-    def holds(member: MemberReport) -> bool:
-        own = facts.growth_of(member)
-        if own.snapshot is None and (leaner := leanest_member(facts, member)):
+    def has_snapshot(member: MemberReport) -> bool:
+        growth = facts.growth_of(member)
+        if growth.snapshot is None and (leaner := leanest_member(facts, member)):
             other = facts.growth_of(leaner)
-            return own.file > 2 * other.file and own.in_use > other.in_use + NOISE_BYTES
-        return bool(own.snapshot)
+            return growth.file > 2 * other.file and growth.in_use > other.in_use + NOISE_BYTES
+        return bool(growth.snapshot)
 
-    return list(filter(holds, facts.measured))
+    return list(filter(has_snapshot, facts.measured))
 
 
 def snapshot_findings(facts: Facts, *, excluded: MemberReport | None = None) -> Iterator[Finding]:
     """Report each snapshot that would fill its member within an hour, or harms one that is nearly full."""
     for member in members_with_snapshot(facts):
-        left = facts.growth_of(member).full_in
+        full_in = facts.growth_of(member).full_in
         # While free pages take the writes, a large file is no reason to stop a backup.
         harms = facts.growth_of(member).file or AlarmKind.NOSPACE in facts.alarms
-        urgent = (member.usage > NEARLY_FULL and harms) or left < HISTORY_SECONDS
-        if member is not excluded and (urgent or left < HOUR):
+        urgent = (member.usage > NEARLY_FULL and harms) or full_in < HISTORY_SECONDS
+        if member is not excluded and (urgent or full_in < HOUR):
             summary = (
                 f"{describe_snapshot(facts, member)}. It has {member.size_of_quota}."
                 f"{describe_growth(facts, member)}"
@@ -81,7 +83,7 @@ def describe_snapshot(facts: Facts, member: MemberReport) -> str:
 
 
 def describe_growth(facts: Facts, member: MemberReport) -> str:
-    """Say how the member has grown, and where that leads; "" if it has not."""
+    """Return a blank and sentences on how the member has grown, and where that leads; "" if it has not."""
     growth = facts.growth_of(member)
     if AlarmKind.NOSPACE in facts.alarms or not (growth.file or growth.in_use):
         return ""
@@ -93,7 +95,7 @@ def describe_growth(facts: Facts, member: MemberReport) -> str:
 
 
 def steps_to_end_snapshot(facts: Facts, member: MemberReport) -> tuple[Step, ...]:
-    """The steps that release the pages."""
+    """Return the step that ends the snapshot. Unless NOSPACE is armed, another `diagnose` follows it."""
     full = AlarmKind.NOSPACE in facts.alarms
     when = "at once" if full or member.defragmenting else "in time"
     stop = Step(

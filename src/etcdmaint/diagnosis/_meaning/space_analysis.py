@@ -1,6 +1,11 @@
-"""How full the fullest member is, with what, and for how long it has room. Pure.
+"""Works out how full a member is, with what, and for how long it has room. Pure.
 
-The summary, the cause and the steps of the finding on space all read these answers, so they cannot disagree.
+`space.py` builds a `SpaceAnalysis` of the fullest member. The summary, the cause and the steps of the finding
+on space all read its answers, so they cannot disagree.
+
+The file is divided into *parts*: live data, old revisions (*history*), free pages, leases, and so on. Three
+shares of the quota matter. Above 80 % a file is *nearly full*, a remedy aims at 70 % (`TARGET_USAGE`), and
+NOSPACE is disarmed only below 90 % (`HEADROOM_LIMIT`).
 """
 
 from __future__ import annotations
@@ -28,7 +33,9 @@ from etcdmaint.storage.account import FREE, LIVE, OLD, UNEXPLAINED, divide
 from etcdmaint.storage.footprint import ByteRange
 from etcdmaint.storage.value_faults import REQUEST_LIMIT
 
-SLACK, SURPLUS = "unused space in pages", "surplus pages"
+SLACK = "unused space in pages"
+# The bytes in use that another member does not need for the same data.
+SURPLUS = "surplus pages"
 RECLAIMABLE = (OLD, FREE, SLACK, SURPLUS, UNEXPLAINED)
 """The parts that a compaction and a defragmentation are expected to give back."""
 
@@ -37,27 +44,34 @@ def account(facts: Facts, member: MemberReport) -> dict[str, int]:
     """Divide a member's file into parts that add up to its size. No part gets more than was measured."""
     in_use = member.db_size_in_use or 0
     old = sum(each.bytes or 0 for each in facts.rewritten) if facts.old is None else facts.old
-    # A running etcd tells only the number of its leases, whose pages are between half full and full.
+    # A running etcd reports only the number of its leases, whose pages are between half full and full. So half
+    # of their estimate is certain. The other half counts only if no other part explains those bytes.
     certain = {name: size if facts.file else size // 2 for name, size in facts.other.items()}
     parts = divide(in_use, {LIVE: facts.live or 0, **certain, OLD: old, SLACK: facts.slack})
-    left = parts.pop(UNEXPLAINED)
+    unexplained = parts.pop(UNEXPLAINED)
     possible = {name: size - certain[name] for name, size in facts.other.items()}
     if leaner := snapshots.leanest_member(facts, member):
         possible[SURPLUS] = in_use - (leaner.db_size_in_use or 0)
-    more = divide(left, possible)
+    uncertain_parts = divide(unexplained, possible)
     parts[FREE] = member.reclaimable or 0
-    return parts | {name: parts.get(name, 0) + size for name, size in more.items()}
+    return parts | {name: parts.get(name, 0) + size for name, size in uncertain_parts.items()}
 
 
 def reported_flood(facts: Facts) -> Evidence | None:
-    """Return the source of the operator's flood, with what its stored objects have in common."""
+    """Return the source of the flood that the operator reports, with what its stored objects share.
+
+    A *flood* is a stream of new objects that fills etcd.
+    """
     if (flood := facts.flood) is None:
         return None
-    stored = next((each for each in _flooded(facts) if each.namespace == flood.namespace), flood)
+    stored = next(
+        (each for each in _flooded_groups(facts) if each.namespace == flood.namespace), flood
+    )
     return replace(flood, kin=stored.kin, runs=stored.runs)
 
 
-def _flooded(facts: Facts) -> tuple[Evidence, ...]:
+def _flooded_groups(facts: Facts) -> tuple[Evidence, ...]:
+    """Return those of the largest groups that match the reported flood. An empty namespace matches any."""
     flood = facts.flood
     return tuple(
         each
@@ -71,24 +85,24 @@ def _flooded(facts: Facts) -> tuple[Evidence, ...]:
 
 @dataclass(frozen=True)
 class SpaceAnalysis:
-    """Each question on space, answered once. Sizes are in bytes, and times in seconds."""
+    """Answers each question on the space of one `member`. Sizes are in bytes, and times in seconds."""
 
     facts: Facts
     member: MemberReport
 
     @property
     def armed(self) -> bool:
-        """Whether NOSPACE is."""
+        """Whether the alarm NOSPACE is armed."""
         return AlarmKind.NOSPACE in self.facts.alarms
 
     @property
     def size(self) -> int:
-        """That of the file."""
+        """The size of the member's file."""
         return self.member.db_size or 0
 
     @property
     def is_nearly_full(self) -> bool:
-        """Whether the file is, by its quota."""
+        """Whether the file takes over 80 % of the member's quota."""
         return self.member.usage > NEARLY_FULL
 
     @property
@@ -98,21 +112,22 @@ class SpaceAnalysis:
 
     @cached_property
     def quota(self) -> float:
-        """The one that counts for the data: 0 if it is not known, and infinite for none."""
-        own, shared = (
-            comparable_quota(self.member.quota),
-            comparable_quota(shared_quota(files_of(self.facts))),
-        )
-        return own if own and not self.has_smaller_quota else shared
+        """The quota that the data has to fit in: 0 if it is not known, and infinite for none.
+
+        That is the other members' quota if this member's is unknown, or if `has_smaller_quota`.
+        """
+        member_quota = comparable_quota(self.member.quota)
+        shared = comparable_quota(shared_quota(files_of(self.facts)))
+        return member_quota if member_quota and not self.has_smaller_quota else shared
 
     @property
     def room(self) -> float:
-        """The `quota`. An unknown one is at least about as large as the file that has reached it."""
+        """The `quota`. If that is unknown under NOSPACE, the size of the file, which has reached it."""
         return self.quota or (self.size if self.armed else 0)
 
     @cached_property
     def has_smaller_quota(self) -> bool:
-        """Whether its quota is what limits this member, and that of the others would not."""
+        """Whether this member is limited by a smaller quota than the others', in which all would have room."""
         files = files_of(self.facts)
         is_limit = self.is_nearly_full or not volume.limiting_volumes(self.facts)
         is_smaller = 0 < comparable_quota(self.member.quota) < comparable_quota(shared_quota(files))
@@ -120,36 +135,39 @@ class SpaceAnalysis:
 
     @cached_property
     def parts(self) -> dict[str, int]:
-        """What the file consists of."""
+        """The bytes of each part of the file, by the part's name."""
         return account(self.facts, self.member)
 
     @cached_property
     def live(self) -> ByteRange:
-        """What live data takes after a defragmentation. It takes no more than is in use now."""
+        """The range of bytes that live data takes after a defragmentation, at most the size in use."""
         live = self.facts.live or 0
         sizes = self.facts.live_range or (live, live, live)
         return ByteRange(*sizes).within(self.member.db_size_in_use or 0)
 
     @property
     def non_key_bytes(self) -> int:
-        """What leases, users and roles take."""
+        """The bytes of leases, users and roles."""
         return sum(self.parts[name] for name in self.facts.other)
 
     @property
     def is_counted(self) -> bool:
-        """Whether the contents are known. What a count has not reached is not explained, and may be live."""
+        """Whether the contents are known: uncounted live data can be at most a quarter of the file."""
         unread = min(self.parts[UNEXPLAINED], self.live.most - self.live.likely)
         return self.facts.live is not None and 4 * unread <= self.size
 
     @property
     def unreclaimable_bytes(self) -> int:
-        """What a compaction and a defragmentation leave. What was not counted may all be live."""
+        """The bytes that a compaction and a defragmentation leave. What was not counted may all be live."""
         if not self.is_counted:
             return self.size - self.parts[FREE] - self.parts.get(SURPLUS, 0)
         return self.parts[LIVE] + self.non_key_bytes // 2  # The pages of leases may be half empty.
 
     def is_enough(self, gain: int) -> bool:
-        """Whether so many bytes end the finding, and are two thirds of what is missing."""
+        """Return whether freeing `gain` bytes ends the finding, and goes two thirds of the way to 70 %.
+
+        A file of 910 MB in a quota of 1,000 MB is 210 MB above the target, so 140 MB are enough.
+        """
         quota = comparable_quota(self.member.quota) or math.inf
         return (
             self.size - gain <= NEARLY_FULL * quota
@@ -168,7 +186,7 @@ class SpaceAnalysis:
 
     @property
     def is_compacting(self) -> bool:
-        """Whether a running compaction may hold what is not explained, after all the rest was counted."""
+        """Whether a compaction runs, which may account for the bytes that the counts have left unexplained."""
         return self.member.name in self.facts.compacting and self.facts.old is not None
 
     @property
@@ -178,32 +196,39 @@ class SpaceAnalysis:
         Deleted keys are estimated from the latest revisions, and earlier ones may have been far larger.
         """
         facts = self.facts
-        could_hold_it = facts.never_compacted * REQUEST_LIMIT > self.parts[UNEXPLAINED]
-        return self.is_counted and bool(facts.old) and could_hold_it and not facts.file
+        are_enough_revisions = facts.never_compacted * REQUEST_LIMIT > self.parts[UNEXPLAINED]
+        return self.is_counted and bool(facts.old) and are_enough_revisions and not facts.file
 
     @property
     def history(self) -> int:
-        """What old revisions probably take."""
+        """The bytes that old revisions probably take."""
         return self.parts[OLD] + (self.parts[UNEXPLAINED] if self.has_uncounted_history else 0)
 
     @cached_property
     def blamed_part(self) -> str:
         """The part that is the cause: the largest, unless that is live data for which etcd has room."""
-        most = max(self.parts, key=self.parts.__getitem__)
+        largest_part = max(self.parts, key=self.parts.__getitem__)
         # Live data that grows would take the free pages.
-        spare = (OLD, FREE) if self.armed or self.seconds_left == math.inf else (OLD,)
+        reclaimable = (OLD, FREE) if self.armed or self.seconds_left == math.inf else (OLD,)
         fits = 0 < self.live.most <= NEARLY_FULL * self.room < math.inf and not self.excess
-        if most == LIVE and fits and 5 * sum(self.parts[name] for name in spare) > self.room:
-            return max(spare, key=self.parts.__getitem__)
-        return most
+        # Live data that fits is not the cause if what can be given back takes over a fifth of the quota.
+        if (
+            largest_part == LIVE
+            and fits
+            and 5 * sum(self.parts[name] for name in reclaimable) > self.room
+        ):
+            return max(reclaimable, key=self.parts.__getitem__)
+        return largest_part
 
     @cached_property
     def excess(self) -> Evidence | None:
-        """The largest part of the live data, if there is certainly too much of that."""
+        """The largest group of objects, if there is certainly too much live data; else None."""
         if self.armed:
             # A rescue that finds no history to drop leaves etcd as full as it is.
-            helps = self.facts.held or 20 * self.history > self.quota
-            too_much = self.exceeds(self.live.least, HEADROOM_LIMIT if helps else NEARLY_FULL)
+            rescue_helps = self.facts.held or 20 * self.history > self.quota
+            too_much = self.exceeds(
+                self.live.least, HEADROOM_LIMIT if rescue_helps else NEARLY_FULL
+            )
         else:
             lacks_room = self._largest_grows or not self.reclaiming_suffices
             too_much = (
@@ -213,19 +238,22 @@ class SpaceAnalysis:
 
     @property
     def _largest_grows(self) -> bool:
-        seen = self.facts.growing[:1] if self.seconds_left_by_new_keys < HOUR else ()
-        most = self.facts.largest[:1]
-        is_seen = any(each.resource == other.resource for each in most for other in seen)
-        return is_seen or any(each in self.flooded for each in most)
+        """Whether the largest group grows, by the operator's report or by keys that fill etcd in an hour."""
+        top_writer = self.facts.growing[:1] if self.seconds_left_by_new_keys < HOUR else ()
+        largest = self.facts.largest[:1]
+        is_written = any(
+            each.resource == other.resource for each in largest for other in top_writer
+        )
+        return is_written or any(each in self.flooded for each in largest)
 
     @property
     def flooded(self) -> tuple[Evidence, ...]:
         """Those of the largest groups to which the operator's flood adds."""
-        return _flooded(self.facts)
+        return _flooded_groups(self.facts)
 
     @property
     def reported(self) -> tuple[Evidence, ...]:
-        """The `reported_flood`, if there is one."""
+        """The `reported_flood` as a tuple, which is empty if there is none."""
         flood = reported_flood(self.facts)
         return (flood,) if flood else ()
 
@@ -243,7 +271,10 @@ class SpaceAnalysis:
 
     @cached_property
     def seconds_left(self) -> float:
-        """Until etcd is full, or may be if history is kept longer than could be seen."""
+        """The seconds until etcd is full; infinity if that is not expected.
+
+        Without a deadline too, a time below six hours counts if etcd fills at the longest possible retention.
+        """
         pace = self.facts.pace
         possible = pace.full_in(pace.kept.most) if pace else math.inf
         certain = math.inf if self.facts.full_in is None else self.facts.full_in
@@ -251,7 +282,7 @@ class SpaceAnalysis:
 
     @property
     def seconds_left_by_new_keys(self) -> float:
-        """Until new keys alone fill etcd. No compaction helps against them."""
+        """The seconds until new keys alone fill etcd. No compaction helps against them."""
         return self.facts.pace.full_in(0) if self.facts.pace else math.inf
 
     @cached_property
@@ -273,9 +304,10 @@ class SpaceAnalysis:
 
     @property
     def has_just_begun(self) -> bool:
-        """Whether seconds of writes are all that speaks against an etcd with nine tenths of its room.
+        """Whether etcd is under a tenth full, has over an hour left, and the deadline is not the operator's.
 
-        A first sync looks like that. Writes that go on end this while an hour is still left.
+        Only seconds of writes then suggest a risk, and a first sync looks the same. If the writes go on, this
+        turns false while an hour is still left.
         """
         is_small = 10 * (self.member.db_size_in_use or 0) < (self.member.limit or 0)
         return is_small and self.seconds_left > HOUR and self.facts.full_by != BY_OPERATOR
@@ -294,7 +326,7 @@ class SpaceAnalysis:
 
     @property
     def has_levelled_off(self) -> bool:
-        """Whether much history stays as it is, at a retention that someone chose."""
+        """Whether there is much history, but a regular compaction keeps it from growing."""
         pace = self.facts.pace
         steady = pace and pace.kept.regular and pace.history_rate and self.seconds_left == math.inf
         grows = self.armed or self.member.usage >= 1 or self.facts.file_growth(HISTORY_SECONDS)

@@ -9,13 +9,17 @@ from etcdmaint.diagnosis.findings import Facts, Finding, Role, State, Step
 
 
 def crash_looping(states: Mapping[str, str], flags: str, logs: str) -> Finding:
-    """`states` is by the names of the stopped Pods. `logs` is the command for the last log of one."""
-    alike: dict[str, list[str]] = {}
+    """Return the finding that advises a rescue, which waits for the Pods.
+
+    `states` describes each stopped Pod, by its name. `flags` lead a command to this etcd. `logs` is the command
+    for the last log of one Pod.
+    """
+    names_by_state: dict[str, list[str]] = {}
     for name, state in states.items():
-        alike.setdefault(state, []).append(name)
-    told = (
+        names_by_state.setdefault(state, []).append(name)
+    sentences = (
         f"{'Each of the Pods' if names[1:] else 'Pod'} {', '.join(names)} {state}."
-        for state, names in alike.items()
+        for state, names in names_by_state.items()
     )
     steps = (
         Step(
@@ -31,4 +35,6 @@ def crash_looping(states: Mapping[str, str], flags: str, logs: str) -> Finding:
         ),
     )
     cause = "not known. etcd may be full: the Pods have a probe that can restart a full etcd."
-    return Finding(State.NO_MAJORITY, " ".join(("etcd serves nothing.", *told)), cause, steps=steps)
+    return Finding(
+        State.NO_MAJORITY, " ".join(("etcd serves nothing.", *sentences)), cause, steps=steps
+    )

@@ -1,1 +1,1 @@
-"""What is measured, beside `examination` and `file_examination`."""
+"""Gathers single parts of the `Facts`. Begin with `contents.py`, which measures what etcd stores."""

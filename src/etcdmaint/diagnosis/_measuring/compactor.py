@@ -1,4 +1,8 @@
-"""Finds out whether history may stay because its compactor lacks the role root."""
+"""Finds out whether old revisions stay because the client that should compact lacks etcd's role root.
+
+With authentication on, etcd denies a compaction to other users. `examination.py` calls `with_roles` only if
+`history_stays`.
+"""
 
 from __future__ import annotations
 
@@ -19,7 +23,11 @@ _TIMEOUT: Final = 2.0
 
 
 def history_stays(facts: Facts, survey: Survey) -> bool:
-    """Whether a compaction is only announced, its check fails, or a tenth of the quota should be gone."""
+    """Return whether old revisions are not being compacted.
+
+    That is so if compact_rev_key only announces a compaction, or if the check Compaction fails. It is also so
+    if they may take a tenth of the quota, and a compaction has never come or is late.
+    """
     if facts.only_announced:
         return True
     if any(each.name is CheckName.COMPACTION and each.has_failed for each in facts.checks):
@@ -30,19 +38,24 @@ def history_stays(facts: Facts, survey: Survey) -> bool:
     history = (member.db_size_in_use or 0) - (facts.live or 0)
     if 10 * history < member.quota:
         return False
-    pages = [each for each in survey.latest.members.values() if each]
-    last = max((each.last_compaction or 0 for each in pages), default=0)
-    is_late = facts.kubernetes and last and survey.latest.at - last > 3 * USUAL_INTERVAL
-    never = facts.never_compacted or compacted_revision_in(pages) == 0
+    scrapes = [each for each in survey.latest.members.values() if each]
+    last_compaction = max((each.last_compaction or 0 for each in scrapes), default=0)
+    is_late = (
+        facts.kubernetes
+        and last_compaction
+        and survey.latest.at - last_compaction > 3 * USUAL_INTERVAL
+    )
+    never = facts.never_compacted or compacted_revision_in(scrapes) == 0
     return bool(never or is_late)
 
 
-async def with_roles(facts: Facts, member: MemberClient, page: MemberMetrics | None) -> Facts:
+async def with_roles(facts: Facts, member: MemberClient, metrics: MemberMetrics | None) -> Facts:
     """Add who may lack the role root, where history stays.
 
     Only AuthStatus tells whether authentication is on, and that call crashes members before 3.4.31.
     """
-    auth_revision = page.auth_revision if page else None
+    auth_revision = metrics.auth_revision if metrics else None
+    # At its first revision, etcd's store of users has never been changed, so there are none.
     if auth_revision == 1:
         return facts
     is_denied = await _is_denied(member)

@@ -1,7 +1,8 @@
 """Compares the members' checksums of all keys and values (RPC HashKV), at one revision.
 
-A member that computes its checksum holds up writes, as one that is defragmented does. So members are asked
-one at a time, with the lock, the health check and the time limit of a defragmentation.
+This serves `diagnose --deep`. A member that computes its checksum blocks writes, as one that is defragmented
+does. So members are asked one at a time, with the lock, the health check and the time limit of a
+defragmentation.
 """
 
 from __future__ import annotations
@@ -57,16 +58,18 @@ async def compare_hashes(
 def judge_hashes(hashes: dict[Replica, KeyValueHash], revision: int) -> Comparison:
     """Compare checksums of one revision. They cover history, so a compaction between two changes them."""
     if len({each.compact_revision for each in hashes.values()}) > 1:
-        told = ", ".join(f"{r.name} {max(0, h.compact_revision)}" for r, h in hashes.items())
+        revisions = ", ".join(f"{r.name} {max(0, h.compact_revision)}" for r, h in hashes.items())
         return Comparison(
-            unchecked=f"the members were compacted to different revisions ({told}); try again"
+            unchecked=f"the members were compacted to different revisions ({revisions}); try again"
         )
     what = f"the checksum of their data at revision {revision}"
-    found = difference_of(hashes, what, voters=len(hashes), show=lambda each: each.hash)
-    return Comparison((found,) if found else ())
+    difference = difference_of(hashes, what, voters=len(hashes), show=lambda each: each.hash)
+    return Comparison((difference,) if difference else ())
 
 
 class _Hasher:
+    """Asks each voter for its checksum, while it holds the cluster's lock."""
+
     def __init__(self, lock: RunLock) -> None:
         self._lock = lock
         self._deps = lock.deps
@@ -75,6 +78,7 @@ class _Hasher:
         """Whether a member may still be computing: the lock is then left to expire."""
 
     async def compare(self) -> Comparison:
+        """Take the lock, and compare the voters, the leader last. A difference must be seen twice."""
         observation = await CheckContext(self._lock).require(HEALTH)
         if len(observation.voters) == 1:
             return Comparison(unchecked="there is one voter, and no other to compare it with")
@@ -90,7 +94,10 @@ class _Hasher:
         return Comparison(unchecked=f"seen once and not confirmed: {first.differences[0].message}")
 
     async def _time_limit(self, observation: Observation, member_id: int) -> float:
-        """Return the timeout of the member's call. It reads what a defragmentation reads."""
+        """Return the timeout of the member's call, which reads what a defragmentation reads.
+
+        Raise ClusterNotHealthy if the call may take longer than the member may be blocked.
+        """
         status = observation.status(member_id)
         size = status.db_size_in_use if status else 0
         full = observation.is_full
@@ -105,14 +112,15 @@ class _Hasher:
         return self._view.allow(member_id, size, expected)
 
     async def _compare_once(self, timeouts: dict[int, float]) -> Comparison:
+        """Ask each member for its checksum at the revision that the first one has, and judge the results."""
         hashes: dict[Replica, KeyValueHash] = {}
         revision = 0
         for member_id, timeout in timeouts.items():
             observation = await self._healthy()
             client = self._view.cluster.client(member_id)
             # After a linearizable read the member has reached the revision.
-            found = await client.range(LOCK_KEY, timeout=self._deps.timing.rpc_timeout)
-            revision = revision or found.header.revision
+            response = await client.range(LOCK_KEY, timeout=self._deps.timing.rpc_timeout)
+            revision = revision or response.header.revision
             await self._lock.assert_ours(client)
             replica = Replica(observation.name(member_id), client, member_id)
             try:
@@ -124,7 +132,8 @@ class _Hasher:
 
     async def _healthy(self) -> Observation:
         """Pass the health check; the member that was asked last may have to catch up first."""
-        clock, timing = self._deps.clock, self._deps.timing
+        clock = self._deps.clock
+        timing = self._deps.timing
         deadline = clock.monotonic() + timing.answer_limit
         while not self._deps.stop.is_set():
             try:

@@ -1,4 +1,9 @@
-"""Reads the runs that own the objects of a diagnosis, from a member or a file, to name their submitter."""
+"""Reads the workflow runs that own the objects of a diagnosis, to name who submits them.
+
+The runs are those of Argo or Tekton, and can be owned by further runs. So `contents.py` (for a member) and
+`file_examination.py` (for a file) repeat three steps: `unread_runs`, read those, and `with_runs`. An *outline*
+is the few fields of an object that a diagnosis needs.
+"""
 
 from __future__ import annotations
 
@@ -26,13 +31,13 @@ def unread_runs(facts: Facts) -> set[Location]:
     """Return the runs whose submitter a plan may name. Those of another cluster in this etcd are left out."""
     groups = (*facts.largest, *facts.growing[:1], *facts.rewritten[:1])
     ours = (each.runs for each in groups if each.runs and "/" not in each.resource)
-    return {at for runs in ours for at in runs.unread}
+    return {location for runs in ours for location in runs.unread}
 
 
 def with_runs(facts: Facts, owners: Outlines) -> Facts:
     """Add what was read of the `unread_runs`."""
 
-    def told(groups: tuple[Evidence, ...]) -> tuple[Evidence, ...]:
+    def completed(groups: tuple[Evidence, ...]) -> tuple[Evidence, ...]:
         return tuple(
             replace(each, runs=each.runs.with_owners(owners))
             if each.runs and "/" not in each.resource
@@ -42,9 +47,9 @@ def with_runs(facts: Facts, owners: Outlines) -> Facts:
 
     return replace(
         facts,
-        largest=told(facts.largest),
-        growing=told(facts.growing),
-        rewritten=told(facts.rewritten),
+        largest=completed(facts.largest),
+        growing=completed(facts.growing),
+        rewritten=completed(facts.rewritten),
     )
 
 
@@ -56,34 +61,36 @@ async def read_from_member(
     wanted: Collection[Location],
 ) -> Outlines:
     """Read these objects. Raises EtcdError and KmsUnavailable."""
-    found = {}
+    outlines = {}
 
-    async def read(at: Location) -> None:
-        for entry in (await client.range(keyspace.key(at), serializable=True)).kvs:
-            found[at] = _outline(at, entry, decrypt_for)
+    async def read(location: Location) -> None:
+        for entry in (await client.range(keyspace.key(location), serializable=True)).kvs:
+            outlines[location] = _outline(location, entry, decrypt_for)
 
     await link.each(read, sorted(wanted))
-    return found
+    return outlines
 
 
 def read_from_file(
     file: DatabaseFile, keyspace: Keyspace, decrypt_for: _DecryptFor, wanted: Collection[Location]
 ) -> Outlines:
     """Read these objects in one more pass. Raises InvalidInput and KmsUnavailable."""
-    keys = {keyspace.key(at): at for at in wanted}
-    folders = tuple({keyspace.prefix(at.group, at.resource) for at in wanted})
+    keys = {keyspace.key(location): location for location in wanted}
+    folders = tuple({keyspace.prefix(location.group, location.resource) for location in wanted})
     # A member that has written meanwhile may have used the pages again, which would look like damage.
     if not keys or (file.may_change and file.has_changed()):
         return dict.fromkeys(wanted)
-    found = {
-        at: _outline(at, entry, decrypt_for)
+    outlines = {
+        location: _outline(location, entry, decrypt_for)
         for revisions in file.revisions(folders)
         for entry in revisions.current
-        if (at := keys.get(entry.key))
+        if (location := keys.get(entry.key))
     }
     # A damaged page may have held the others.
-    return dict.fromkeys(wanted) | found if file.fault() else found
+    return dict.fromkeys(wanted) | outlines if file.fault() else outlines
 
 
-def _outline(at: Location, entry: KeyValue, decrypt_for: _DecryptFor) -> Outline | None:
-    return outline_of(at, examine(entry.value, entry.key, decrypt_for(at.group, at.resource))[1])
+def _outline(location: Location, entry: KeyValue, decrypt_for: _DecryptFor) -> Outline | None:
+    return outline_of(
+        location, examine(entry.value, entry.key, decrypt_for(location.group, location.resource))[1]
+    )

@@ -1,4 +1,4 @@
-"""What an EtcdDefragPolicy says of itself, as a diagnosis repeats it. Pure."""
+"""Repeats an EtcdDefragPolicy's own status in a diagnosis, to say why it does or does not defragment. Pure."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from etcdmaint.api.vocabulary import PolicyCondition
 from etcdmaint.health._compacted import NOT_COMPACTING, UNCOMPACTED
 from etcdmaint.quantities import rough_duration
 
-_SILENT: Final = timedelta(minutes=15)
+_MAX_SILENCE: Final = timedelta(minutes=15)
 """An operator writes the time of its measurement every ten minutes or so, and that of a policy never."""
 _CHECK: Final = "Check that the operator runs, and read its log."
 
@@ -26,13 +26,13 @@ def policy_report(policy: Mapping[str, Any], measured_at: datetime | None, now: 
     if measured_at is None:
         return f"The operator has never reported on this etcd, so {name} may make no runs. {_CHECK}"
     age = rough_duration(max(round((now - measured_at).total_seconds()), 1))
-    if now - measured_at > _SILENT:
+    if now - measured_at > _MAX_SILENCE:
         return f"The operator last reported {age} ago, so {name} may make no runs. {_CHECK}"
     if active.get("observedGeneration") != generation_of(policy):
         return f"The operator has not taken up the present spec of {name}. {_CHECK}"
     healthy = find_condition(conditions, PolicyCondition.HEALTHY) or {}
-    said = (healthy, active) if healthy.get("reason") == "LastRunFailed" else (active,)
-    messages = " ".join(str(each.get("message") or "") for each in said)
-    # The diagnosis has just looked at compaction itself. The operator's look is minutes old.
+    reported = (healthy, active) if healthy.get("reason") == "LastRunFailed" else (active,)
+    messages = " ".join(str(each.get("message") or "") for each in reported)
+    # The diagnosis has just checked compaction itself. The operator's check is minutes old.
     messages = messages.removesuffix(UNCOMPACTED).removesuffix(NOT_COMPACTING).rstrip()
     return f"{name}, as of {age} ago: {messages}"

@@ -1,1 +1,1 @@
-"""What the facts and the steps are made of."""
+"""The types and calculations of which `Facts` and steps are made. The growth rates are in `pace.py`."""

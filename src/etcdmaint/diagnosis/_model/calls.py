@@ -1,4 +1,7 @@
-"""The commands that a diagnosis advises, as fields. Their words and their checks both follow from these."""
+"""Describes an advised command as fields, from which both its flags and its checks follow.
+
+`diagnose` runs a command's checks in advance (`cli/_advice_checks.py`), to warn if it would refuse to begin.
+"""
 
 from __future__ import annotations
 
@@ -36,7 +39,15 @@ _EFFECTS = {
 
 @dataclass(frozen=True, slots=True)
 class AdvisedCall:
-    """What decides whether a command may begin. `rule` is None for the command's default."""
+    """The options of an advised command that decide whether it may begin.
+
+    - `rule`: which members are defragmented; None for the command's default.
+    - `accept_down`: the members without which it goes on.
+    - `unsafe_versions`: the value of --allow-unsafe-version.
+    - `leader_may_stay`: whether the leader may be defragmented without a transfer.
+    - `brake`: which new objects are denied.
+    - `resource` and `in_etcd`: what a purge deletes, and whether it goes past the API server.
+    """
 
     verb: Verb
     rule: Rule | None = None
@@ -57,8 +68,9 @@ class AdvisedCall:
 
     @property
     def run_flags(self) -> list[str]:
-        """The flags of `defrag` and `rescue` that say this."""
-        rule, flags = self.rule or Rule(), ["--move-leader=auto"] * self.leader_may_stay
+        """These options as flags of `defrag` and `rescue`."""
+        rule = self.rule or Rule()
+        flags = ["--move-leader=auto"] * self.leader_may_stay
         if brake := self.brake:
             flags += [f"--brake={brake.resource}", *brake.advised.flags("--brake-")]
         flags += [f"--member={name}" for name in sorted(rule.members)] or ["--all"] * rule.all

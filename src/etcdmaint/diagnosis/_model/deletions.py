@@ -1,4 +1,9 @@
-"""Tells the old revisions that a deletion has left from those that a writer has left. Pure."""
+"""Distinguishes the old revisions that a deletion has left from those that a writer has left. Pure.
+
+After a clean-up, the history is full of objects that their writer stored long ago. A diagnosis must not advise
+stopping that writer. `_inventory.py` feeds a `DeletionHistory` while it samples, and `have_left` then judges
+each sampled revision.
+"""
 
 from __future__ import annotations
 
@@ -14,11 +19,14 @@ from etcdmaint.etcd.types import KeyValue
 Folder = tuple[bytes, ...]
 
 # Each costs two counts of its keys. For the others, the samples decide.
-_MOST_FOLDERS = 4
+_MAX_FOLDERS = 4
 
 
 def folder_of(key: bytes, keyspace: Keyspace) -> Folder:
-    """The folder in which a new key may take the place of a deleted one. Deeper ones may be IDs."""
+    """Return the folder in which a new key may replace a deleted one. Deeper folders may be IDs.
+
+    That is /registry/pods for a Pod, and the top-level folder for another application's key.
+    """
     depth = 2 if key.startswith(keyspace.root) else 1
     return tuple(key.lstrip(b"/").split(b"/")[:-1][:depth])
 
@@ -36,46 +44,55 @@ class DeletionHistory:
         self._keyspace = keyspace
         self._decrypt_for = decrypt_for
         self._compacted = compacted
-        self._new = Counter[bytes]()
-        self._deleted = Counter[bytes]()
+        self._new_keys = Counter[bytes]()
+        self._deleted_keys = Counter[bytes]()
         self._refilled = set[bytes]()
-        self._left: set[tuple[bytes, int]] = set()
+        self._left_by_deletion: set[tuple[bytes, int]] = set()
         self._last_revisions: set[tuple[bytes, int]] = set()
 
     def count_live(self, entry: KeyValue, number: int) -> None:
-        """Count a present key that stands for so many, if it is newer than the compaction."""
+        """Count a present key that represents `number` keys, if it was created after the compaction."""
         if entry.create_revision > self._compacted:
-            self._new[self._prefix_of(entry.key)] += number
+            self._new_keys[self._prefix_of(entry.key)] += number
 
     def count_deleted(self, sample: Iterable[tuple[KeyValue, float]]) -> None:
         """Count the deleted keys that are older than the compaction, from a sample that `add` has seen."""
         for entry, number in sample:
             if (entry.key, entry.mod_revision) in self._last_revisions:
-                self._deleted[self._prefix_of(entry.key)] += math.ceil(number)
+                self._deleted_keys[self._prefix_of(entry.key)] += math.ceil(number)
 
     def add(self, old: KeyValue, change: KeyValue) -> None:
-        """Look at a revision, and at the `change` that has replaced it. Raises KmsUnavailable."""
+        """Record an old revision if the `change` after it deletes the object, or marks it as being deleted.
+
+        Raises KmsUnavailable.
+        """
         if old.create_revision > self._compacted:
             return
+        # etcd gives a deletion the version 0.
         if change.version == 0:
             self._last_revisions.add((old.key, old.mod_revision))
         if change.version == 0 or (self._is_marked(change) and not self._is_marked(old)):
-            self._left.add((old.key, old.mod_revision))
+            self._left_by_deletion.add((old.key, old.mod_revision))
 
     def prefixes(self) -> list[bytes]:
-        """How the keys begin in the few folders that have lost most keys."""
-        return [prefix for prefix, _ in self._deleted.most_common(_MOST_FOLDERS)]
+        """Return the key prefixes of the few folders that have lost most keys."""
+        return [prefix for prefix, _ in self._deleted_keys.most_common(_MAX_FOLDERS)]
 
     def compare(self, prefix: bytes, lost: int) -> None:
-        """Note how many keys fewer a folder has than at the compaction: a sample can miss the new ones."""
-        if 2 * lost < self._deleted[prefix]:
+        """Mark a folder as refilled if it has `lost` under half as many keys as were deleted in it.
+
+        `lost` comes from two exact counts, at the compaction and now. A sample can miss the new keys.
+        """
+        if 2 * lost < self._deleted_keys[prefix]:
             self._refilled.add(prefix)
 
     def have_left(self, old: KeyValue) -> bool:
-        """Whether this revision is one of them."""
+        """Return whether a deletion has left this revision, in a folder that was not refilled."""
         prefix = self._prefix_of(old.key)
-        is_replaced = prefix in self._refilled or 2 * self._new[prefix] > self._deleted[prefix] > 0
-        return (old.key, old.mod_revision) in self._left and not is_replaced
+        is_replaced = (
+            prefix in self._refilled or 2 * self._new_keys[prefix] > self._deleted_keys[prefix] > 0
+        )
+        return (old.key, old.mod_revision) in self._left_by_deletion and not is_replaced
 
     def _prefix_of(self, key: bytes) -> bytes:
         folder = folder_of(key, self._keyspace)
@@ -86,8 +103,11 @@ class DeletionHistory:
         return slashes + b"".join(name + b"/" for name in folder)
 
     def _is_marked(self, entry: KeyValue) -> bool:
-        if (at := self._keyspace.locate(entry.key)) is None:
+        """Return whether the object is marked as being deleted, by a deletionTimestamp."""
+        if (location := self._keyspace.locate(entry.key)) is None:
             return False
-        plaintext = examine(entry.value, entry.key, self._decrypt_for(at.group, at.resource))[1]
-        outline = outline_of(at, plaintext)
+        plaintext = examine(
+            entry.value, entry.key, self._decrypt_for(location.group, location.resource)
+        )[1]
+        outline = outline_of(location, plaintext)
         return bool(outline and outline.is_deleted)

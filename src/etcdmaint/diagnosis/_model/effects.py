@@ -1,4 +1,4 @@
-"""What a step does. The rules of a plan read this, and never a step's words."""
+"""Lists what an advised step can do. The rules in `_planning` go by this, and never by a step's words."""
 
 from __future__ import annotations
 

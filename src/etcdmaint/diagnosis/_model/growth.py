@@ -39,10 +39,11 @@ class MemberGrowth:
 def growth_since(
     survey: Survey, statuses: Mapping[int, MemberStatus], seconds: float
 ) -> dict[str, MemberGrowth]:
-    """Compare the survey's statuses with those of so many `seconds` later, by member name."""
-    found = {}
+    """Return each member's growth by its name, from the survey to the `statuses` of so many `seconds` later."""
+    growth = {}
     for member_id, name, then in survey.answers():
-        now, full_in = statuses.get(member_id, then), math.inf
+        now = statuses.get(member_id, then)
+        full_in = math.inf
         file = max(now.db_size - then.db_size, 0)
         in_use = max(now.db_size_in_use - then.db_size_in_use, 0)
         if (quota := survey.quota(member_id) or 0) > 0 and seconds:
@@ -50,11 +51,11 @@ def growth_since(
                 seconds_until_full(quota - now.db_size, live_rate=file / seconds),
                 seconds_until_full(quota - now.db_size_in_use, live_rate=in_use / seconds),
             )
-        page = survey.latest.members.get(member_id)
-        if page and now.leader != member_id:
+        metrics = survey.latest.members.get(member_id)
+        if metrics and now.leader != member_id:
             # A raft snapshot holds pages only on the leader, which sends it.
-            page = replace(page, raft_snapshots_in_flight=0)
-        backup = backup_of(page)
+            metrics = replace(metrics, raft_snapshots_in_flight=0)
+        backup = backup_of(metrics)
         snapshot = None if backup is BackupState.UNKNOWN else backup is BackupState.YES
-        found[name] = MemberGrowth(seconds, file, in_use, full_in, snapshot)
-    return found
+        growth[name] = MemberGrowth(seconds, file, in_use, full_in, snapshot)
+    return growth

@@ -1,7 +1,12 @@
-"""Measures how fast live data and history grow, and how much history the compaction that runs keeps. Pure.
+"""Estimates how fast live data and history grow, and how much history etcd's compactor keeps. Pure.
 
-etcd does not tell its retention. Its /metrics tell how often it was compacted, and when last, but not by whom.
-What they leave open is a range, and only what fills etcd at both ends of that range gets a deadline.
+*Live data* are the current values, and *history* is the old revisions, which a compaction drops. From a few
+seconds of watched writes, `pace_of` builds a `Pace`, which predicts when etcd is full. `examination.py` and
+`time_left.py` call it.
+
+etcd does not report its *retention*, the seconds of history that are kept. Its /metrics show how often it was
+compacted, and when last, but not by whom. So the retention is estimated as a range, and only what fills etcd at
+both ends of that range gets a deadline.
 """
 
 from __future__ import annotations
@@ -30,12 +35,18 @@ USUAL_INTERVAL = 300.0
 _USUAL_HISTORY = 2 * USUAL_INTERVAL
 FAR_SECONDS = 6 * 3600.0
 """A few seconds of writes prove no risk that is further away."""
-# Less may be a coincidence, and tells nothing beyond an hour. Kubernetes' Events expire after as long.
-_ENOUGH_WRITES, _ENOUGH_BYTES, HOUR = 50, 256 << 10, 3600.0
+# Fewer writes and bytes may be a coincidence. They give a rate only if they would fill etcd within an hour.
+_ENOUGH_WRITES = 50
+_ENOUGH_BYTES = 256 << 10
+# This is also the default time after which Kubernetes' Events expire.
+HOUR = 3600.0
 
 
 class TurnoverActivity(ActivityWithTies):
-    """An Activity that tells new keys from the turnover of a queue, folder by folder."""
+    """An Activity that distinguishes lasting new keys from turnover, folder by folder.
+
+    *Turnover* is keys that are created and deleted at about the same rate, as in a queue.
+    """
 
     def __init__(self, *arguments: Any) -> None:
         super().__init__(*arguments)
@@ -46,6 +57,7 @@ class TurnoverActivity(ActivityWithTies):
     def add(self, entries: Iterable[KeyValue]) -> None:
         """Count these changes."""
         super().add(entries := list(entries))
+        # Version 1 is a creation, and version 0 a deletion. Only creations add to the sizes.
         for entry in (each for each in entries if each.version < 2):
             folder = folder_of(entry.key, self.keyspace)
             (self._created if entry.version else self._deleted)[folder] += 1
@@ -53,22 +65,31 @@ class TurnoverActivity(ActivityWithTies):
             self._leased[folder] += bool(entry.lease)
 
     def lasting(self, *, leased: bool) -> float:
-        """Return the bytes of the new keys that outnumber the deleted ones by more than chance."""
+        """Return the bytes of the new keys that outnumber the deleted ones by more than chance.
+
+        A folder whose new keys mostly have a lease, and so expire, counts only with `leased`.
+        """
         total = 0.0
         for folder, created in self._created.items():
-            deleted, size = self._deleted[folder], self._sizes[folder]
+            deleted = self._deleted[folder]
+            size = self._sizes[folder]
+            # Three standard deviations of a random count: after 99 deletions, it takes 130 creations.
             beyond_chance = created - deleted > 3 * math.sqrt(deleted + 1)
-            counts = beyond_chance or (not deleted and created > 1 and size >= _ENOUGH_BYTES)
-            if counts and (leased or 2 * self._leased[folder] < created):
+            is_growing = beyond_chance or (not deleted and created > 1 and size >= _ENOUGH_BYTES)
+            if is_growing and (leased or 2 * self._leased[folder] < created):
                 total += size * (created - deleted) / created
         return total
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class GrowthSigns:
-    """What is known beside the writes. `before` and `after` are one member's metrics, around the watch.
+    """What is known about the growth, apart from the watched writes.
 
-    `at`: when `before` was read, in Unix seconds. The growths are in bytes a second.
+    - `before` and `after`: one member's metrics, around the watch.
+    - `at`: when `before` was read, in Unix seconds.
+    - `in_use_growth` and `file_growth`: bytes a second.
+    - `live` and `old`: the bytes of live data and of old revisions.
+    - `may_be_protected`: whether quota protection may be on, which compacts early.
     """
 
     before: MemberMetrics = field(default_factory=MemberMetrics)
@@ -84,7 +105,10 @@ class GrowthSigns:
 
 @dataclass(frozen=True, slots=True)
 class RetentionEstimate:
-    """The seconds of history just before a compaction, at `least` and at `most`, and what was `seen` of it."""
+    """The seconds of history that etcd holds just before a compaction, at `least` and at `most`.
+
+    `seen` is the end of a sentence on the observed compactions. `regular` says whether they show an interval.
+    """
 
     least: float
     most: float
@@ -94,7 +118,15 @@ class RetentionEstimate:
 
 @dataclass(frozen=True, slots=True)
 class Pace:
-    """The terms of `seconds_until_full`. A `burst` is far above `usual_rate`, the mean since etcd started."""
+    """The growth rates of an etcd, as the arguments of `seconds_until_full`.
+
+    - `room`: the bytes until the quota or the volume is full.
+    - `live_rate` and `history_rate`: the bytes a second of lasting new keys, and of old revisions.
+    - `history`: the bytes of old revisions that are in the file already.
+    - `kept`: the retention.
+    - `usual_rate`: the mean bytes a second since etcd started.
+    - `burst`: whether the present writes are over three times that mean, and have not lasted long yet.
+    """
 
     room: float
     live_rate: float
@@ -118,7 +150,7 @@ class Pace:
 
     @property
     def seen(self) -> str:
-        """What was seen of history, in sentences."""
+        """Describe the growth of history and the observed compactions, for a person."""
         rate = f"{format_size(round(self.history_rate))} a second"
         subject = "The size in use" if self.is_unexplained else "History"
         return f"{subject} grows by {rate}{', far more than usual' * self.burst}, and {self.kept.seen}."
@@ -134,30 +166,52 @@ def pace_of(report: ClusterSummary, now: Activity, signs: GrowthSigns) -> Pace |
     if not sizes:
         return None
     room, in_use, free = min(sizes)
-    size, written, live_rate, rate = _rates(now, signs, room)
-    if 2 * signs.file_growth > written > 0 and signs.before.compactions == signs.after.compactions:
-        # Free pages beside which the file grows are too scattered for these writes.
-        room, free = room - free, 0
+    watched_bytes, write_rate, live_rate, history_rate = _rates(now, signs, room)
+    if (
+        2 * signs.file_growth > write_rate > 0
+        and signs.before.compactions == signs.after.compactions
+    ):
+        # The file grows although it has free pages. So those are too fragmented for these writes.
+        room = room - free
+        free = 0
     # A compaction may have come between the survey and the count of old revisions.
     revisions = report.history.kept if report.history else 0
-    by_revisions = revisions * rate / max(now.scale * now.counted, 0.001)
+    # So also estimate history as the kept revisions, times the history that each watched write has left.
+    by_revisions = revisions * history_rate / max(now.scale * now.counted, 0.001)
     history = max(signs.old, min(by_revisions, in_use - signs.live))
     # The history and the free pages, in seconds of the present writes.
-    held, unused = (history / rate, free / rate) if rate else (0.0, 0.0)
-    put, start = signs.before.put_bytes or 0, signs.before.process_start
+    history_seconds, free_seconds = (
+        (history / history_rate, free / history_rate) if history_rate else (0.0, 0.0)
+    )
+    put_bytes = signs.before.put_bytes or 0
+    start = signs.before.process_start
     uptime = max(signs.at - start, 1) if start else math.inf
-    surge = now.scale * size * uptime / put if put and start else 1.0
-    kept = _regular(report, signs, held, unused, surge=surge, watched=now.seconds)
-    kept = kept or _irregular(report, signs, held, unused)
-    kept = replace(kept, least=0.0) if signs.may_be_protected else kept
-    if not kept.regular and uptime <= _USUAL_HISTORY:
+    # The present write rate, as a multiple of the mean since the member's start.
+    surge = now.scale * watched_bytes * uptime / put_bytes if put_bytes and start else 1.0
+    retention = _regular_retention(
+        report, signs, history_seconds, free_seconds, surge=surge, watched=now.seconds
+    )
+    retention = retention or _irregular_retention(report, signs, history_seconds, free_seconds)
+    # Quota protection may compact at any time.
+    retention = replace(retention, least=0.0) if signs.may_be_protected else retention
+    if not retention.regular and uptime <= _USUAL_HISTORY:
         surge = 1.0  # The mean of a member that has just started is not its usual load.
-    lasting, hourly = held > _USUAL_HISTORY, uptime > 0.9 * HOUR * (signs.before.compactions or 0)
-    if kept.regular and lasting and hourly:  # What is kept for hours was written at the usual rate.
-        kept = replace(kept, most=max(kept.most, held * surge))
+    has_lasted = history_seconds > _USUAL_HISTORY
+    is_at_most_hourly = uptime > 0.9 * HOUR * (signs.before.compactions or 0)
+    if retention.regular and has_lasted and is_at_most_hourly:
+        # What is kept for hours was written at the usual rate.
+        retention = replace(retention, most=max(retention.most, history_seconds * surge))
     if not (report.history and report.history.compacted_revision):
-        put = min(put, signs.old)
-    return Pace(room, live_rate, rate, history, kept, put / uptime, surge > 3 and not lasting)
+        put_bytes = min(put_bytes, signs.old)
+    return Pace(
+        room,
+        live_rate,
+        history_rate,
+        history,
+        retention,
+        put_bytes / uptime,
+        surge > 3 and not has_lasted,
+    )
 
 
 def file_bytes_of(now: Activity) -> float:
@@ -167,127 +221,189 @@ def file_bytes_of(now: Activity) -> float:
 
 
 def _rates(now: Activity, signs: GrowthSigns, room: int) -> tuple[float, float, float, float]:
-    """Return the bytes that were seen, and those a second of all writes, of new keys and of history."""
-    size = sum(each.bytes for each in now.groups.values())
-    pages = file_bytes_of(now)
-    written = now.scale * pages
+    """Return the watched bytes, and three rates in bytes a second: all writes, new keys and history.
+
+    The rates are in bytes of etcd's file, which are more than those of the keys and values.
+    """
+    watched_bytes = sum(each.bytes for each in now.groups.values())
+    bytes_in_file = file_bytes_of(now)
+    write_rate = now.scale * bytes_in_file
     # The size in use includes what no watch shows, but also the copies that a commit has not released yet.
-    if signs.in_use_growth > 2 * written:
-        written = signs.in_use_growth
+    if signs.in_use_growth > 2 * write_rate:
+        write_rate = signs.in_use_growth
     # Without writes of keys, no compaction gives the growth back.
-    live_rate = written
-    if size:
-        grown, factor = float(now.grown), now.scale * pages / size
+    live_rate = write_rate
+    if watched_bytes:
+        grown = float(now.grown)
+        to_file_rate = now.scale * bytes_in_file / watched_bytes
         if isinstance(now, TurnoverActivity):
-            grown = now.lasting(leased=factor * now.lasting(leased=True) * HOUR > room)
-        live_rate = factor * max(grown, 0)
-    rate = max(round(written - live_rate, 3), 0)
-    enough = now.counted >= _ENOUGH_WRITES or max(size, written * now.seconds) >= _ENOUGH_BYTES
-    if not enough and written * HOUR < room:
-        live_rate = rate = 0
-    return size, written, live_rate, rate
+            # Keys with a lease count only if they would fill etcd within an hour, before Events expire.
+            grown = now.lasting(leased=to_file_rate * now.lasting(leased=True) * HOUR > room)
+        live_rate = to_file_rate * max(grown, 0)
+    history_rate = max(round(write_rate - live_rate, 3), 0)
+    is_enough_for_a_rate = (
+        now.counted >= _ENOUGH_WRITES
+        or max(watched_bytes, write_rate * now.seconds) >= _ENOUGH_BYTES
+    )
+    if not is_enough_for_a_rate and write_rate * HOUR < room:
+        live_rate = history_rate = 0
+    return watched_bytes, write_rate, live_rate, history_rate
 
 
-def _irregular(
-    report: ClusterSummary, signs: GrowthSigns, held: float, unused: float
+def _irregular_retention(
+    report: ClusterSummary, signs: GrowthSigns, history_seconds: float, free_seconds: float
 ) -> RetentionEstimate:
-    """Return what is kept if no interval of compaction shows."""
-    last, history = signs.before.last_compaction, report.history
+    """Estimate the retention if the compactions show no regular interval.
+
+    `history_seconds` and `free_seconds` are the history and the free pages, in seconds of the present writes.
+    """
+    last_compaction = signs.before.last_compaction
+    history = report.history
     # etcd 3.4 counts its compactions, but does not tell when the last one was.
-    since = last or (None if signs.before.compactions else signs.before.process_start)
-    idle = max(signs.at - since, 0) if since else 0.0
-    event = "its last compaction was" if last else "it was not compacted since etcd started"
-    seen = f"{event} {_about(idle)} ago" if since else "it is not known how often it is compacted"
+    since = last_compaction or (None if signs.before.compactions else signs.before.process_start)
+    since_compaction = max(signs.at - since, 0) if since else 0.0
+    event = (
+        "its last compaction was" if last_compaction else "it was not compacted since etcd started"
+    )
+    description = (
+        f"{event} {_rough_seconds(since_compaction)} ago"
+        if since
+        else "it is not known how often it is compacted"
+    )
     # A compactor's interval is longer than writes have waited for it. etcd's own skips rounds without writes.
-    waited = idle if signs.kubernetes else min(idle, held)
+    waited = since_compaction if signs.kubernetes else min(since_compaction, history_seconds)
     # History at most doubles until the next compaction, unless the writes have just begun.
-    most = 2 * max(idle, held, 0 if unused else USUAL_INTERVAL)
-    least, elected = waited + min(waited, HOUR), history and history.key_version
-    if never := not last and history and not history.compacted_revision:
+    most = 2 * max(since_compaction, history_seconds, 0 if free_seconds else USUAL_INTERVAL)
+    least = waited + min(waited, HOUR)
+    has_election = history and history.key_version
+    if never := not last_compaction and history and not history.compacted_revision:
         # The first round drops nothing, and the second follows after as long again, or after an hour.
-        least = idle if elected else max(idle, held) + min(idle, HOUR)
-        seen = "nothing has compacted it yet"
+        least = (
+            since_compaction
+            if has_election
+            else max(since_compaction, history_seconds) + min(since_compaction, HOUR)
+        )
+        description = "nothing has compacted it yet"
     # A retention of hours also passes before the first compaction after a start.
-    if waited > STALLED_SECONDS and (last or signs.kubernetes):
-        return RetentionEstimate(math.inf, math.inf, seen)
-    if never or last:
-        due = signs.kubernetes and since and idle < (3 if elected else 1.5) * USUAL_INTERVAL
+    if waited > STALLED_SECONDS and (last_compaction or signs.kubernetes):
+        # After over an hour without a compaction, none is expected.
+        return RetentionEstimate(math.inf, math.inf, description)
+    if never or last_compaction:
+        may_still_compact = (
+            signs.kubernetes
+            and since
+            and since_compaction < (3 if has_election else 1.5) * USUAL_INTERVAL
+        )
         # An API server is taken to have its default, unless there were too few compactions for that.
-        gap = _span(signs.before) / ((signs.before.compactions or 0) + 1)
-        most = max(_USUAL_HISTORY, 2 * gap) if due else math.inf
-    doubt = ". It is not known whether another follows" if last else ""
-    return RetentionEstimate(min(least, most), most, seen + doubt)
+        mean_interval = _seconds_to_last_compaction(signs.before) / (
+            (signs.before.compactions or 0) + 1
+        )
+        most = max(_USUAL_HISTORY, 2 * mean_interval) if may_still_compact else math.inf
+    doubt = ". It is not known whether another follows" if last_compaction else ""
+    return RetentionEstimate(min(least, most), most, description + doubt)
 
 
-def _span(metrics: MemberMetrics) -> float:
+def _seconds_to_last_compaction(metrics: MemberMetrics) -> float:
     """Return the seconds from the member's start to its last compaction, or 0."""
     last = metrics.last_compaction
     return last - metrics.process_start if last and metrics.process_start else 0.0
 
 
-def _series(metrics: MemberMetrics, gap: float, *, single: bool) -> tuple[bool, bool]:
-    """Return whether the compactions have lasted, and whether they keep up with the writes."""
-    if _span(metrics) > FAR_SECONDS:
-        return True, single or gap <= _USUAL_HISTORY
-    return False, single and not metrics.defrag_count
+def _judge_compactions(
+    metrics: MemberMetrics, interval: float, *, is_revision_mode: bool
+) -> tuple[bool, bool]:
+    """Return whether the compactions span over six hours, and whether they keep up with the writes.
+
+    `is_revision_mode`: whether they look like those of etcd's --auto-compaction-mode=revision.
+    """
+    if _seconds_to_last_compaction(metrics) > FAR_SECONDS:
+        return True, is_revision_mode or interval <= _USUAL_HISTORY
+    return False, is_revision_mode and not metrics.defrag_count
 
 
-def _regular(
+def _regular_retention(
     report: ClusterSummary,
     signs: GrowthSigns,
-    held: float,
-    unused: float,
+    history_seconds: float,
+    free_seconds: float,
     *,
     surge: float,
     watched: float,
 ) -> RetentionEstimate | None:
-    """Return what a compactor keeps; None if it is overdue, or the compactions may have been a person's."""
-    before, history = signs.before, report.history
-    last = before.last_compaction
+    """Estimate the retention of a compactor that runs at an interval.
+
+    Return None if the next compaction is overdue, or if the compactions may have been a person's.
+    `history_seconds` and `free_seconds` are the history and the free pages, in seconds of the present writes.
+    `surge` is the present write rate as a multiple of the mean, and `watched` the seconds of the watch.
+    """
+    before = signs.before
+    history = report.history
+    last_compaction = before.last_compaction
     count = before.compactions
-    if not (last and before.process_start and count and history):
+    if not (last_compaction and before.process_start and count and history):
         return None
-    idle = max(signs.at - last, 0)
-    left = held - idle  # by the last compaction
+    since_compaction = max(signs.at - last_compaction, 0)
+    # The seconds of history that the last compaction has left: 500 s now, 200 s after it, means 300 s.
+    survived = history_seconds - since_compaction
+    # kube-apiservers elect their compactor through the key compact_rev_key, whose version counts the rounds.
     elected = history.key_version > 1 and history.key_revision == history.compacted_revision
     # The first round of an election compacts nothing.
-    longest = _span(before) / (count + (elected and history.key_version == count + 1))
-    # In revision mode a round leaves next to nothing, and the file holds just one interval.
-    single = (
-        unused > 0 and not elected and 4 * abs(left) < longest > 4 * abs(idle + unused - longest)
+    max_interval = _seconds_to_last_compaction(before) / (
+        count + (elected and history.key_version == count + 1)
     )
-    if (rounds := (signs.after.compactions or 0) - count) > 0 and signs.after.last_compaction:
-        longest = max((signs.after.last_compaction - last) / rounds, 1)
-    elif idle - 1 + watched > 1.5 * longest:  # etcd rounds the time down to a second.
+    # In revision mode a round leaves next to nothing, and the file holds just one interval.
+    is_revision_mode = (
+        free_seconds > 0
+        and not elected
+        and 4 * abs(survived)
+        < max_interval
+        > 4 * abs(since_compaction + free_seconds - max_interval)
+    )
+    if (new_rounds := (signs.after.compactions or 0) - count) > 0 and signs.after.last_compaction:
+        # A compaction came during the watch, so the interval was measured.
+        max_interval = max((signs.after.last_compaction - last_compaction) / new_rounds, 1)
+    elif since_compaction - 1 + watched > 1.5 * max_interval:
+        # The next one is overdue. The 1 is because etcd rounds the time down to a second.
         return None
     else:
-        has_lasted, keeps_up = _series(before, longest, single=single)
-        if max(idle, 1.5 * watched) < idle + unused < 2 * left:
+        has_lasted, keeps_up = _judge_compactions(
+            before, max_interval, is_revision_mode=is_revision_mode
+        )
+        if max(since_compaction, 1.5 * watched) < since_compaction + free_seconds < 2 * survived:
             # The file has been through a whole round at this rate. The watch would show a shorter one.
-            longest = min(longest, max(idle + unused, left))
-        age = held * max(surge * has_lasted, 1)  # A burst makes history look young.
-        repeats = count > 2 or left > _USUAL_HISTORY
-        if not (repeats and (keeps_up or 2 * (age - idle) >= longest + watched)):
+            max_interval = min(max_interval, max(since_compaction + free_seconds, survived))
+        # A burst makes history look young.
+        history_age = history_seconds * max(surge * has_lasted, 1)
+        # One or two compactions that have left little history may have been a person's.
+        repeats = count > 2 or survived > _USUAL_HISTORY
+        if not (
+            repeats and (keeps_up or 2 * (history_age - since_compaction) >= max_interval + watched)
+        ):
             return None
-    if not elected and left > HOUR and idle < STALLED_SECONDS:
-        longest = min(longest, HOUR)  # etcd waits for one retention, and then compacts hourly.
+    if not elected and survived > HOUR and since_compaction < STALLED_SECONDS:
+        # etcd's own compactor waits for one retention, and then compacts hourly.
+        max_interval = min(max_interval, HOUR)
     # The mean is only a bound: an idle etcd skips rounds, and an API server may have got a shorter interval.
-    shortest = min(longest, max(left, idle if elected else min(idle, held)))
-    least = max(left, shortest if elected else 0) + shortest
+    min_interval = min(
+        max_interval,
+        max(survived, since_compaction if elected else min(since_compaction, history_seconds)),
+    )
+    # History peaks just before a compaction: what the one before has left, and one more interval.
+    least = max(survived, min_interval if elected else 0) + min_interval
     how = (
         "is compacted about every {}"
-        if 2 * shortest > longest
+        if 2 * min_interval > max_interval
         else "was compacted every {} on average"
     )
-    most = max(left, 0 if single else longest) + longest
-    return RetentionEstimate(least, most, f"it {how.format(_about(longest))}", True)
+    most = max(survived, 0 if is_revision_mode else max_interval) + max_interval
+    return RetentionEstimate(least, most, f"it {how.format(_rough_seconds(max_interval))}", True)
 
 
 def rough_deadline(seconds: float) -> str:
-    """To the hour, the minute or ten seconds: more would pretend to be known."""
+    """Format a time to the hour, the minute or ten seconds. More digits would pretend to be known."""
     unit = 3600 if seconds > 2 * 3600 else 60 if seconds > 120 else 10
     return rough_duration(max(round(seconds / unit), 1) * unit)
 
 
-def _about(seconds: float) -> str:
+def _rough_seconds(seconds: float) -> str:
     return rough_duration(max(round(seconds), 1))

@@ -1,8 +1,10 @@
-"""Leads each advised command to its cluster. The default of a pasted command may be another. Pure.
+"""Adds to each advised command the flags that lead it to the right cluster. Pure.
 
-There can be two Kubernetes clusters: one stores its objects in this etcd, and one has the EtcdConnection or
-etcd's Pods. Each method takes a command's words, and quotes them: what objects say of themselves does not
-become words of the shell.
+A pasted command could otherwise reach whatever cluster is the terminal's default. `Facts.route` builds the
+`Route`. There can be two Kubernetes clusters: the *guest* stores its objects in this etcd, and the *host* has
+the EtcdConnection or etcd's Pods.
+
+Each method takes a command's words, and quotes them, because they can come from stored objects.
 """
 
 from __future__ import annotations
@@ -24,7 +26,7 @@ _CERTIFICATES = ("--cacert=CA", "--cert=CERT", "--key=KEY")
 
 
 def with_api(flags: Iterable[str], *words: str) -> str:
-    """A command with a --kubeconfig and --context. The first word is the program."""
+    """Return a command with these flags, --kubeconfig and --context. The first word is the program."""
     if words[0] == "helm":
         flags = (re.sub("^--context", "--kube-context", each) for each in flags)
     return shlex.join((*words, *flags))
@@ -54,18 +56,18 @@ class Route:
 
     @property
     def reaches_both(self) -> bool:
-        """Whether one command can take the user's way to etcd, and ask the API server of the objects."""
+        """Whether one command can reach etcd by the user's flags, and also ask the objects' API server."""
         return not (self.statefulset or (self.connection and self.is_guest))
 
     def of(self, resource: str) -> Route:
-        """The route for a resource. One with a prefix belongs to another cluster that shares this etcd."""
+        """Return the route for a resource. One with a prefix belongs to another cluster in this etcd."""
         if "/" in resource and self.identity is ClusterIdentity.OWN:
             return replace(self, identity=ClusterIdentity.ANOTHER, key_flags=())
         return self
 
     def etcdmaint(self, *words: str) -> str:
-        """A command for this etcd, and for the API server of its objects if it asks that."""
-        way = self.flags
+        """Return an etcdmaint command for this etcd, and for its objects' API server if it asks that."""
+        etcd_flags = self.flags
         if words[:1] in (("defrag",), ("rescue",), ("diagnose",)):
             words += self.run_flags
         if words[:2] == ("storage", "purge"):
@@ -73,29 +75,34 @@ class Route:
         if _asks_api_server(words) and not (self.connection and self.reaches_both):
             # With a profile, it finds the installer's kubeconfig by itself.
             words += (GUEST_KUBECONFIG,) if self.is_guest else self.api_flags
-            way = way if self.reaches_both else shlex.join(self._to(self.member))
-        return f"etcdmaint {shlex.join(words)} {way}".rstrip()
+            etcd_flags = (
+                etcd_flags if self.reaches_both else shlex.join(self._endpoint_flags(self.member))
+            )
+        return f"etcdmaint {shlex.join(words)} {etcd_flags}".rstrip()
 
     def for_objects(self, *words: str) -> str:
-        """A command for the cluster that stores its objects here. The first word is the program."""
+        """Return a command for the cluster that stores its objects here. The first word is the program."""
         return with_api([GUEST_KUBECONFIG], *words) if self.is_guest else self.for_host(*words)
 
     def for_host(self, *words: str) -> str:
-        """A command for the cluster that has the EtcdConnection or the Pods. The first word is the program."""
-        own = [f"--kubeconfig={self.host_kubeconfig}"] if self.host_kubeconfig else []
-        return with_api([*own, *self.api_flags], *words)
+        """Return a command for the cluster with the EtcdConnection or Pods. The first word is the program."""
+        kubeconfig = [f"--kubeconfig={self.host_kubeconfig}"] if self.host_kubeconfig else []
+        return with_api([*kubeconfig, *self.api_flags], *words)
 
     def etcdctl(self, *words: str, at: MemberReport | None = None) -> str:
-        """An etcdctl command for a voter that answers."""
-        flags = self._to(at or self.member)
+        """Return an etcdctl command for the member `at`, or else for a voter that answers."""
+        flags = self._endpoint_flags(at or self.member)
         # etcdctl refuses a flag whose variable is set.
-        unset = [word for name in map(self._variable, flags) if name for word in ("-u", name)]
+        unset = [word for name in map(self._set_variable, flags) if name for word in ("-u", name)]
         return shlex.join([*(["env", *unset] if unset else []), "etcdctl", *words, *flags])
 
     def warnings(
         self, command: str, through: ClusterIdentity | None, *, deletes_objects: bool
     ) -> Iterator[str]:
-        """Say what a step leaves open, by its `command` and `through`."""
+        """Yield the warnings for a step whose cluster or endpoints a person has to fill in or verify.
+
+        `command` and `through` are the step's fields.
+        """
         other = _OF_PODS if self.statefulset else "Your present kubeconfig is another cluster's."
         has_placeholder = GUEST_KUBECONFIG in command
         if has_placeholder or through is ClusterIdentity.ANOTHER:
@@ -112,20 +119,25 @@ class Route:
         elif self.connection and has_placeholder and "--endpoints=" in command:
             yield "This cannot use the EtcdConnection. If etcd needs credentials, give those that it names."
 
-    def _to(self, member: MemberReport | None) -> list[str]:
-        """Etcdctl's flags for a member. Capitals stand for what is not known."""
+    def _endpoint_flags(self, member: MemberReport | None) -> list[str]:
+        """Return etcdctl's flags for a member. Capitals stand for what is not known."""
         url = (member and member.endpoint) or "URL"
-        tls = self._given("--cacert", "--cert", "--key")
-        if url.startswith("https:") and not (tls or any(map(self._variable, _CERTIFICATES))):
+        tls = self._given_flags("--cacert", "--cert", "--key")
+        if url.startswith("https:") and not (tls or any(map(self._set_variable, _CERTIFICATES))):
             tls = list(_CERTIFICATES)
         # The tunnels to Pods end with this command.
-        return [f"--endpoints={'URL' if self.statefulset else url}", *tls, *self._given("--user")]
+        return [
+            f"--endpoints={'URL' if self.statefulset else url}",
+            *tls,
+            *self._given_flags("--user"),
+        ]
 
-    def _variable(self, flag: str) -> str:
+    def _set_variable(self, flag: str) -> str:
+        """Return the name of the flag's ETCDCTL_ variable if that is set, else ""."""
         name = f"ETCDCTL_{flag[2:].partition('=')[0].upper()}"
         return name if name in self.etcdctl_variables else ""
 
-    def _given(self, *names: str) -> list[str]:
+    def _given_flags(self, *names: str) -> list[str]:
         return [each for each in shlex.split(self.flags) if each.partition("=")[0] in names]
 
 

@@ -1,4 +1,9 @@
-"""The rules that hold across findings. They read only the effects of the steps. Pure."""
+"""Makes the steps of all findings fit together, as the last stage of `conclusions.findings_of`. Pure.
+
+Each finding has chosen its steps without knowing the others. The rules here remove duplicates, reorder, and add
+warnings. They go by a step's `Effect` and `Role`, never by its text. An `Advice` is a step together with its
+warnings, notes, sequels and alternatives.
+"""
 
 from __future__ import annotations
 
@@ -15,70 +20,80 @@ from etcdmaint.diagnosis._planning.plan import CALM_STATES
 from etcdmaint.diagnosis._remedies import cures
 from etcdmaint.diagnosis.findings import Facts, Finding, Role, State, Step
 
-_Lists = list[list[Advice]]
+_AdviceByFinding = list[list[Advice]]
 _OLD_REVISIONS = "First check how long the application needs old revisions."
 
 
 def reconcile_findings(facts: Facts, findings: Sequence[Finding]) -> tuple[Finding, ...]:
     """Make the findings' steps fit together, and put the worst finding first."""
     findings = sorted(findings, key=_urgency)
-    lists = [group_steps(each.steps) for each in findings]
+    advice_lists = [group_steps(each.steps) for each in findings]
     # The finding on space has weighed the most, so its steps are those that stay.
-    ranked = [lists[n] for n in sorted(range(len(lists)), key=lambda n: _rank(findings[n]))]
+    ranked = [
+        advice_lists[n]
+        for n in sorted(range(len(advice_lists)), key=lambda n: _precedence(findings[n]))
+    ]
     for effect in (Effect.DEFRAGMENTS, Effect.RAISES_QUOTA):
         _only_in_one(ranked, effect)
     if not (facts.fullest and defragmentation_suffices(SpaceAnalysis(facts, facts.fullest))):
-        _compact_first(lists)
+        _compact_first(advice_lists)
     return tuple(
         replace(
             finding,
             steps=tuple(_with_caveats(facts, _majority_first(facts, _writer_first(advice)))),
         )
-        for finding, advice in zip(findings, lists, strict=True)
+        for finding, advice in zip(findings, advice_lists, strict=True)
     )
 
 
 def _urgency(finding: Finding) -> tuple[int, bool]:
-    """Of two risks, a writer that fills etcd cannot wait."""
+    """Return the sort key of a finding: its state, and then whether it stops a writer, which cannot wait."""
     stops = any(
         each.role is Role.CURE and Effect.STOPS_WRITER in each.effect for each in finding.steps
     )
     return list(State).index(finding.state), not stops
 
 
-def _rank(finding: Finding) -> tuple[bool, bool]:
+def _precedence(finding: Finding) -> tuple[bool, bool]:
+    """Return the sort key for whose duplicate step stays: urgent findings first, and then that on space."""
     return finding.state in CALM_STATES, not finding.of_space
 
 
-def _having(advice: list[Advice], effect: Effect) -> list[Advice]:
+def _with_effect(advice: list[Advice], effect: Effect) -> list[Advice]:
+    """Return the advice that has this effect, without the details."""
     return [each for each in advice if each.role is not Role.DETAIL and each.does(effect)]
 
 
-def _only_in_one(ranked: _Lists, effect: Effect) -> None:
-    """Each defragmentation blocks the members, and each quota restarts them."""
-    for advice in [each for each in ranked if _having(each, effect)][1:]:
-        for each in _having(advice, effect):
+def _only_in_one(ranked: _AdviceByFinding, effect: Effect) -> None:
+    """Remove the advice with this effect from all lists but the first that has it.
+
+    Each defragmentation blocks the members, and each new quota restarts them.
+    """
+    for advice in [each for each in ranked if _with_effect(each, effect)][1:]:
+        for each in _with_effect(advice, effect):
             advice.remove(each)
 
 
-def _compact_first(lists: _Lists) -> None:
-    """What a compaction frees after the defragmentation would stay in the file."""
-    compacting = next((each for each in lists if _having(each, Effect.COMPACTS)), None)
+def _compact_first(lists: _AdviceByFinding) -> None:
+    """Copy a later finding's compaction before each earlier defragmentation, in place.
+
+    What a compaction frees after the defragmentation would stay in the file.
+    """
+    compacting = next((each for each in lists if _with_effect(each, Effect.COMPACTS)), None)
     if compacting is None:
         return
     for advice in takewhile(lambda each: each is not compacting, lists):
-        for shrink in _having(advice, Effect.DEFRAGMENTS):
-            if _having(advice, Effect.RESTORES_MEMBER):
-                advice.remove(
-                    shrink
-                )  # It was only offered in case there is no other way to make room.
+        for shrink in _with_effect(advice, Effect.DEFRAGMENTS):
+            if _with_effect(advice, Effect.RESTORES_MEMBER):
+                # It was only offered in case there is no other way to make room.
+                advice.remove(shrink)
             else:
-                first = _having(compacting, Effect.COMPACTS)[0]
+                first = _with_effect(compacting, Effect.COMPACTS)[0]
                 advice.insert(advice.index(shrink), first.as_role(shrink.role))
 
 
 def _writer_first(advice: list[Advice]) -> list[Advice]:
-    """A writer whose log may not fit is stopped before any other preparation."""
+    """Move the preparation that stops a writer to the front: that writer's raft log may overload a member."""
     first = [
         each for each in advice if each.role is Role.PREPARATION and each.does(Effect.STOPS_WRITER)
     ]
@@ -86,7 +101,10 @@ def _writer_first(advice: list[Advice]) -> list[Advice]:
 
 
 def _majority_first(facts: Facts, advice: list[Advice]) -> Iterator[Step]:
-    """Bring missing members back before the others restart or are blocked. Only a rescue cannot wait."""
+    """Yield the steps, with missing members brought back before the others restart or are blocked.
+
+    Only a rescue does not wait for that.
+    """
     is_back = is_warned = False
     for each in advice:
         is_back |= each.does(Effect.RESTORES_MEMBER)
@@ -103,24 +121,33 @@ def _majority_first(facts: Facts, advice: list[Advice]) -> Iterator[Step]:
 
 
 def _with_caveats(facts: Facts, steps: Iterator[Step]) -> Iterator[Step]:
-    """Add once what a command's checks have against it, and where etcd's flags are set."""
-    told, route, where = {""}, facts.route, cures.where_flags_are(facts.installer)
+    """Yield the steps with warnings and notes, each of them only once.
+
+    They say what a command's checks have against it, which cluster it needs, and where etcd's flags are set.
+    """
+    said_before = {""}
+    route = facts.route
+    where_flags_are = cures.where_flags_are(facts.installer)
     if facts.statefulset:
-        where = (
+        where_flags_are = (
             f"Set etcd's flags in the chart or operator that makes StatefulSet {facts.statefulset}."
         )
     for step in steps:
         obstacle = facts.obstacles.get(step.call, "") if step.call else ""
-        is_unsure = facts.statefulset and not facts.kubernetes
-        history = _OLD_REVISIONS if is_unsure and Effect.LIMITS_HISTORY in step.effect else ""
+        may_need_history = facts.statefulset and not facts.kubernetes
+        history_warning = (
+            _OLD_REVISIONS if may_need_history and Effect.LIMITS_HISTORY in step.effect else ""
+        )
         deletes = facts.kubernetes and Effect.DELETES in step.effect
-        of_route = route.warnings(step.command, step.through, deletes_objects=deletes)
-        for warning in (obstacle, history, *of_route):
-            if warning not in told:
-                told.add(warning)
+        route_warnings = route.warnings(step.command, step.through, deletes_objects=deletes)
+        for warning in (obstacle, history_warning, *route_warnings):
+            if warning not in said_before:
+                said_before.add(warning)
                 yield Step(warning, role=Role.WARNING)
         yield step
-        note = cures.how_to_restart(facts) if Effect.RAISES_QUOTA in step.effect else where
-        if Effect.SETS_FLAG in step.effect and note not in told:
-            told.add(note)
+        note = (
+            cures.how_to_restart(facts) if Effect.RAISES_QUOTA in step.effect else where_flags_are
+        )
+        if Effect.SETS_FLAG in step.effect and note not in said_before:
+            said_before.add(note)
             yield Step(note, role=Role.NOTE)

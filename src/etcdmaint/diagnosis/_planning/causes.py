@@ -1,4 +1,9 @@
-"""Why etcd is full, or fills, and the steps that remove that cause. Pure."""
+"""Finds the reason why etcd is full or fills, and the steps that remove that cause. Pure.
+
+`space.py` and `host_steps.py` call `cause_of`. It tries the special cases in `_CAUSES`, each of which returns
+None if it does not apply. Otherwise it blames a *part* of the file, such as live data, old revisions or free
+pages. A *rescue* compacts, defragments, and disarms the alarm NOSPACE.
+"""
 
 from __future__ import annotations
 
@@ -37,7 +42,7 @@ _SHRINK_LATER = Step(
     role=Role.FOLLOW_UP,
     effect=Effect.MEASURES,
 )
-_ADVICE = {
+_ADVICE_FOR_PART = {
     LEASES: REVOKE_LEASES,
     USERS: "Find the client that creates users or roles (`etcdctl user list`, `etcdctl role list`), and "
     "delete those that are not needed.",
@@ -53,7 +58,10 @@ _READ_SNAPSHOT = Step(
 
 @dataclass(frozen=True, slots=True)
 class SpaceCause:
-    """The cause in words, whose it is, and what removes it. `part` is that of the file, if one is blamed."""
+    """A cause in words, the objects behind it (`evidence`), and the steps that remove it.
+
+    `part` names the blamed part of the file, if there is one.
+    """
 
     text: str
     evidence: tuple[Evidence, ...] = ()
@@ -62,31 +70,31 @@ class SpaceCause:
 
     @property
     def deletable(self) -> int:
-        """The bytes that its deletion is expected to gain."""
+        """The bytes that the first advised deletion is expected to free; 0 without one."""
         return next((each.gain or 0 for each in self.steps if Effect.DELETES in each.effect), 0)
 
 
-def cause_of(fill: SpaceAnalysis) -> SpaceCause:
-    """Take the first that applies. A writer that floods etcd is named beside any other."""
-    cause = next(filter(None, (each(fill) for each in _CAUSES)), None) or _by_part(fill)
-    growing = fill.facts.growing
-    if not (fill.is_flooded and growing) or cause.evidence is growing:
+def cause_of(space: SpaceAnalysis) -> SpaceCause:
+    """Return the first cause that applies. A writer that floods etcd is named in addition to any other."""
+    cause = next(filter(None, (each(space) for each in _CAUSES)), None) or _by_part(space)
+    growing = space.facts.growing
+    if not (space.is_flooded and growing) or cause.evidence is growing:
         return cause
-    told = cause.evidence[:1] if writers.describe_main_source(cause.evidence, "in") else ()
+    already_named = cause.evidence[:1] if writers.describe_main_source(cause.evidence, "in") else ()
     if (growing[0].resource, growing[0].writer) not in [
-        (each.resource, each.writer) for each in told
+        (each.resource, each.writer) for each in already_named
     ]:
-        text = f"{cause.text} Besides, {writers.describe_present_writes(fill.facts)}"
+        text = f"{cause.text} Besides, {writers.describe_present_writes(space.facts)}"
         return replace(cause, text=text, evidence=cause.evidence or growing)
     return cause
 
 
-def _dropped_by_rescue(fill: SpaceAnalysis) -> SpaceCause | None:
-    """A rescue turns the evidence into free pages."""
-    facts = fill.facts
-    is_gone = fill.all_have_room or fill.blamed_part in (FREE, UNEXPLAINED)
-    is_rescued = fill.armed and (facts.ticket_held or facts.rescuing)
-    if not (is_rescued and is_gone) or not fill.is_counted or fill.has_smaller_quota:
+def _dropped_by_rescue(space: SpaceAnalysis) -> SpaceCause | None:
+    """Blame old revisions while a rescue seems to run: it has turned that evidence into free pages."""
+    facts = space.facts
+    is_gone = space.all_have_room or space.blamed_part in (FREE, UNEXPLAINED)
+    is_rescued = space.armed and (facts.ticket_held or facts.rescuing)
+    if not (is_rescued and is_gone) or not space.is_counted or space.has_smaller_quota:
         return None
     whose = writers.describe_main_source(facts.rewritten, "of")
     return SpaceCause(
@@ -94,56 +102,64 @@ def _dropped_by_rescue(fill: SpaceAnalysis) -> SpaceCause | None:
     )
 
 
-def _outlived_alarm(fill: SpaceAnalysis) -> SpaceCause | None:
-    if not (fill.armed and fill.all_have_room):
+def _outlived_alarm(space: SpaceAnalysis) -> SpaceCause | None:
+    """Explain a NOSPACE that is still armed although every member that answers has room."""
+    if not (space.armed and space.all_have_room):
         return None
-    if any(each.alarms for each in fill.facts.members if each.error):
+    if any(each.alarms for each in space.facts.members if each.error):
         return SpaceCause("not known: the member that raised the alarm does not answer.")
-    room = "this file has room now" if fill.facts.file else "no member that answers is full now"
+    room = "this file has room now" if space.facts.file else "no member that answers is full now"
     return SpaceCause(f"{room}. etcd keeps an alarm until it is disarmed.")
 
 
-def _smaller_quota(fill: SpaceAnalysis) -> SpaceCause | None:
-    if not fill.has_smaller_quota:
+def _smaller_quota(space: SpaceAnalysis) -> SpaceCause | None:
+    """Blame the member's quota, if it is smaller than that of the others."""
+    if not space.has_smaller_quota:
         return None
-    others = format_size(int(fill.quota)) if fill.quota < math.inf else "none"
-    text = f"{fill.member.name} has a smaller quota than another member, which has {others}."
-    return SpaceCause(text, steps=(cures.same_quota_step(fill.facts),))
+    others = format_size(int(space.quota)) if space.quota < math.inf else "none"
+    text = f"{space.member.name} has a smaller quota than another member, which has {others}."
+    return SpaceCause(text, steps=(cures.same_quota_step(space.facts),))
 
 
-def _present_writer(fill: SpaceAnalysis) -> SpaceCause | None:
-    if fill.armed or fill.seconds_left == math.inf or not fill.facts.is_written:
+def _present_writer(space: SpaceAnalysis) -> SpaceCause | None:
+    """Blame the watched writes, if they fill an etcd that still takes writes."""
+    if space.armed or space.seconds_left == math.inf or not space.facts.is_written:
         return None
-    if fill.facts.unexplained_rate and fill.blamed_part in (LEASES, USERS):
+    if space.facts.unexplained_rate and space.blamed_part in (LEASES, USERS):
         return None  # No watch shows these, so they may be what grows.
-    if fill.is_nearly_full and not (fill.seconds_left < HOUR and fill.blamed_part == FREE):
+    # In a nearly full file, the contents are the cause, unless they are free pages and time is short.
+    if space.is_nearly_full and not (space.seconds_left < HOUR and space.blamed_part == FREE):
         return None
-    return SpaceCause(writers.describe_present_writes(fill.facts), fill.facts.growing)
+    return SpaceCause(writers.describe_present_writes(space.facts), space.facts.growing)
 
 
-def _reported_writer(fill: SpaceAnalysis) -> SpaceCause | None:
-    if fill.armed or fill.is_nearly_full or not fill.facts.flood_reported:
+def _reported_writer(space: SpaceAnalysis) -> SpaceCause | None:
+    """Blame the flood that the operator reports, while etcd still has room."""
+    if space.armed or space.is_nearly_full or not space.facts.flood_reported:
         return None
     return SpaceCause(
-        f"new objects{writers.describe_main_source(fill.reported, 'in')}.", fill.flooded
+        f"new objects{writers.describe_main_source(space.reported, 'in')}.", space.flooded
     )
 
 
-def _not_counted(fill: SpaceAnalysis) -> SpaceCause | None:
-    """A compaction and a defragmentation would only block the members, if it is live data."""
-    if fill.is_counted or fill.armed:
+def _not_counted(space: SpaceAnalysis) -> SpaceCause | None:
+    """Advise a count first if the contents are unknown, unless free or surplus pages explain enough.
+
+    If the file is full of live data, a compaction and a defragmentation would only block the members.
+    """
+    if space.is_counted or space.armed:
         return None
-    if fill.is_nearly_full and fill.reclaiming_suffices:
+    if space.is_nearly_full and space.reclaiming_suffices:
         # etcd itself reports these parts.
-        part = max((FREE, SURPLUS), key=lambda name: fill.parts.get(name, 0))
-        return SpaceCause(_surplus(fill) if part == SURPLUS else f"{FREE}.", part=part)
+        part = max((FREE, SURPLUS), key=lambda name: space.parts.get(name, 0))
+        return SpaceCause(_describe_surplus(space) if part == SURPLUS else f"{FREE}.", part=part)
     steps = (
-        _count(fill.facts, "Count what etcd holds", Role.CURE),
+        _count(space.facts, "Count what etcd holds", Role.CURE),
         Step(
             "If live data takes much less than is in use, `compact` and then `defrag` give the rest back.",
             role=Role.NOTE,
         ),
-        cures.raise_quota_step(fill.facts, "If it is live data that is needed", Role.FOLLOW_UP),
+        cures.raise_quota_step(space.facts, "If it is live data that is needed", Role.FOLLOW_UP),
     )
     return SpaceCause(
         "not known: what etcd holds could not be counted.", steps=steps, part=UNEXPLAINED
@@ -151,26 +167,28 @@ def _not_counted(fill: SpaceAnalysis) -> SpaceCause | None:
 
 
 def _count(facts: Facts, what: str, role: Role) -> Step:
+    """Return the step that runs `storage scan`. Its text begins with `what`."""
     text = f"{what}. This only reads, and takes as long as it needs:"
     return Step(text, facts.command("storage", "scan"), role=role, effect=Effect.MEASURES)
 
 
-def _free_pages(fill: SpaceAnalysis) -> SpaceCause | None:
-    """Whatever else the file holds has room."""
-    if fill.blamed_part == SURPLUS or not defragmentation_suffices(fill):
+def _free_pages(space: SpaceAnalysis) -> SpaceCause | None:
+    """Blame free pages, if a defragmentation alone makes enough room."""
+    if space.blamed_part == SURPLUS or not defragmentation_suffices(space):
         return None
-    return SpaceCause(f"{FREE}.", part=FREE) if fill.member.role != "learner" else None
+    return SpaceCause(f"{FREE}.", part=FREE) if space.member.role != "learner" else None
 
 
-def _unknown_quota(fill: SpaceAnalysis) -> SpaceCause | None:
-    if not (fill.armed and fill.blamed_part == LIVE) or fill.quota or fill.facts.file:
+def _unknown_quota(space: SpaceAnalysis) -> SpaceCause | None:
+    """Say that without the quota, too much live data cannot be distinguished from an outdated alarm."""
+    if not (space.armed and space.blamed_part == LIVE) or space.quota or space.facts.file:
         return None
     text = (
         "live data, or an alarm that has outlived its cause. Run `diagnose` with the members' own "
         "--quota-backend-bytes to see which."
     )
-    more = cures.raise_quota_step(fill.facts, "If all of it is needed", Role.FOLLOW_UP)
-    return SpaceCause(text, fill.facts.largest, (more, _RESCUE_AGAIN))
+    raise_quota = cures.raise_quota_step(space.facts, "If all of it is needed", Role.FOLLOW_UP)
+    return SpaceCause(text, space.facts.largest, (raise_quota, _RESCUE_AGAIN))
 
 
 _CAUSES = (
@@ -185,46 +203,50 @@ _CAUSES = (
 )
 
 
-def _by_part(fill: SpaceAnalysis) -> SpaceCause:
-    evidence = {LIVE: fill.facts.largest, OLD: fill.facts.rewritten}.get(fill.blamed_part, ())
-    text = " ".join((_part_in_words(fill, evidence), *_remarks(fill)))
-    steps = list(_against_part(fill))
-    if fill.blamed_part == LIVE and evidence:
+def _by_part(space: SpaceAnalysis) -> SpaceCause:
+    """Return the cause for the blamed part of the file, with remarks and the steps against it."""
+    evidence = {LIVE: space.facts.largest, OLD: space.facts.rewritten}.get(space.blamed_part, ())
+    text = " ".join((_part_in_words(space, evidence), *_remarks(space)))
+    steps = list(_against_part(space))
+    if space.blamed_part == LIVE and evidence:
         steps += [
             each
-            for each in certificate_request_limit_steps(fill.facts, evidence[0])
+            for each in certificate_request_limit_steps(space.facts, evidence[0])
             if each not in steps
         ]
-    return SpaceCause(text, evidence, tuple(steps), fill.blamed_part)
+    return SpaceCause(text, evidence, tuple(steps), space.blamed_part)
 
 
-def _part_in_words(fill: SpaceAnalysis, evidence: tuple[Evidence, ...]) -> str:
-    facts, most = fill.facts, fill.blamed_part
-    if most == UNEXPLAINED:
-        return _unexplained(fill)
-    if most == SURPLUS:
-        return _surplus(fill)
-    if most == LEASES:
+def _part_in_words(space: SpaceAnalysis, evidence: tuple[Evidence, ...]) -> str:
+    """Describe the blamed part, and whose objects it consists of, if that is known."""
+    facts = space.facts
+    part = space.blamed_part
+    if part == UNEXPLAINED:
+        return _describe_unexplained(space)
+    if part == SURPLUS:
+        return _describe_surplus(space)
+    if part == LEASES:
         return f"{LEASES}. etcd holds {facts.leases} leases."
-    if fill.armed and most == FREE and fill.parts[LIVE] > fill.parts[FREE]:
+    if space.armed and part == FREE and space.parts[LIVE] > space.parts[FREE]:
         # Free pages name nobody, and whoever wrote the rest may go on after the rescue.
         return f"{FREE}. Most of the rest is live data{writers.describe_main_source(facts.largest, 'in')}."
-    if most == LIVE and evidence and len(pair := groups_of(facts, evidence[0])) > 1:
+    if part == LIVE and evidence and len(pair := groups_of(facts, evidence[0])) > 1:
         where = f" in namespace {pair[0].namespace}" if pair[0].namespace else ""
         owners = "Jobs" if plural_of(pair[1]) == "jobs" else pair[1].resource
-        return f"{most}, mostly finished {owners} and their Pods{where}."
-    return f"{most}{writers.describe_main_source(evidence, 'in' if most == LIVE else 'of')}."
+        return f"{part}, mostly finished {owners} and their Pods{where}."
+    return f"{part}{writers.describe_main_source(evidence, 'in' if part == LIVE else 'of')}."
 
 
-def _unexplained(fill: SpaceAnalysis) -> str:
-    if fill.is_compacting:
+def _describe_unexplained(space: SpaceAnalysis) -> str:
+    """Say what the bytes may be that no count has explained."""
+    if space.is_compacting:
         return (
-            f"probably old revisions that are being removed. {fill.member.name} has not finished a "
+            f"probably old revisions that are being removed. {space.member.name} has not finished a "
             "compaction, and what that has not reached yet cannot be counted. Run `diagnose` again after it."
         )
-    if fill.has_uncounted_history:
+    if space.has_uncounted_history:
         return "probably old revisions. Nothing has ever compacted this etcd, so it keeps even deleted keys."
-    if fill.facts.just_compacted and fill.is_counted:
+    if space.facts.just_compacted and space.is_counted:
         return (
             "not known. These may be free pages that a defragmentation gives back: history is compacted, and "
             "etcd counts its pages as in use until it writes again."
@@ -232,8 +254,10 @@ def _unexplained(fill: SpaceAnalysis) -> str:
     return "not known."
 
 
-def _surplus(fill: SpaceAnalysis) -> str:
-    facts, member = fill.facts, fill.member
+def _describe_surplus(space: SpaceAnalysis) -> str:
+    """Say why the member needs more pages than another for the same data."""
+    facts = space.facts
+    member = space.member
     leaner = snapshots.leanest_member(facts, member) or member
     lacks = f"{member.name} lacks a defragmentation"
     why = {
@@ -244,102 +268,130 @@ def _surplus(fill: SpaceAnalysis) -> str:
     return f"{SURPLUS}. {leaner.name} needs only {format_size(leaner.db_size_in_use or 0)}: {why}."
 
 
-def _remarks(fill: SpaceAnalysis) -> Iterator[str]:
-    facts, live = fill.facts, fill.live
-    if fill.member.role == "learner":
-        yield f"{fill.member.name} is a learner, whose file only etcdutl can shrink."
+def _remarks(space: SpaceAnalysis) -> Iterator[str]:
+    """Yield the sentences that follow the cause, such as whether dropping history can suffice."""
+    facts = space.facts
+    live = space.live
+    if space.member.role == "learner":
+        yield f"{space.member.name} is a learner, whose file only etcdutl can shrink."
     if facts.estimated and 10 * (live.most - live.least) > live.likely:
         yield f"By a sample, live data takes {format_size(live.least)} to {format_size(live.most)}."
-    if 0 < HEADROOM_LIMIT * fill.quota <= live.least + fill.non_key_bytes // 2:
+    if 0 < HEADROOM_LIMIT * space.quota <= live.least + space.non_key_bytes // 2:
         yield "Dropping history will not suffice."
-    elif fill.armed and fill.quota and not fill.rescue_suffices and not fill.is_packed:
+    elif space.armed and space.quota and not space.rescue_suffices and not space.is_packed:
         yield "Dropping history may not suffice: the rescue shows it."
-    if fill.excess and facts.undeletable:
+    if space.excess and facts.undeletable:
         yield why_undeletable(facts.undeletable)
 
 
-def _against_part(fill: SpaceAnalysis) -> Iterator[Step]:
-    facts, most = fill.facts, fill.blamed_part
-    if most in (LEASES, USERS):
-        role = Role.FOLLOW_UP if fill.armed and fill.rescue_suffices else Role.CURE
-        yield Step(_ADVICE[most], role=role, effect=Effect.DELETES, gain=fill.parts[most])
-    elif _snapshot_would_explain(fill):
+def _against_part(space: SpaceAnalysis) -> Iterator[Step]:
+    """Yield the steps against the blamed part: a deletion, a larger quota, or a closer look.
+
+    The compaction and the defragmentation are added by `space_steps.py`.
+    """
+    facts = space.facts
+    part = space.blamed_part
+    if part in (LEASES, USERS):
+        role = Role.FOLLOW_UP if space.armed and space.rescue_suffices else Role.CURE
+        yield Step(_ADVICE_FOR_PART[part], role=role, effect=Effect.DELETES, gain=space.parts[part])
+    elif _snapshot_would_explain(space):
         yield _READ_SNAPSHOT
-    may_not_fit = fill.armed and not fill.rescue_suffices
-    if fill.excess:
-        yield from (steps := _against_excess(fill, fill.excess))
-        is_later = _rescue_goes_first(fill) or why_nospace_blocks_deletion(facts, fill.excess)
+    may_not_fit = space.armed and not space.rescue_suffices
+    if space.excess:
+        yield from (steps := _against_excess(space, space.excess))
+        is_later = _rescue_goes_first(space) or why_nospace_blocks_deletion(facts, space.excess)
+        # The deletion then comes after the rescue, which therefore does not give its space back.
         if is_later and any(Effect.DELETES in each.effect for each in steps):
             yield _SHRINK_LATER
-    elif finished := _finished_runs(fill):
-        yield from room_for_live_data(facts, finished, Role.FOLLOW_UP, _beyond_roomy(fill))
+    elif finished := _finished_runs(space):
+        yield from room_for_live_data(facts, finished, Role.FOLLOW_UP, _bytes_above_target(space))
         yield _SHRINK_LATER
-    elif most not in RECLAIMABLE:
+    elif part not in RECLAIMABLE:
         # To rescue a stopped member takes long, so it is not tried first.
-        leads = may_not_fit and facts.is_stopped
-        leads |= not (fill.armed or fill.reclaiming_suffices) and most == LIVE
+        quota_goes_first = may_not_fit and facts.is_stopped
+        quota_goes_first |= not (space.armed or space.reclaiming_suffices) and part == LIVE
         yield cures.raise_quota_step(
-            facts, "If all of it is needed", Role.CURE if leads else Role.FOLLOW_UP
+            facts, "If all of it is needed", Role.CURE if quota_goes_first else Role.FOLLOW_UP
         )
-        if may_not_fit and not leads:
+        if may_not_fit and not quota_goes_first:
             yield _RESCUE_AGAIN
-        elif leads and facts.estimated and fill.exceeds(fill.live.likely, TARGET_USAGE):
+        elif (
+            quota_goes_first and facts.estimated and space.exceeds(space.live.likely, TARGET_USAGE)
+        ):
             what = "Before you delete any of it instead, confirm the sample"
             yield _count(facts, what, Role.FOLLOW_UP)
 
 
-def _snapshot_would_explain(fill: SpaceAnalysis) -> bool:
+def _snapshot_would_explain(space: SpaceAnalysis) -> bool:
     """Whether the cause is old revisions without a known writer, or bytes that may be such revisions."""
     # A file was read whole already, and a running compaction removes what it has not reached yet.
-    if fill.facts.file or fill.is_compacting:
+    if space.facts.file or space.is_compacting:
         return False
-    return fill.blamed_part == UNEXPLAINED or (fill.blamed_part == OLD and not fill.facts.rewritten)
+    return space.blamed_part == UNEXPLAINED or (
+        space.blamed_part == OLD and not space.facts.rewritten
+    )
 
 
-def _finished_runs(fill: SpaceAnalysis) -> Evidence | None:
-    """The largest objects, if they are disposable runs whose deletion would spare a larger quota.
+def _finished_runs(space: SpaceAnalysis) -> Evidence | None:
+    """Return the largest objects if they are workflow runs whose deletion reaches 70 % of the quota.
 
     Giving space back ends the finding, but leaves little room, and such runs do not expire.
     """
-    facts = fill.facts
-    is_tight = fill.is_nearly_full and fill.exceeds(fill.live.least, TARGET_USAGE)
+    facts = space.facts
+    is_tight = space.is_nearly_full and space.exceeds(space.live.least, TARGET_USAGE)
     if (
-        fill.armed
-        or fill.blamed_part != LIVE
+        space.armed
+        or space.blamed_part != LIVE
         or not (is_tight and facts.largest)
         or facts.undeletable
     ):
         return None
-    most = facts.largest[0]
-    row = table_row(most)
-    gain = sum(disposable_bytes(each) or 0 for each in groups_of(facts, most))
-    return most if row and row.runs and gain >= _beyond_roomy(fill) else None
+    largest = facts.largest[0]
+    disposable_kind = table_row(largest)
+    gain = sum(disposable_bytes(each) or 0 for each in groups_of(facts, largest))
+    return (
+        largest
+        if disposable_kind and disposable_kind.runs and gain >= _bytes_above_target(space)
+        else None
+    )
 
 
-def _beyond_roomy(fill: SpaceAnalysis) -> float:
-    return fill.unreclaimable_bytes - TARGET_USAGE * fill.quota
+def _bytes_above_target(space: SpaceAnalysis) -> float:
+    """Return the bytes to delete, so that a compaction and a defragmentation reach 70 % of the quota."""
+    return space.unreclaimable_bytes - TARGET_USAGE * space.quota
 
 
-def _rescue_goes_first(fill: SpaceAnalysis) -> bool:
-    """Whether it ends the outage without a restart or a deletion. That of a stopped member takes long."""
-    return fill.armed and fill.rescue_suffices and not fill.facts.is_stopped
+def _rescue_goes_first(space: SpaceAnalysis) -> bool:
+    """Return whether a rescue ends the outage without a restart or a deletion.
+
+    A stopped member is excepted, because its rescue takes long.
+    """
+    return space.armed and space.rescue_suffices and not space.facts.is_stopped
 
 
-def _worth_deleting(fill: SpaceAnalysis, excess: Evidence) -> float:
-    """The bytes with which a deletion ends the finding. A minor part of the group must also leave room."""
-    ends_it = fill.unreclaimable_bytes - NEARLY_FULL * fill.quota
-    leaves_room = _beyond_roomy(fill)
+def _worth_deleting(space: SpaceAnalysis, excess: Evidence) -> float:
+    """Return the bytes that a deletion has to free to be advised.
+
+    It must reach 80 % of the quota, which ends the finding. It must also reach 70 %, or take half of the group.
+    """
+    ends_it = space.unreclaimable_bytes - NEARLY_FULL * space.quota
+    leaves_room = _bytes_above_target(space)
     return max(ends_it, min(leaves_room, (group_bytes(excess) or 0) / 2))
 
 
-def _against_excess(fill: SpaceAnalysis, excess: Evidence) -> list[Step]:
-    """A deletion is offered only if it ends the finding."""
-    facts, role = fill.facts, Role.CURE
-    if _rescue_goes_first(fill):
-        facts, role = replace(facts, alarms=frozenset()), Role.FOLLOW_UP
-    steps = room_for_live_data(facts, excess, role, _worth_deleting(fill, excess))
+def _against_excess(space: SpaceAnalysis, excess: Evidence) -> list[Step]:
+    """Return the steps against too much live data. A deletion is left out if it is known to free too little."""
+    facts = space.facts
+    role = Role.CURE
+    # These steps then follow the rescue, so they are planned as if NOSPACE were disarmed.
+    if _rescue_goes_first(space):
+        facts = replace(facts, alarms=frozenset())
+        role = Role.FOLLOW_UP
+    steps = room_for_live_data(facts, excess, role, _worth_deleting(space, excess))
     gains = [each.gain for each in steps if Effect.DELETES in each.effect]
-    if gains and (not gains[0] or fill.unreclaimable_bytes - gains[0] <= NEARLY_FULL * fill.quota):
+    if gains and (
+        not gains[0] or space.unreclaimable_bytes - gains[0] <= NEARLY_FULL * space.quota
+    ):
         return steps
     count = _count(facts, "To find what can be deleted, count what etcd holds", Role.FOLLOW_UP)
     return [cures.raise_quota_step(facts, "To make room", role), count]

@@ -1,6 +1,7 @@
-"""Whether a defragmentation alone ends the finding on space, so that history can stay. Pure.
+"""Decides whether a defragmentation alone ends the finding on space, so that no history is lost. Pure.
 
-Such a defragmentation also copies the history. It needs more room and more time than one after a compaction.
+The other planning modules ask before they advise a compaction, which drops the old revisions (the *history*).
+Without one, the defragmentation also copies the history, so it needs more disk and more time.
 """
 
 from __future__ import annotations
@@ -18,48 +19,53 @@ from etcdmaint.health.room import disk_need
 from etcdmaint.target import RENEW_DEADLINE
 
 
-def defragmentation_suffices(fill: SpaceAnalysis) -> bool:
-    """Whether it makes enough room in every nearly full file, for hours, and restarts nothing."""
-    facts = fill.facts
-    if fill.armed or not fill.is_nearly_full or (facts.silent and not facts.accept_down):
+def defragmentation_suffices(space: SpaceAnalysis) -> bool:
+    """Return whether a defragmentation makes room in every nearly full file, for hours, and does no harm."""
+    facts = space.facts
+    if space.armed or not space.is_nearly_full or (facts.silent and not facts.accept_down):
         return False
     full = (each for each in facts.measured if each.usage > NEARLY_FULL)
     return (
         all(SpaceAnalysis(facts, each).is_enough(each.reclaimable or 0) for each in full)
-        and _room_lasts(fill)
-        and _is_harmless(fill)
+        and _room_lasts(space)
+        and _is_harmless(space)
     )
 
 
-def _room_lasts(fill: SpaceAnalysis) -> bool:
-    """Whether nothing but the size of the file is wrong, and the writes do not soon bring that back."""
-    facts = fill.facts
-    if facts.never_compacted or facts.flood_reported or fill.seconds_left < FAR_SECONDS:
+def _room_lasts(space: SpaceAnalysis) -> bool:
+    """Return whether only the file's size is wrong, and the writes will not fill it again within six hours."""
+    facts = space.facts
+    if facts.never_compacted or facts.flood_reported or space.seconds_left < FAR_SECONDS:
         return False
     if facts.pace is None:
         return True
-    room = NEARLY_FULL * fill.member.limit if fill.member.limit else 0
-    after = replace(facts.pace, room=float(room - (fill.member.db_size_in_use or 0)))
+    room = NEARLY_FULL * space.member.limit if space.member.limit else 0
+    after = replace(facts.pace, room=float(room - (space.member.db_size_in_use or 0)))
     return after.full_in(after.kept.most) >= FAR_SECONDS
 
 
-def _is_harmless(fill: SpaceAnalysis) -> bool:
-    facts = fill.facts
-    if facts.copy_is_too_large or volume.nearly_full(facts) or _stalls_controllers(fill):
+def _is_harmless(space: SpaceAnalysis) -> bool:
+    """Return whether the larger copy fits the time and the disks, and the leader can be defragmented."""
+    facts = space.facts
+    if facts.copy_is_too_large or volume.nearly_full(facts) or _stalls_controllers(space):
         return False
     return all(map(_copy_fits, facts.measured)) and leader_has_room(facts)
 
 
 def _copy_fits(member: MemberReport) -> bool:
+    """Return whether the member's disk has room for the copy. An unknown disk counts as large enough."""
     if (disk := member.disk) is None:
         return True
     need = disk_need(member.db_size or 0, member.db_size_in_use or 0, disk.size, disk.wal)
     return need.total <= disk.size
 
 
-def _stalls_controllers(fill: SpaceAnalysis) -> bool:
-    """Whether history makes a member block for longer than Kubernetes' controllers wait, or adds as much."""
-    with_history = blocked_seconds(fill.facts, fill.member, fill.member.db_size_in_use or 0)
-    without_history = blocked_seconds(fill.facts, fill.member, fill.unreclaimable_bytes)
+def _stalls_controllers(space: SpaceAnalysis) -> bool:
+    """Return whether copying the history blocks a member for too long for Kubernetes' controllers.
+
+    They exit after 10 seconds without an answer. History counts if it tips the time over that, or adds as much.
+    """
+    with_history = blocked_seconds(space.facts, space.member, space.member.db_size_in_use or 0)
+    without_history = blocked_seconds(space.facts, space.member, space.unreclaimable_bytes)
     decides = without_history < RENEW_DEADLINE <= with_history
-    return fill.facts.kubernetes and (decides or with_history - without_history >= RENEW_DEADLINE)
+    return space.facts.kubernetes and (decides or with_history - without_history >= RENEW_DEADLINE)

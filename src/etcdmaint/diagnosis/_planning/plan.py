@@ -1,6 +1,8 @@
-"""What a person should do first: one plan from all findings. Pure.
+"""Orders the steps of all findings into one numbered plan, which the reports of `diagnose` print. Pure.
 
-The roles of the steps decide their order, and what is left out unless all is asked for. No text is changed.
+The `Role` of a step decides its position, and whether it is shown only among the details. A step that several
+findings advise is written once. No step's text is changed. An `Advice` is a step together with its warnings,
+notes, sequels and alternatives.
 """
 
 from __future__ import annotations
@@ -67,71 +69,91 @@ class Plan:
 def plan_of(findings: Sequence[Finding]) -> Plan:
     """Make the plan. The `findings` have the worst first."""
     worst = findings[0]
-    shown = _shown(findings)
+    shown = _main_findings(findings)
     minor = [each for each in findings if each not in shown]
-    writer, parts = _Writer(worst.state), []
+    writer = _PlanWriter(worst.state)
+    parts = []
     for finding in shown:
-        first = _having(findings, Role.PREPARATION) if _changes_etcd(finding) else []
-        parts.append(writer.part(finding, [*first, *_having([finding], Role.DO_NOT, *AT_ONCE)]))
-    # It comes after every cure: a restart of the members needs all of them.
-    parts += writer.shared("To prevent it", _having(shown, Role.PREVENTION))
-    news = [each for each in minor if each.check not in writer.warned_of]
-    details = writer.shared("More steps", _having(shown, Role.DETAIL))
+        preparations = (
+            _advice_with_role(findings, Role.PREPARATION) if _changes_etcd(finding) else []
+        )
+        parts.append(
+            writer.part(
+                finding, [*preparations, *_advice_with_role([finding], Role.DO_NOT, *AT_ONCE)]
+            )
+        )
+    # Prevention comes after every cure: a restart of the members needs all of them.
+    parts += writer.shared("To prevent it", _advice_with_role(shown, Role.PREVENTION))
+    not_yet_mentioned = [each for each in minor if each.check not in writer.warned_of]
+    details = writer.shared("More steps", _advice_with_role(shown, Role.DETAIL))
     details += [writer.part(each, group_steps(each.steps)) for each in minor]
-    also = tuple(f"{_also(each)}: {each.summary.partition('. ')[0].rstrip('.')}." for each in news)
+    also = tuple(
+        f"{_minor_label(each)}: {each.summary.partition('. ')[0].rstrip('.')}."
+        for each in not_yet_mentioned
+    )
     return Plan(tuple(parts), also, tuple(details))
 
 
-def _also(finding: Finding) -> str:
+def _minor_label(finding: Finding) -> str:
     return "Also" if finding.state is State.CHECKED else "Also found"
 
 
-def _shown(findings: Sequence[Finding]) -> list[Finding]:
-    """The urgent findings, and what to wait for. Else the first, and the one for which most can be done."""
+def _main_findings(findings: Sequence[Finding]) -> list[Finding]:
+    """Return the findings that are always shown: the urgent ones, and busy ones with something to wait for.
+
+    If none is urgent, they are the first finding and the first that has a cure, preferably by a command.
+    """
     if urgent := [each for each in findings if each.state not in CALM_STATES]:
         busy = (each for each in findings if each.state is State.BUSY)
-        return urgent + [each for each in busy if _having([each], Role.PREPARATION)]
-    cured = [each for each in findings if _having([each], Role.PREPARATION, Role.CURE)]
-    best = [each for each in cured if any(step.call for step in each.steps)] or cured
+        return urgent + [each for each in busy if _advice_with_role([each], Role.PREPARATION)]
+    curable = [each for each in findings if _advice_with_role([each], Role.PREPARATION, Role.CURE)]
+    best = [each for each in curable if any(step.call for step in each.steps)] or curable
     first = findings[0]
-    alike = (step for each in best[:1] if each.state is first.state for step in each.steps)
-    if first.check and any(step.tells_of is first.check for step in alike):
+    steps_of_same_state = (
+        step for each in best[:1] if each.state is first.state for step in each.steps
+    )
+    if first.check and any(step.tells_of is first.check for step in steps_of_same_state):
         return best[:1]  # Its warning says what the first one does.
     return [each for each in findings if each is first or each in best[:1]]
 
 
 def _changes_etcd(finding: Finding) -> bool:
-    """Whether its steps have to wait for what other findings need done first."""
-    steps = (step for each in _having([finding], *AT_ONCE) for step in each.steps)
+    """Return whether the finding's steps change etcd, and so must wait for all findings' preparations."""
+    steps = (step for each in _advice_with_role([finding], *AT_ONCE) for step in each.steps)
     return any(step.call or step.effect & _CHANGES for step in steps)
 
 
-def _having(findings: Iterable[Finding], *roles: Role) -> list[Advice]:
+def _advice_with_role(findings: Iterable[Finding], *roles: Role) -> list[Advice]:
     return [
         advice for each in findings for advice in group_steps(each.steps) if advice.role in roles
     ]
 
 
-class _Writer:
+class _PlanWriter:
     """Numbers the steps, and leaves out what it has written before."""
 
     def __init__(self, state: State) -> None:
-        self._state = state
+        self._worst_state = state
         self._number = 0
-        self._told: set[Step] = set()
-        self._run: set[str] = set()
+        self._written_steps: set[Step] = set()
+        self._written_commands: set[str] = set()
         self.warned_of: set[CheckName] = set()
 
     def part(self, finding: Finding, groups: Sequence[Advice]) -> PlanPart:
-        """Write a finding with these steps."""
+        """Return the part of the plan for a finding with these steps."""
         banned = (step for each in groups if each.role is Role.DO_NOT for step in each.steps)
         do_not = tuple(step.text for step in banned if self._is_new(step))
-        first = (
+        heading = (
             "What helps" if finding.state in CALM_STATES else "Then" if self._number else "Do now"
         )
-        sections = self._sections(first, [each for each in groups if each.role is not Role.DO_NOT])
-        is_true = finding.state not in CALM_STATES or finding.state is self._state
-        return PlanPart(finding, finding.state if is_true else _also(finding), do_not, sections)
+        sections = self._sections(
+            heading, [each for each in groups if each.role is not Role.DO_NOT]
+        )
+        # A label such as WORKS would mislead below a worse finding.
+        state_fits = finding.state not in CALM_STATES or finding.state is self._worst_state
+        return PlanPart(
+            finding, finding.state if state_fits else _minor_label(finding), do_not, sections
+        )
 
     def shared(self, heading: str, groups: Sequence[Advice]) -> list[PlanPart]:
         """Write steps of several findings, if any is new."""
@@ -141,30 +163,37 @@ class _Writer:
     def _sections(
         self, first: str, groups: Sequence[Advice], later: str = "Then"
     ) -> tuple[Section, ...]:
+        """Put the steps below headings: `first`, then `later` once the cures have ended, and "Or".
+
+        Each alternative begins a section "Or".
+        """
         sections: list[Section] = []
         heading = first
         for advice in groups:
             if sections and (heading == "Or" or advice.role not in (Role.PREPARATION, Role.CURE)):
                 heading = later
-            for place, step in enumerate(self._numbered(advice)):
-                is_other = step.role is Role.ALTERNATIVE and place > 0
-                heading = "Or" if is_other else heading
-                if is_other or not sections or sections[-1].heading != heading:
+            for index, step in enumerate(self._numbered(advice)):
+                is_alternative = step.role is Role.ALTERNATIVE and index > 0
+                heading = "Or" if is_alternative else heading
+                if is_alternative or not sections or sections[-1].heading != heading:
                     sections.append(Section(heading, ()))
                 sections[-1] = Section(heading, (*sections[-1].steps, step))
         # One finding may need a command twice. Another finding's run of it is the same step.
-        self._run |= {step.command for each in groups for step in each.steps if step.call}
+        self._written_commands |= {
+            step.command for each in groups for step in each.steps if step.call
+        }
         return tuple(sections)
 
     def _numbered(self, advice: Advice) -> Iterator[PlannedStep]:
-        if advice.lead.command in self._run or not self._is_new(advice.lead):
+        """Yield the advice as numbered steps, or nothing if its first step or command was written before."""
+        if advice.lead.command in self._written_commands or not self._is_new(advice.lead):
             return
         self.warned_of |= {each.tells_of for each in advice.steps if each.tells_of}
         for item in advice.items:
             self._number += 1
             before, after = (
-                tuple(each.text for each in filter(self._is_new, told))
-                for told in (item.warnings, item.notes)
+                tuple(each.text for each in filter(self._is_new, remarks))
+                for remarks in (item.warnings, item.notes)
             )
             step = item.step
             # A person may have skipped an earlier restart, and its warnings.
@@ -173,7 +202,8 @@ class _Writer:
             yield PlannedStep(self._number, step.role, step.text, step.command, before, after, step)
 
     def _is_new(self, step: Step) -> bool:
+        """Return whether the step has not been written yet, and record it as written."""
         same = replace(step, role=Role.CURE)  # A step that was moved forward has another role.
-        is_new = same not in self._told
-        self._told.add(same)
+        is_new = same not in self._written_steps
+        self._written_steps.add(same)
         return is_new

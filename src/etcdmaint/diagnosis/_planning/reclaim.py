@@ -1,4 +1,8 @@
-"""The compaction and the one defragmentation that make room while etcd still takes writes. Pure."""
+"""Advises the compaction and the one defragmentation that make room while etcd still takes writes. Pure.
+
+A compaction turns old revisions (the *history*) into free pages, and a defragmentation gives free pages back to
+the disk. `space_steps.py` calls `reclaim_steps`.
+"""
 
 from __future__ import annotations
 
@@ -28,106 +32,142 @@ from etcdmaint.storage.account import FREE, LEASES, OLD, UNEXPLAINED, USERS
 _AFTER_DELETION = "Only after a deletion: "
 
 
-def reclaim_steps(fill: SpaceAnalysis, deletable: int) -> Iterator[Step]:
-    """They are the cure only if they gain enough. Otherwise they follow the step that does."""
-    facts, history = fill.facts, _drops_history(fill)
-    is_lossless = defragmentation_suffices(fill)
-    deleted = bool(deletable) and _is_deleted(fill)
-    leads = is_lossless or (fill.reclaiming_suffices and not (deleted or fill.has_smaller_quota))
-    role = Role.CURE if leads else Role.FOLLOW_UP
-    after = _AFTER_DELETION if deleted and not history else ""
-    is_under_way = (
-        fill.is_compacting and not _is_pressing(fill) and 10 * fill.parts[OLD] <= fill.size
+def reclaim_steps(space: SpaceAnalysis, deletable: int) -> Iterator[Step]:
+    """Yield the compaction and the defragmentation, each if it helps.
+
+    They are the cure only if they gain enough. Otherwise they follow the step that does. `deletable` is the
+    bytes that an advised deletion frees before them.
+    """
+    facts = space.facts
+    drops_history = _drops_history(space)
+    is_lossless = defragmentation_suffices(space)
+    follows_deletion = bool(deletable) and _needs_deletion(space)
+    is_cure = is_lossless or (
+        space.reclaiming_suffices and not (follows_deletion or space.has_smaller_quota)
     )
-    if deleted or (history and not is_under_way):
-        yield replace(compact_once_step(facts, after, role), gain=compactable_bytes(fill))
-    gain = fill.size - fill.unreclaimable_bytes - (0 if history or deleted else fill.parts[OLD])
+    role = Role.CURE if is_cure else Role.FOLLOW_UP
+    condition = _AFTER_DELETION if follows_deletion and not drops_history else ""
+    # A running compaction makes another needless if it leaves little history, and there is time to wait.
+    is_under_way = (
+        space.is_compacting and not _is_pressing(space) and 10 * space.parts[OLD] <= space.size
+    )
+    if follows_deletion or (drops_history and not is_under_way):
+        yield replace(compact_once_step(facts, condition, role), gain=compactable_bytes(space))
+    gain = (
+        space.size
+        - space.unreclaimable_bytes
+        - (0 if drops_history or follows_deletion else space.parts[OLD])
+    )
     # A member that may run out of reach would be left full.
     can_begin = facts.accept_down or not facts.silent
-    helps = fill.is_counted and 20 * gain >= fill.size
-    if can_begin and (leads or deleted or helps):
+    helps = space.is_counted and 20 * gain >= space.size
+    if can_begin and (is_cure or follows_deletion or helps):
         yield from _defragmentation(
-            fill,
+            space,
             role,
             gain,
-            deletable * deleted,
-            "" if 10 * fill.parts[FREE] > fill.size else after,
+            deletable * follows_deletion,
+            # If over a tenth of the file is free already, it helps without the deletion too.
+            "" if 10 * space.parts[FREE] > space.size else condition,
         )
     yield from shrink_learners(facts, full_learners(facts), role)
 
 
 def _defragmentation(
-    fill: SpaceAnalysis, role: Role, gain: int, deleted: int, condition: str
+    space: SpaceAnalysis, role: Role, gain: int, deleted_bytes: int, condition: str
 ) -> list[Step]:
-    if not (due := _due(fill)):
+    """Return the `defrag` step with its warnings, and with flags that select the members that must shrink.
+
+    `gain` is the bytes that it is expected to give back. `deleted_bytes` are those of a deletion before it. Its
+    text begins with `condition`.
+    """
+    if not (due := _members_to_shrink(space)):
         return []
-    facts, freed = fill.facts, compactable_bytes(fill) if _drops_history(fill) else 0
-    error = fill.live.most - fill.live.likely
-    rule = due_rule(due, max(freed - error, 0))
-    if deleted and rule and rule.all:
+    facts = space.facts
+    freed = compactable_bytes(space) if _drops_history(space) else 0
+    sample_error = space.live.most - space.live.likely
+    rule = due_rule(due, max(freed - sample_error, 0))
+    if deleted_bytes and rule and rule.all:
         # A person may keep many of the objects, so the default would ask for too much.
         rule = (
-            due_rule(due, max(compactable_bytes(fill) + deleted - error, 0)) or ADVISED_DEFRAG_RULE
+            due_rule(due, max(compactable_bytes(space) + deleted_bytes - sample_error, 0))
+            or ADVISED_DEFRAG_RULE
         )
     call = advised_run(facts, Verb.DEFRAG, rule, accept_down=bool(facts.silent))
-    call = replace(call, after_compaction=bool(freed or deleted))
-    step = replace(facts.step(condition + _give_back(fill), call, role), gain=gain)
+    call = replace(call, after_compaction=bool(freed or deleted_bytes))
+    step = replace(facts.step(condition + _describe_defragmentation(space), call, role), gain=gain)
     # What a deletion leaves is not known yet. The command warns by what it finds then.
-    if deleted:
+    if deleted_bytes:
         return [*unsafe_warning(facts), step]
-    taken = [each for each in facts.measured if freed or (rule and rule.all) or is_due(each)]
-    return [*unsafe_warning(facts), *sparing_leases(facts, step, taken, freed)]
+    selected = [each for each in facts.measured if freed or (rule and rule.all) or is_due(each)]
+    return [*unsafe_warning(facts), *sparing_leases(facts, step, selected, freed)]
 
 
-def compactable_bytes(fill: SpaceAnalysis) -> int:
-    """The bytes that a compaction is expected to free. Keys that were deleted long ago are not explained."""
-    return fill.parts[OLD] + fill.parts[UNEXPLAINED] if fill.is_counted else 0
+def compactable_bytes(space: SpaceAnalysis) -> int:
+    """Return the bytes that a compaction is expected to free.
+
+    The unexplained bytes count too, because keys that were deleted long ago are among them.
+    """
+    return space.parts[OLD] + space.parts[UNEXPLAINED] if space.is_counted else 0
 
 
-def _is_pressing(fill: SpaceAnalysis) -> bool:
-    return fill.facts.rewriting and fill.seconds_left < HISTORY_SECONDS
+def _is_pressing(space: SpaceAnalysis) -> bool:
+    """Return whether the present writes mostly become history, and fill etcd within ten minutes."""
+    return space.facts.rewriting and space.seconds_left < HISTORY_SECONDS
 
 
-def _drops_history(fill: SpaceAnalysis) -> bool:
-    """Whether there is much history, or the room depends on it. It stays if free pages suffice."""
-    if defragmentation_suffices(fill):
+def _drops_history(space: SpaceAnalysis) -> bool:
+    """Return whether to advise a compaction: there is much history, or the room depends on it.
+
+    History stays if the free pages suffice.
+    """
+    if defragmentation_suffices(space):
         return False
-    in_use, old = fill.member.db_size_in_use or 0, fill.parts[OLD]
-    decides = in_use - old < NEARLY_FULL * comparable_quota(fill.member.quota) < in_use
-    rest = fill.size - fill.unreclaimable_bytes - old
-    decides |= old > rest and not fill.is_enough(rest)
-    is_needed = decides and fill.is_nearly_full and fill.reclaiming_suffices
-    return is_needed or _is_pressing(fill) or 10 * compactable_bytes(fill) > fill.size
+    in_use = space.member.db_size_in_use or 0
+    old = space.parts[OLD]
+    room_depends_on_it = in_use - old < NEARLY_FULL * comparable_quota(space.member.quota) < in_use
+    gain_without_history = space.size - space.unreclaimable_bytes - old
+    room_depends_on_it |= old > gain_without_history and not space.is_enough(gain_without_history)
+    is_needed = room_depends_on_it and space.is_nearly_full and space.reclaiming_suffices
+    return is_needed or _is_pressing(space) or 10 * compactable_bytes(space) > space.size
 
 
-def _is_deleted(fill: SpaceAnalysis) -> bool:
-    """Whether a deletion is advised, and the room depends on it."""
-    if fill.blamed_part in (LEASES, USERS):
-        return fill.exceeds(fill.live.likely + sum(fill.facts.other.values()))
-    return fill.excess is not None
+def _needs_deletion(space: SpaceAnalysis) -> bool:
+    """Return whether the room depends on a deletion of objects, leases or users."""
+    if space.blamed_part in (LEASES, USERS):
+        return space.exceeds(space.live.likely + sum(space.facts.other.values()))
+    return space.excess is not None
 
 
-def _due(fill: SpaceAnalysis) -> list[MemberReport]:
-    """The voters whose files have to shrink. Below a limit, the writes use free pages again."""
-    facts, member = fill.facts, fill.member
+def _members_to_shrink(space: SpaceAnalysis) -> list[MemberReport]:
+    """Return the voters whose files have to shrink. Far from a limit, the writes reuse the free pages."""
+    facts = space.facts
+    member = space.member
     if full := [each for each in facts.voters if each.usage > NEARLY_FULL]:
         return full
-    # The room of a pace leaves out free pages that the writes cannot use.
-    scattered = facts.pace and facts.pace.room <= (member.limit or 0) - fill.size
-    return list(filter(is_due, facts.measured)) if scattered or volume.nearly_full(facts) else []
+    # `Pace.room` leaves out the free pages if the writes cannot use them.
+    is_fragmented = facts.pace and facts.pace.room <= (member.limit or 0) - space.size
+    return (
+        list(filter(is_due, facts.measured)) if is_fragmented or volume.nearly_full(facts) else []
+    )
 
 
-def _give_back(fill: SpaceAnalysis) -> str:
-    give, starts = "Give", "starts without asking"
-    if fill.facts.silent:
-        give, starts = "If the missing members cannot be brought back first, give", "asks first"
-    if fill.is_compacting:
+def _describe_defragmentation(space: SpaceAnalysis) -> str:
+    give = "Give"
+    starts = "starts without asking"
+    if space.facts.silent:
+        give = "If the missing members cannot be brought back first, give"
+        starts = "asks first"
+    if space.is_compacting:
         starts = "waits for the running compaction"
-    return f"{give} free space back to the disk. This {starts}, and {blocking(fill.facts)}:"
+    return f"{give} free space back to the disk. This {starts}, and {blocking(space.facts)}:"
 
 
 def compact_once_step(facts: Facts, condition: str = "", role: Role = Role.CURE) -> Step:
-    """Compact once, unless that would take room and free none."""
+    """Return the step that compacts once, with `condition` before its text.
+
+    While a snapshot is read, the step is to wait: a compaction would take room and free none.
+    """
     if snapshots.members_with_snapshot(facts):
         return Step(
             "A compaction frees no page while a snapshot is read. Run `diagnose` again after that.",
@@ -139,5 +179,6 @@ def compact_once_step(facts: Facts, condition: str = "", role: Role = Role.CURE)
         f"Drop all history but the last 5 seconds.{lost} Watchers that are further behind must list "
         "again:"
     )
-    command, call = facts.command("compact", "--interval=5s"), AdvisedCall(Verb.COMPACT)
+    command = facts.command("compact", "--interval=5s")
+    call = AdvisedCall(Verb.COMPACT)
     return Step(condition + text, command, call, role=role, effect=call.effect)

@@ -1,4 +1,8 @@
-"""Advice to rescue a full etcd, also beside members that are down, restart or do not vote. Pure."""
+"""Advises the rescue of a full etcd, also where members are down, restart or do not vote. Pure.
+
+The command `rescue` compacts, defragments, and disarms the alarm NOSPACE. `space_steps.py` and `space.py` add
+these steps to the finding on space.
+"""
 
 from __future__ import annotations
 
@@ -24,8 +28,13 @@ _LOCK_IS_HELD = "Another client holds the lock that a rescue takes."
 
 
 def rescue_steps(facts: Facts, flood: Evidence | None, gain: int | None = None) -> Iterator[Step]:
-    """The command that disarms NOSPACE, and what its flags accept."""
-    flags, learners = facts.accept_down, full_learners(facts)
+    """Yield the `rescue` step, with what has to come before and after it.
+
+    `flood` is the group whose writer may need a brake, which denies its new objects. `gain` is the bytes that
+    the rescue is expected to free.
+    """
+    down_flags = facts.accept_down
+    learners = full_learners(facts)
     # A member that is named as down, and comes back, would be left full.
     call = advised_run(facts, Verb.RESCUE, accept_down=not (facts.restarted or facts.statefulset))
     if facts.is_stopped:
@@ -34,14 +43,17 @@ def rescue_steps(facts: Facts, flood: Evidence | None, gain: int | None = None) 
     compacted = all(has_room(each.db_size_in_use, each.quota) for each in learners)
     yield from shrink_learners(facts, learners if compacted else [], Role.PREPARATION)
     lead = "Make etcd accept writes again"
-    running = facts.rescuing or _LOCK_IS_HELD * facts.ticket_held
-    if running and facts.held:  # Quota protection does not end its hold.
-        yield Step(f"Make sure that no other person runs a rescue. {running}", role=Role.WARNING)
-    elif running:
-        text = f"Look again in a minute: a rescue may be running. {running}"
+    sign_of_rescue = facts.rescuing or _LOCK_IS_HELD * facts.ticket_held
+    # Quota protection that is on hold leaves the rescue to a person, so waiting for it would not help.
+    if sign_of_rescue and facts.held:
+        yield Step(
+            f"Make sure that no other person runs a rescue. {sign_of_rescue}", role=Role.WARNING
+        )
+    elif sign_of_rescue:
+        text = f"Look again in a minute: a rescue may be running. {sign_of_rescue}"
         yield Step(text, role=Role.PREPARATION, effect=Effect.WAITS)
         lead = "If etcd is still full then, make it accept writes again"
-    if facts.silent and not flags:
+    if facts.silent and not down_flags:
         yield Step("Make every member reachable from here first.", role=Role.WARNING)
     yield from unsafe_warning(facts)
     lost = "Only old revisions are lost"
@@ -63,7 +75,10 @@ def rescue_steps(facts: Facts, flood: Evidence | None, gain: int | None = None) 
 
 
 def without_alarm(facts: Facts) -> Iterator[Step]:
-    """A rescue begins only under NOSPACE, and a full etcd that nobody writes to does not arm it."""
+    """Yield a note on what to do if the rescue finds no alarm, for a file that has none stored.
+
+    A rescue begins only under NOSPACE, and a full etcd that nobody writes to does not arm it.
+    """
     if facts.file and not any(AlarmKind.NOSPACE in each.alarms for each in facts.members):
         yield Step(
             "If it says that NOSPACE is not armed, it has made no room. Then run the `diagnose` that it "
@@ -73,6 +88,7 @@ def without_alarm(facts: Facts) -> Iterator[Step]:
 
 
 def _notes(facts: Facts) -> Iterator[str]:
+    """Yield the notes that follow the rescue's command: on the writer, on missing members, and on the quota."""
     if facts.held:
         yield "Keep the writer stopped: a rescue does not shorten the raft log."
     if (flags := facts.accept_down) and (facts.restarted or facts.statefulset):
@@ -89,7 +105,7 @@ def _notes(facts: Facts) -> Iterator[str]:
 
 
 def _plain_etcd(facts: Facts) -> Iterator[Step]:
-    """The steps from a member's files to an etcd that can be rescued."""
+    """Yield the steps that start an etcd on a stopped member's files, so that it can be rescued."""
     lead = "etcd starts while it is full, but an application that embeds it, such as k3s or Milvus, may exit."
     if not facts.file or len(facts.file.members) != 1:
         quota = "the new quota" if facts.raised_quota else "quota"
@@ -101,18 +117,19 @@ def _plain_etcd(facts: Facts) -> Iterator[Step]:
             effect=Effect.RESTORES_MEMBER,
         )
         return
-    size, url = facts.raised_quota or facts.members[0].quota, "http://127.0.0.1:23790"
-    log = " --wal-dir=WAL_DIR" if facts.file.in_directory and facts.file.wal is None else ""
-    own = ""
+    size = facts.raised_quota or facts.members[0].quota
+    url = "http://127.0.0.1:23790"
+    wal_flag = " --wal-dir=WAL_DIR" if facts.file.in_directory and facts.file.wal is None else ""
+    quota_hint = ""
     if not size:
-        own = (
+        quota_hint = (
             ". BYTES is the application's quota, or 2147483648 if it sets none. With a larger one, the rescue "
             "may free nothing"
         )
     yield Step(
         f"Start the member. {lead} If yours does, stop it, and back up etcd's data directory DIR, which has "
-        f"the folder `member`. As the owner of DIR, start a plain etcd of the same minor release{own}:",
-        f"etcd --data-dir=DIR{log} --quota-backend-bytes={size or 'BYTES'} "
+        f"the folder `member`. As the owner of DIR, start a plain etcd of the same minor release{quota_hint}:",
+        f"etcd --data-dir=DIR{wal_flag} --quota-backend-bytes={size or 'BYTES'} "
         f"--listen-peer-urls=http://127.0.0.1:23800 --listen-client-urls={url} --advertise-client-urls={url}",
         effect=Effect.RESTORES_MEMBER,
     )
@@ -123,5 +140,5 @@ def _plain_etcd(facts: Facts) -> Iterator[Step]:
 
 
 def full_learners(facts: Facts) -> list[MemberReport]:
-    """The learners that are nearly full."""
+    """Return the learners whose files take over 80 % of their quota."""
     return [each for each in learners_of(facts) if each.usage > NEARLY_FULL]

@@ -1,6 +1,10 @@
-"""The steps that last: a retention, a quota, quota protection and a policy, computed for this etcd. Pure.
+"""Advises settings that last: a retention, a quota, quota protection and a defragmentation policy. Pure.
 
-None is advised where it is on already, and no retention that is longer than the present one.
+The figures are computed for this etcd, and the findings on space, compaction and fragmentation use the steps.
+The *retention* is the interval at which old revisions (the *history*) are compacted. *Quota protection* is
+etcdmaint's service that compacts early, and rescues a full etcd.
+
+No setting is advised where it is known to be on already, and no retention that is longer than the present one.
 """
 
 from __future__ import annotations
@@ -61,77 +65,93 @@ def _prevention(text: str, effect: Effect = Effect.LIMITS_HISTORY) -> Step:
     return Step(text, role=Role.PREVENTION, effect=effect)
 
 
-def _rate(facts: Facts) -> float:
-    """The bytes of history a second; the mean since the member's start in a pause or a burst."""
+def _history_rate(facts: Facts) -> float:
+    """Return the bytes of history a second. In a pause or a burst, take the mean since the member's start."""
     if (pace := facts.pace) is None:
         return 0.0
     return pace.history_rate if pace.history_rate and not pace.burst else pace.usual_rate
 
 
-def _quota(facts: Facts) -> int:
-    """The smallest one, or what a volume leaves of it; without any, the size of the largest file."""
+def _size_limit(facts: Facts) -> int:
+    """Return the smallest size at which a quota or a volume is full; without any, that of the largest file."""
     quotas = [limit for each in facts.measured if (limit := each.limit)]
     return min(quotas or [each.db_size or 0 for each in facts.measured[:1]], default=0)
 
 
-def _live(facts: Facts) -> int:
+def _live_bytes(facts: Facts) -> int:
+    """Return the most bytes that live data may take, with leases, users and roles."""
     live = facts.live_range.most if facts.live_range else facts.live or 0
     return live + sum(facts.other.values())
 
 
-def _retention(facts: Facts) -> float:
-    """The longest usual retention whose history fits, else the shortest."""
-    size, live = _quota(facts), _live(facts)
-    # Beside much live data, history may take half of what is left.
-    fits = seconds_that_fit(max(float(NEARLY_FULL * size) - live, (size - live) / 2), _rate(facts))
+def _advised_retention(facts: Facts) -> float:
+    """Return the longest of the usual retentions whose history fits, else the shortest, in seconds."""
+    size = _size_limit(facts)
+    live = _live_bytes(facts)
+    # History may fill etcd up to 80 %. With much live data, it may take half of what is left.
+    fits = seconds_that_fit(
+        max(float(NEARLY_FULL * size) - live, (size - live) / 2), _history_rate(facts)
+    )
     return max((each for each in _RETENTIONS if _INTERVALS * each <= fits), default=_RETENTIONS[0])
 
 
 def _present_retention(facts: Facts) -> float:
+    """Estimate the present retention in seconds, as half of the peak of history; infinity if not known."""
     return facts.pace.kept.most / 2 if facts.pace else math.inf
 
 
-def _needed(facts: Facts) -> float:
-    """The bytes of the live data, and of the present writes' history at the retention that is advised."""
-    rate = _rate(facts) if facts.pace and facts.pace.history_rate else 0.0
-    return _live(facts) + _INTERVALS * min(_retention(facts), _present_retention(facts)) * rate
+def _needed_bytes(facts: Facts) -> float:
+    """Return the bytes of the live data, and of the present writes' history at the advised retention."""
+    rate = _history_rate(facts) if facts.pace and facts.pace.history_rate else 0.0
+    return (
+        _live_bytes(facts)
+        + _INTERVALS * min(_advised_retention(facts), _present_retention(facts)) * rate
+    )
 
 
 def regular_compaction_step(facts: Facts) -> Step:
-    """Have history compacted at an interval that fits."""
-    interval, rate = format_duration(_retention(facts)), _rate(facts)
+    """Return the step that has history compacted at an interval that fits: by the API servers, or by etcd."""
+    interval = format_duration(_advised_retention(facts))
+    rate = _history_rate(facts)
     mean = ", the mean since etcd started" if facts.pace and facts.pace.history_rate != rate else ""
-    at = f" That is for {format_size(round(rate))} of history a second{mean}." if rate else ""
+    explanation = (
+        f" That is for {format_size(round(rate))} of history a second{mean}." if rate else ""
+    )
     lost = "Clients" if facts.kubernetes else "Older revisions can no longer be read, and clients"
-    at += f" {lost} that are further behind must list again."
+    explanation += f" {lost} that are further behind must list again."
     # The present setting is never certain: a full or idle etcd skips compactions, and a mean outlives a change.
     guard = "have this or less already (0 means never),"
     lead = f"Keep history short. Unless they {guard}"
     if facts.kubernetes:
         return _prevention(
-            f"{lead} start the API servers with --etcd-compaction-interval={interval}.{at}"
+            f"{lead} start the API servers with --etcd-compaction-interval={interval}.{explanation}"
         )
     if facts.live is None:
         lead = f"Unless kube-apiserver compacts this etcd, or the members {guard}"
     return _prevention(
         f"{lead} restart the members one at a time with --auto-compaction-mode=periodic and "
-        f"--auto-compaction-retention={interval}.{at}",
+        f"--auto-compaction-retention={interval}.{explanation}",
         Effect.LIMITS_HISTORY | Effect.RECONFIGURES,
     )
 
 
 def history_steps(facts: Facts, *, is_pressing: bool) -> Iterator[Step]:
-    """What keeps history from filling etcd. `is_pressing`: it has, or it will within minutes."""
-    pace, retention = facts.pace, _retention(facts)
-    present, burst = _present_retention(facts), bool(pace and pace.burst)
-    # The present one is not worth a restart for a little less. A setting would outlast a burst.
+    """Yield the steps that keep history from filling etcd.
+
+    `is_pressing`: history has filled etcd, or will within minutes.
+    """
+    pace = facts.pace
+    retention = _advised_retention(facts)
+    present = _present_retention(facts)
+    burst = bool(pace and pace.burst)
+    # A new retention takes a restart, so it must be over a quarter shorter. It would also outlast a burst.
     if 4 * retention < 3 * present and not (burst and pace and pace.kept.regular):
         yield regular_compaction_step(facts)
     # Quota protection acts near the quota, which a smaller volume never reaches.
     if enlarge := volume.instead_of_quota(facts, "If the writes must go on", Role.PREVENTION):
         yield enlarge
         return
-    if pace and pace.history_rate and _needed(facts) > NEARLY_FULL * _quota(facts):
+    if pace and pace.history_rate and _needed_bytes(facts) > NEARLY_FULL * _size_limit(facts):
         yield raise_quota_step(facts, "If the writes must go on", Role.PREVENTION)
     if is_pressing or burst:
         yield _protection(facts)
@@ -148,34 +168,37 @@ def _only_volume_lacks(facts: Facts, history: int) -> bool:
     unknown = 0 if AlarmKind.NOSPACE in facts.alarms else math.inf
     quota = min((comparable_quota(each) for _, each in files_of(facts)), default=unknown)
     in_use = min((each.db_size_in_use or 0 for each in facts.measured), default=0)
-    live = in_use if facts.live is None else _live(facts)
+    live = in_use if facts.live is None else _live_bytes(facts)
     return bool(volume.limiting_volumes(facts)) and live + history <= TARGET_USAGE * quota
 
 
 def _smallest_quota(facts: Facts) -> int:
-    return min((each for _, each in files_of(facts) if each > 0), default=_quota(facts))
+    return min((each for _, each in files_of(facts) if each > 0), default=_size_limit(facts))
 
 
 def larger_quota(facts: Facts) -> int:
-    """Twice the quota, or more if data and history would nearly fill that; 0 if no size can be advised."""
+    """Return the quota to advise, or 0 if a member's present quota is not known.
+
+    That is usually twice the present one, or more if data and history would nearly fill that.
+    """
     # Without the real quota, any size could be below it: the file may have shrunk.
     if not all(each.quota for each in facts.measured):
         return 0
     pending = facts.installer.pending_quota if facts.installer else 0
-    return max(raised_quota(files_of(facts), _smallest_quota(facts), _needed(facts)), pending)
+    return max(raised_quota(files_of(facts), _smallest_quota(facts), _needed_bytes(facts)), pending)
 
 
 def raise_quota_step(facts: Facts, condition: str, role: Role, history: int = 0) -> Step:
-    """Raise the quota to `larger_quota`, or enlarge the volume if only that is too small.
+    """Return the step that sets `larger_quota`, or that enlarges the volume if only that is too small.
 
-    So many bytes of `history` are to be kept.
+    Its text begins with `condition`, such as "To make room". So many bytes of `history` are to be kept.
     """
     if _only_volume_lacks(facts, history) and (
         enlarge := volume.instead_of_quota(facts, condition, role)
     ):
         return enlarge
     if not (size := larger_quota(facts)):
-        live = "it" if facts.live is None else format_size(_live(facts))
+        live = "it" if facts.live is None else format_size(_live_bytes(facts))
         return Step(
             f"{condition}, and {live} is over 80% of the members' quota, double their "
             f"--quota-backend-bytes {_HOW_TO_RAISE}.",
@@ -195,17 +218,19 @@ def raise_quota_step(facts: Facts, condition: str, role: Role, history: int = 0)
     if size > LARGEST_QUOTA:
         text += " etcd warns of a quota above 8Gi."
     if facts.pace and facts.pace.live_rate:
-        gained = rough_duration(60 * math.ceil((size - _quota(facts)) / facts.pace.live_rate / 60))
+        gained = rough_duration(
+            60 * math.ceil((size - _size_limit(facts)) / facts.pace.live_rate / 60)
+        )
         text += f" While live data grows as it does now, that gains at most {gained}."
     return _setting_quota(facts, text, size, role)
 
 
 def same_quota_step(facts: Facts) -> Step:
-    """Give all members one quota."""
+    """Return the step that gives all members the same quota."""
     files = files_of(facts)
     size = shared_quota(files)
     if not shared_has_room(files):
-        size = raised_quota(files, _smallest_quota(facts), _needed(facts))
+        size = raised_quota(files, _smallest_quota(facts), _needed_bytes(facts))
     names = sorted(
         each.name
         for each in facts.measured
@@ -218,7 +243,10 @@ def same_quota_step(facts: Facts) -> Step:
 
 
 def _setting_quota(facts: Facts, text: str, size: int, role: Role) -> Step:
-    """A quota that a volume cannot hold would trade NOSPACE for a member that exits."""
+    """Return a step that sets the quota to `size`, with the installer's command and a word on small volumes.
+
+    A quota that a volume has no room for would trade NOSPACE for a member that exits.
+    """
     effect = _RAISES
     if size > 0 and (names := volume.too_small_for(facts, size)):
         text += f" First enlarge the volume of {names}: it is too small for that quota."
@@ -233,6 +261,7 @@ def _setting_quota(facts: Facts, text: str, size: int, role: Role) -> Step:
 
 
 def _protection(facts: Facts) -> Step:
+    """Return the step that turns on quota protection, by the means that fit how this etcd was reached."""
     if facts.protected:
         return _prevention(
             "Quota protection was set up for this etcd. Check that it runs: its log says what holds it back.",
@@ -273,7 +302,7 @@ def _protection(facts: Facts) -> Step:
 
 
 def defrag_policy_step(facts: Facts) -> Step:
-    """Have free pages given back regularly."""
+    """Return the step that has etcd defragmented regularly, or that reports on the policy that it has."""
     if facts.defrag_policy:
         unread = (
             f"EtcdDefragPolicy {facts.defrag_policy} covers this etcd. Its condition Active says why it "

@@ -1,4 +1,9 @@
-"""Advice to defragment, which moves leadership only where expiring keys have room for that. Pure."""
+"""Builds the steps that advise a defragmentation, with the flags that this etcd needs. Pure.
+
+`defrag` normally transfers leadership before it defragments the leader. A new leader gives every lease its
+whole time again, so keys that would have expired, such as Events, pile up. `sparing_leases` changes the advice
+where the quota has no room for that.
+"""
 
 from __future__ import annotations
 
@@ -22,15 +27,21 @@ from etcdmaint.health.versions import refused_releases
 def advised_run(
     facts: Facts, verb: Verb, rule: Rule | None = None, *, accept_down: bool = True
 ) -> AdvisedCall:
-    """A `defrag` or `rescue` that accepts the members' releases, and those members that are down."""
+    """Return a call of `defrag` or `rescue` that accepts the members' releases, even unsafe ones.
+
+    With `accept_down`, it also goes on without the members that are down.
+    """
     releases = refused_releases(each.version for each in facts.members if each.version)
     return AdvisedCall(verb, rule, facts.down if accept_down else (), ",".join(releases))
 
 
 def due_rule(due: Collection[MemberReport], freed: int = 0) -> Rule | None:
-    """The narrowest rule that takes these members after a compaction of so many bytes; None for the default."""
+    """Return the narrowest rule that selects all `due` members, after a compaction has `freed` so many bytes.
 
-    def takes(rule: Rule, member: MemberReport) -> bool:
+    None stands for the default rule of `defrag`.
+    """
+
+    def selects(rule: Rule, member: MemberReport) -> bool:
         in_use = member.db_size_in_use or 0
         # Old revisions may share their pages with live ones, and bbolt keeps a page that is a quarter full.
         in_use = min(in_use, 4 * max(in_use - freed, 0))
@@ -38,20 +49,23 @@ def due_rule(due: Collection[MemberReport], freed: int = 0) -> Rule | None:
         return evaluate(rule, sizes)[0]
 
     for rule in (None, ADVISED_DEFRAG_RULE):
-        if all(takes(rule or Rule(), each) for each in due):
+        if all(selects(rule or Rule(), each) for each in due):
             return rule
     return Rule(all=True)
 
 
 def learners_of(facts: Facts) -> list[MemberReport]:
-    """The learners that told their sizes."""
+    """Return the learners that have reported their sizes."""
     return [each for each in facts.measured if each.role == "learner"]
 
 
 def shrink_learners(
     facts: Facts, learners: list[MemberReport], role: Role = Role.CURE
 ) -> Iterator[Step]:
-    """A learner refuses a defragmentation, but can be stopped at no cost to the majority."""
+    """Yield the steps that shrink the files of these learners: offline, or after a promotion.
+
+    A learner refuses a defragmentation, but can be stopped at no cost to the majority.
+    """
     for name in (each.name for each in learners):
         yield Step(
             f"{name} is a learner, which etcd does not defragment. Stop it, run "
@@ -77,14 +91,15 @@ def shrink_learners(
 def sparing_leases(
     facts: Facts, step: Step, due: Collection[MemberReport], freed: int = 0
 ) -> list[Step]:
-    """Return the step that defragments the `due` members, changed if a transfer has no room.
+    """Return the `step` that defragments the `due` members, adapted if a leadership transfer has no room.
 
-    The steps before it free so many bytes.
+    It then gets a warning, keeps the leader in office, or leaves the leader out. The steps before it have
+    `freed` so many bytes.
     """
     leader = next((each for each in due if each.role == "leader"), None)
     if leader is None or step.call is None or len(facts.voters) == 1:
         return [step]
-    decision = _decision(facts, leader, freed)
+    decision = _transfer_decision(facts, leader, freed)
     if not decision.reason:
         return [step]
     if decision.move_leader:
@@ -96,7 +111,7 @@ def sparing_leases(
         ]
     if decision.verdict is Verdict.GO:
         why = Step(f"With the next command, {decision.message}.", role=Role.WARNING)
-        return [why, _running(facts, step, replace(step.call, leader_may_stay=True))]
+        return [why, _with_call(facts, step, replace(step.call, leader_may_stay=True))]
     followers = frozenset(each.name for each in due if each.role == "follower")
     why = Step(
         f"Leave the leader {leader.name} as it is: {decision.message}. A leader that is defragmented in "
@@ -104,7 +119,7 @@ def sparing_leases(
         role=Role.WARNING if followers else step.role,
     )
     call = replace(step.call, rule=Rule(all=True, members=followers))
-    return [why, _running(facts, step, call)] if followers else [why]
+    return [why, _with_call(facts, step, call)] if followers else [why]
 
 
 def leader_has_room(facts: Facts) -> bool:
@@ -112,28 +127,30 @@ def leader_has_room(facts: Facts) -> bool:
     leader = next((each for each in facts.measured if each.role == "leader"), None)
     if leader is None or len(facts.voters) == 1:
         return True
-    decision = _decision(facts, leader, 0)
+    decision = _transfer_decision(facts, leader, 0)
     return not decision.reason or (decision.verdict is Verdict.GO and not decision.move_leader)
 
 
-def _running(facts: Facts, step: Step, call: AdvisedCall) -> Step:
+def _with_call(facts: Facts, step: Step, call: AdvisedCall) -> Step:
     return replace(step, command=facts.command(call.verb, *call.run_flags), call=call)
 
 
-def _decision(facts: Facts, leader: MemberReport, freed: int) -> RunCheckResult:
-    file, in_use = leader.db_size or 0, max(0, (leader.db_size_in_use or 0) - freed)
+def _transfer_decision(facts: Facts, leader: MemberReport, freed: int) -> RunCheckResult:
+    """Return what `defrag`'s own check would decide about the leader, once so many bytes are `freed`."""
+    file = leader.db_size or 0
+    in_use = max(0, (leader.db_size_in_use or 0) - freed)
     sizes = MemberSizes(file, in_use, effective_quota(leader.quota or 0))
-    # The room of a pace leaves out free pages that the writes cannot use.
-    scattered = facts.pace and facts.pace.room <= (sizes.quota or 0) - file and not freed
-    history = 0.0
+    # `Pace.room` leaves out the free pages if the writes cannot use them.
+    is_fragmented = facts.pace and facts.pace.room <= (sizes.quota or 0) - file and not freed
+    coming_history = 0.0
     if (pace := facts.pace) and pace.kept.regular:
-        history = max(0, pace.history_rate * pace.kept.least - pace.history + freed)
+        coming_history = max(0, pace.history_rate * pace.kept.least - pace.history + freed)
     transfer = TransferInputs(
         # A person does not repeat a transfer as a schedule does.
         leases=facts.lease_sample and replace(facts.lease_sample, moved_ago=None),
-        file_full_in=facts.full_in if scattered and facts.full_in is not None else math.inf,
+        file_full_in=facts.full_in if is_fragmented and facts.full_in is not None else math.inf,
         may_stay=True,
-        history=history,
+        history=coming_history,
         blocked=blocked_seconds(facts, leader, in_use),
     )
     rate = facts.bytes_per_second

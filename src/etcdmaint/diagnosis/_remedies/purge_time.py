@@ -1,4 +1,7 @@
-"""Says how long a purge through the API server takes, and names a quicker way with its price. Pure."""
+"""Says how long a purge through the API server takes, and names a quicker method with its price. Pure.
+
+`purge_steps.py` appends that to its step. A *group* is an `Evidence`: objects of one resource.
+"""
 
 from __future__ import annotations
 
@@ -17,46 +20,51 @@ _PURGED_A_SECOND: Final = 100
 _SLOW_SECONDS: Final = 300
 
 
-def describe_slow_purge(facts: Facts, most: Evidence) -> str:
-    """Return both sentences after a blank, or "" for a purge that is quick."""
-    number = most.objects * (most.kin.percent if most.kin else 100) // 100
+def describe_slow_purge(facts: Facts, group: Evidence) -> str:
+    """Return two sentences after a blank: the time, and what is quicker. Return "" for up to five minutes."""
+    number = group.objects * (group.kin.percent if group.kin else 100) // 100
     deleting = number / _PURGED_A_SECOND
-    compacting = _compacting(facts, most, number)
+    compacting = _compacting(facts, group, number)
     if deleting + compacting.most <= _SLOW_SECONDS:
         return ""
     text = f" Deleting them takes {compacting.in_words(deleting)}."
-    finished = selection_of(most).finished
-    skipped = skipped_in_etcd(*resource_of(most), finished=finished, is_defined=True)
+    finished = selection_of(group).finished
+    skipped = skipped_in_etcd(*resource_of(group), finished=finished, is_defined=True)
     # In these two states, the step would have --in-etcd if nothing spoke against it.
     is_ruled_out = AlarmKind.NOSPACE in facts.alarms or facts.api_servers_down
-    if not (skipped or is_ruled_out or most.may_have_finalizers):
+    if not (skipped or is_ruled_out or group.may_have_finalizers):
         return f"{text} --in-etcd is quicker, but skips authorization, audit and admission."
     if compacting.most > deleting:
         return f"{text} It is quicker after a raise of the quota, which restarts etcd."
     return f"{text} --rate=1000 is quicker, but loads the API server more."
 
 
-def _compacting(facts: Facts, most: Evidence, number: int) -> CompactionTime:
-    """The plan may free history and free pages first. So the least is for a file of only live data."""
+def _compacting(facts: Facts, group: Evidence, number: int) -> CompactionTime:
+    """Estimate the time that the purge waits for compactions, if each deletion first writes the object again.
+
+    The plan may free history and free pages first. So the least time is for a file of only live data.
+    """
     # Without `kin`, it may only be that no sample could be read.
-    have_finalizers = most.may_have_finalizers and most.kin is not None
-    are_written = have_finalizers or plural_of(most) == "pods"
+    have_finalizers = group.may_have_finalizers and group.kin is not None
+    deletion_writes = have_finalizers or plural_of(group) == "pods"
     member = facts.fullest
-    size = group_bytes(most)
-    if AlarmKind.NOSPACE in facts.alarms or not (are_written and number and size and facts.live):
+    size = group_bytes(group)
+    if AlarmKind.NOSPACE in facts.alarms or not (
+        deletion_writes and number and size and facts.live
+    ):
         return CompactionTime()
     if member is None or member.quota is None or member.quota <= 0:
         return CompactionTime()
     # All other values count as being of the same size.
-    each = max(1, size // number)
-    values = ValueSizes.of([(each, facts.live / each)])
-    held = DeletionsNeedingRoom(number, size, size)
+    value_size = max(1, size // number)
+    values = ValueSizes.of([(value_size, facts.live / value_size)])
+    deletions = DeletionsNeedingRoom(number, size, size)
     shrunk = QuotaUsage(facts.live, member.quota, member.quota - facts.live, values)
-    time = compaction_time(shrunk, held, MIN_HISTORY_WHEN_CRITICAL)
+    time = compaction_time(shrunk, deletions, MIN_HISTORY_WHEN_CRITICAL)
     file = max(member.db_size or 0, facts.live)
     # A full file is made smaller first.
     if file >= member.quota or any(each.alarms for each in facts.members):
         return time
     present = replace(shrunk, spare=member.quota - file)
-    longest = compaction_time(present, held, MIN_HISTORY_WHEN_CRITICAL).most
+    longest = compaction_time(present, deletions, MIN_HISTORY_WHEN_CRITICAL).most
     return CompactionTime(time.least, max(time.most, longest))
