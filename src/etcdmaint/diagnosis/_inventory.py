@@ -1,6 +1,8 @@
-"""Measures what takes the space in a member's file, within seconds.
+"""Measures what takes the space in a running member's file, within seconds.
 
-etcd reports only the total. Live data is read or sampled here, and `_old_revisions` samples the history.
+etcd reports only the total. *Live* data, the current values, is read here: whole if the file is small, and
+otherwise as a sample. `_old_revisions` then samples the history. `_measuring/contents.py` calls the steps of an
+`Inventory`, each with a deadline, and turns the results into facts.
 """
 
 from __future__ import annotations
@@ -40,17 +42,26 @@ READ_WHOLE_BYTES = 128 << 20
 _READ_SECONDS = 3.0
 
 Weighted = list[tuple[KeyValue, int]]
-"""Revisions, each with the number of revisions that it stands for."""
+"""Revisions, each with its weight: the number of revisions that it represents."""
 
 
 class Inventory:
     """Measures one member that has `in_use` bytes. Its methods raise EtcdError and KmsUnavailable.
 
-    `live` is exact unless it is `estimated`; `samples` has the resources that were only sampled. `live_size` is
-    what it takes of the file. `old` has a sample of the old revisions, `old_bytes` their estimated size,
-    and `old_sampled` whether keys are missing. `cut_short`: whether the sample of live data has not ended.
-    `mixed`: whether it has left folders of an application unexplored. The range then ends at the size in use.
-    `deletions` finds something only with the revision to which the member is `compacted`.
+    `count_live` fills these attributes:
+
+    - `live`: the counted keys and values. They are exact unless `estimated`.
+    - `live_size`: the range of bytes that they take of the file.
+    - `samples`: the resources that were only sampled.
+    - `picks`: some values, from which to learn what the largest objects have in common.
+    - `cut_short`: whether the count has not ended. `mixed`: whether it has left folders of an application
+      unexplored. In both cases, `live_size` reaches up to the size in use.
+
+    `count_old` fills these:
+
+    - `old`: a sample of the old revisions. `old_sampled`: whether keys are missing from it.
+    - `old_bytes`: the estimated size of all old revisions.
+    - `deletions`: which of them a deletion has left. It needs the revision to which the member is `compacted`.
     """
 
     def __init__(
@@ -85,12 +96,12 @@ class Inventory:
         self._client = client
         self._in_use = in_use
         self._compacted = compacted
-        self._reading = keyspace, decrypt_for
+        self._decoding = keyspace, decrypt_for
         self._live_keys = LiveKeys()
-        self._counted_samples = set[int]()
+        self._with_namespace_count = set[int]()
 
     async def count_live(self) -> None:
-        """Measure what the keys hold now. Needs no quorum."""
+        """Measure the live data: read all of it if that is quick, else sample it. Needs no quorum."""
         if self._in_use <= READ_WHOLE_BYTES:
             footprint = Footprint()
             chunks = RangeReader(self._client, low_memory=True).read(*EVERYTHING, 0)
@@ -101,96 +112,117 @@ class Inventory:
                         footprint.add(chunk.entries)
                 self.live_size = footprint.estimate()
                 return
-        await self._sampling.count(self._reading[0])
+        await self._sampling.count(self._decoding[0])
         await self._sampling.refine(largest_first=True)
-        self._take_sample()
+        self._use_sample()
         await self._link.each(self._count_namespace, range(len(self.samples)))
         least, likely, most = self.live_size
         if 3 * likely > 4 * self._in_use or most - least > self._in_use:
             # The sample has met a rare large value, and cannot tell how many there are.
             await self.recount_live()
 
-    async def _count_namespace(self, place: int) -> None:
-        self.samples[place] = await self.samples[place].counted(self._client)
-        self._counted_samples.add(place)
+    async def _count_namespace(self, index: int) -> None:
+        """Have etcd count the keys in the main namespace of one sampled resource."""
+        self.samples[index] = await self.samples[index].counted(self._client)
+        self._with_namespace_count.add(index)
 
     def keep_partial(self) -> bool:
         """Use what `count_live` had read when it was cut short. Return whether that shows what fills etcd.
 
-        Values that were not read may be of any size. So the range ends at the size in use.
+        Values that were not read may be of any size. So `live_size` reaches up to the size in use.
         """
         if not self.estimated:
             parts = [part for parts in self._sampling.resources.values() for part in parts]
             least = likely = self.live.bytes
             if self._sampling.is_counted or sum(part.size for part in parts) > likely:
-                self._take_sample()
+                self._use_sample()
                 likely = self.live_size.likely
                 resources = self._sampling.resources.values()
-                least = min(self.live_size.least, sum(map(_least, resources)))
+                least = min(self.live_size.least, sum(map(_min_bytes, resources)))
             self.live_size = ByteRange(least, likely, max(likely, self._in_use))
             self.estimated = self.cut_short = self.picks.are_neighbors = True
-        # The first keys of a resource are all in one namespace.
+        # The first keys of a resource are all in one namespace. So name a namespace only if it was counted.
         self.samples = [
-            each if place in self._counted_samples else replace(each, in_group=0, group_bytes=0)
-            for place, each in enumerate(self.samples)
+            each
+            if index in self._with_namespace_count
+            else replace(each, in_group=0, group_bytes=0)
+            for index, each in enumerate(self.samples)
         ]
         return self._sampling.is_counted or 2 * self.live_size.likely > self._in_use
 
-    def _take_sample(self) -> None:
-        keyspace, decrypt_for = self._reading
-        grouper, footprint = Grouper(keyspace, By.WRITER, decrypt_for), Footprint()
-        found = (ResourceSample.of(grouper, *each) for each in self._sampling.resources.items())
-        self.samples = sorted(found, key=lambda each: -each.bytes)
-        self.live = Usage(*self._reading)
+    def _use_sample(self) -> None:
+        """Replace all counts of live data by those that the sample gives."""
+        keyspace, decrypt_for = self._decoding
+        grouper = Grouper(keyspace, By.WRITER, decrypt_for)
+        footprint = Footprint()
+        samples = (ResourceSample.of(grouper, *each) for each in self._sampling.resources.items())
+        self.samples = sorted(samples, key=lambda each: -each.bytes)
+        self.live = Usage(*self._decoding)
         self._live_keys = LiveKeys(self.samples)
-        self.picks = ValueSample(self._in_use, *self._reading)
-        self.deletions = DeletionHistory(*self._reading, self._compacted)
+        self.picks = ValueSample(self._in_use, *self._decoding)
+        self.deletions = DeletionHistory(*self._decoding, self._compacted)
         for each in self.samples:
-            self._add(_counted(each, footprint), _among(each))
-        self._estimate(footprint, self.samples)
+            self._add(_add_to_footprint(each, footprint), _unread_span(each))
+        self._set_live_size(footprint, self.samples)
         self.estimated = self.picks.are_neighbors = True
 
-    def _estimate(self, footprint: Footprint, sampled: Iterable[ResourceSample]) -> None:
-        """Take the size. The values of folders that the sample has not met may be of any size."""
-        self.live_size, mixed = footprint.estimate(), self._sampling.mixed
+    def _set_live_size(self, footprint: Footprint, sampled: Iterable[ResourceSample]) -> None:
+        """Set `live_size` and `mixed`. The values of folders that the sample has missed may be of any size."""
+        self.live_size = footprint.estimate()
+        mixed = self._sampling.mixed
         self.mixed = any(each.span in mixed for each in sampled)
         if self.mixed:
             resources = self._sampling.resources
-            known = {span: parts for span, parts in resources.items() if span not in mixed}
-            sure = LiveSample(known).size.least + sum(_least(resources[span]) for span in mixed)
+            explored = {span: parts for span, parts in resources.items() if span not in mixed}
+            certain_bytes = LiveSample(explored).size.least + sum(
+                _min_bytes(resources[span]) for span in mixed
+            )
             least, likely, most = self.live_size
-            self.live_size = ByteRange(min(least, sure), likely, max(most, self._in_use))
+            self.live_size = ByteRange(min(least, certain_bytes), likely, max(most, self._in_use))
 
     async def recount_live(self) -> None:
         """Replace samples, which can miss a few large values, by what can be read in a few seconds.
 
         The resources that look smallest come first: they are quickly read unless they hide such values.
         """
-        live, footprint, left = Usage(*self._reading), Footprint(), list(self.samples)
-        reader, clock = RangeReader(self._client, low_memory=True), asyncio.get_running_loop().time
-        deadline, cut = clock() + _READ_SECONDS, False
+        live = Usage(*self._decoding)
+        footprint = Footprint()
+        remaining = list(self.samples)
+        reader = RangeReader(self._client, low_memory=True)
+        clock = asyncio.get_running_loop().time
+        deadline = clock() + _READ_SECONDS
+        timed_out = False
         unread: list[tuple[ResourceSample, Weighted]] = []
-        while left and not cut:
-            each, read, last = left.pop(), 0, b""
-            chunks = reader.read(*each.span, 0)
+        while remaining and not timed_out:
+            sample = remaining.pop()
+            values_read = 0
+            last_key = b""
+            chunks = reader.read(*sample.span, 0)
             try:
                 async with asyncio.timeout_at(deadline), aclosing(chunks):
                     async for chunk in chunks:
-                        read, last = read + len(chunk.entries), chunk.entries[-1].key
+                        values_read = values_read + len(chunk.entries)
+                        last_key = chunk.entries[-1].key
                         footprint.add(chunk.entries)
                         for entry in chunk.entries:
                             live.add(entry)
             except TimeoutError:
-                later = [entry for entry in each.entries if entry.key > last] or each.entries
-                cut, unread = True, [(each, weighted(later, each.values - read))]
+                # For the rest of this resource, extrapolate from its sampled values after the last key that was
+                # read.
+                unread_entries = [
+                    entry for entry in sample.entries if entry.key > last_key
+                ] or sample.entries
+                timed_out = True
+                unread = [(sample, weighted(unread_entries, sample.values - values_read))]
                 footprint.add_sample(unread[0][1])
-        unread += [(each, _counted(each, footprint)) for each in left]
-        for each, entries in unread:
+        unread += [(sample, _add_to_footprint(sample, footprint)) for sample in remaining]
+        for sample, entries in unread:
             for entry, number in entries:
-                live.add(entry, number, _among(each))
-        self.live, self.samples = live, left
-        self.estimated = self.half_recounted = cut
-        self._estimate(footprint, (each for each, _ in unread))
+                live.add(entry, number, _unread_span(sample))
+        self.live = live
+        self.samples = remaining
+        self.estimated = self.half_recounted = timed_out
+        self._set_live_size(footprint, (sample for sample, _ in unread))
 
     def _add(self, entries: Iterable[tuple[KeyValue, int]], among: Span | None = None) -> None:
         for entry, number in entries:
@@ -200,22 +232,22 @@ class Inventory:
             self._live_keys.add(entry, number)
 
     async def count_old(self, compacted: int, revision: int) -> None:
-        """Estimate the old revisions between these two, after `count_live`."""
-        rest = self._in_use - self.live_size.likely
+        """Estimate the old revisions from `compacted` up to `revision`. Call `count_live` first."""
+        non_live_bytes = self._in_use - self.live_size.likely
         # Less than a tenth is no cause, and is within the error of a sample.
         negligible = self._in_use // 10 if self.samples else 0
-        if rest <= negligible or revision <= max(compacted, 1):
+        if non_live_bytes <= negligible or revision <= max(compacted, 1):
             return
         # The revision may be another member's, which is ahead of this one.
         kept = KeptHistory(max(compacted, 1), min(revision, await present_revision(self._client)))
         if kept.length <= 0:
             return
-        keyspace, decrypt_for = self._reading
+        keyspace, decrypt_for = self._decoding
         reader = PastReader(self._client, self._link)
         random = Random(kept.head)  # noqa: S311  # an unchanged etcd gets the same draws
         history = KeyHistory(reader, kept, self.deletions, random)
         grouper = Grouper(keyspace, By.WRITER, decrypt_for)
-        estimate = OldRevisionEstimate(self._live_keys, history, grouper, rest)
+        estimate = OldRevisionEstimate(self._live_keys, history, grouper, non_live_bytes)
         try:
             await estimate.run()
         except RevisionCompacted:
@@ -230,11 +262,14 @@ class Inventory:
             self.has_clear_leader = estimate.has_clear_leader
             self.deletions.count_deleted(self.old)
         with suppress(RevisionCompacted):
+            # Exact counts show whether new keys have replaced the deleted ones.
             for prefix in self.deletions.prefixes():
-                lost = await self._keys(prefix, compacted) - await self._keys(prefix, kept.head)
+                lost = await self._count_keys(prefix, compacted) - await self._count_keys(
+                    prefix, kept.head
+                )
                 self.deletions.compare(prefix, lost)
 
-    async def _keys(self, prefix: bytes, revision: int) -> int:
+    async def _count_keys(self, prefix: bytes, revision: int) -> int:
         span = (prefix, prefix_end(prefix)) if prefix else EVERYTHING
         answer = await self._client.range(
             *span, revision=revision, count_only=True, serializable=True
@@ -242,18 +277,21 @@ class Inventory:
         return answer.count
 
 
-def _counted(resource: ResourceSample, footprint: Footprint) -> Weighted:
-    """Add a sampled resource to a footprint. Return each value that was read, with the number it stands for."""
+def _add_to_footprint(resource: ResourceSample, footprint: Footprint) -> Weighted:
+    """Add a sampled resource to a footprint. Return each value that was read, with its weight."""
     add_resource(footprint, resource.parts)
     return [row for part in resource.parts for row in weighted(part.read, part.count)]
 
 
-def _among(resource: ResourceSample) -> Span | None:
-    """Where the keys are that the values of a resource stand for; None if all were read."""
+def _unread_span(resource: ResourceSample) -> Span | None:
+    """Return the range of keys that the resource's sampled values represent; None if all were read."""
     return resource.span if any(part.unread for part in resource.parts) else None
 
 
-def _least(parts: Sequence[SampledRange]) -> int:
-    """The bytes of a resource, if no value is smaller than those read. One place stands only for itself."""
+def _min_bytes(parts: Sequence[SampledRange]) -> int:
+    """Return the bytes of a resource, if no unread value is smaller than the smallest that was read.
+
+    Values that were read from only one range of keys represent no others.
+    """
     sizes = [file_bytes(size) for part in parts for size in part.sizes]
     return sum(sizes) + (len(parts) > 1) * sum(part.unread for part in parts) * min(sizes)
