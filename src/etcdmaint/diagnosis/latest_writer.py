@@ -19,7 +19,7 @@ from etcdmaint.etcd.client import MemberClient
 from etcdmaint.storage.activity import Activity
 from etcdmaint.storage.latest_changes import MOST_BYTES, MOST_REVISIONS, latest_changes
 
-_MAX_SECONDS = 2.0
+_SECONDS = 2.0
 _MIN_SHARE = 0.001
 """Of the size in use. A whole history that has less explains nothing, as after another client's compaction."""
 _LONGEST_NAME = 253
@@ -33,7 +33,7 @@ async def latest_writer(member: MemberClient, prefix: str) -> IncidentCause | No
     activity = None
     min_bytes = 0.0
     with suppress(EtcdmaintError, TimeoutError):
-        async with asyncio.timeout(_MAX_SECONDS):
+        async with asyncio.timeout(_SECONDS):
             history = await read_history(member)
             if history.kept <= MOST_REVISIONS:
                 min_bytes = min(MOST_BYTES / 8, _MIN_SHARE * (await member.status()).db_size_in_use)

@@ -14,7 +14,7 @@ from etcdmaint.diagnosis._model.pace import (
     pace_of,
 )
 from etcdmaint.diagnosis._remedies import cures
-from etcdmaint.diagnosis.examination import _by_bytes
+from etcdmaint.diagnosis.examination import _judge_by_old_bytes
 from etcdmaint.diagnosis.findings import Facts, State
 from etcdmaint.diagnosis.members import not_connected
 from etcdmaint.diagnosis.summary import ClusterSummary
@@ -131,7 +131,7 @@ def test_keys_that_were_written_once_are_no_history():
         facts = Facts(
             members=(member(size=live + old, in_use=live + old),), live=live * MIB, old=old * MIB
         )
-        assert ((judged := _by_bytes(check, facts)).has_failed, judged.urgent) == told
+        assert ((judged := _judge_by_old_bytes(check, facts)).has_failed, judged.urgent) == told
 
 
 @pytest.mark.parametrize(("voters", "learners"), [(2, 0), (2, 1), (3, 1), (4, 1)])

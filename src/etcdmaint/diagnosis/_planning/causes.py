@@ -42,7 +42,7 @@ _SHRINK_LATER = Step(
     role=Role.FOLLOW_UP,
     effect=Effect.MEASURES,
 )
-_ADVICE_FOR_PART = {
+_ADVICE = {
     LEASES: REVOKE_LEASES,
     USERS: "Find the client that creates users or roles (`etcdctl user list`, `etcdctl role list`), and "
     "delete those that are not needed.",
@@ -293,7 +293,7 @@ def _against_part(space: SpaceAnalysis) -> Iterator[Step]:
     part = space.blamed_part
     if part in (LEASES, USERS):
         role = Role.FOLLOW_UP if space.armed and space.rescue_suffices else Role.CURE
-        yield Step(_ADVICE_FOR_PART[part], role=role, effect=Effect.DELETES, gain=space.parts[part])
+        yield Step(_ADVICE[part], role=role, effect=Effect.DELETES, gain=space.parts[part])
     elif _snapshot_would_explain(space):
         yield _READ_SNAPSHOT
     may_not_fit = space.armed and not space.rescue_suffices
