@@ -69,7 +69,7 @@ class Parsed(ParamType):
 def _positive_type(
     parse: Callable[[str, str], Any], zero_text: str, *, zero: bool = False
 ) -> Parsed:
-    """Return the type of a size or duration above 0, or with `zero` from 0 on."""
+    """Return the type of a size or duration above 0, or with `zero` from 0 on. Errors show 0 as `zero_text`."""
 
     def read(text: str) -> Any:
         value = parse(text, "")

@@ -87,7 +87,7 @@ def defrag(
     is_full: bool | None = None
 
     async def connect(*arguments: Any, **keywords: Any) -> ClusterClient:
-        """Connect for a run. The first time, print a headline if NOSPACE is armed."""
+        """Connect for a run. The first time, print a headline if NOSPACE is armed, unless in JSON or YAML."""
         nonlocal is_full
         cluster = await connection.connect(*arguments, **keywords)
         if is_full is None and (is_full := await _is_full(cluster)) and style not in (JSON, YAML):

@@ -182,7 +182,10 @@ def _missing(key: bytes, advice: str = "") -> int:
 
 
 def _show(entry: KeyValue, decoder: Decoder, style: str | None) -> int:
-    """Print the object, and return the exit code. Layers are shown in a table, or if decoding fails."""
+    """Print the object, and return the exit code.
+
+    The value's layers are printed too with -o table or wide, or if it is not an intact object.
+    """
     decoded = decoder.decode(entry.value, entry.key)
     if decoded.object is None or decoded.fault or style in (console.TABLE, console.WIDE):
         return show_decoded(decoded, style or console.YAML)

@@ -54,8 +54,9 @@ class WriterRow:
 
 @dataclass(frozen=True, slots=True)
 class WritersReport(console.CommandResult):
-    """The writes of the last `seconds`, as rates.
+    """The rates of the writes that were counted in `seconds`.
 
+    Without --duration, older writes fade after each interval, and `seconds` shrinks by the same factor.
     If `share_seen` is below 1, only that share of the writes was seen, and the figures are extrapolated.
     `fault` says why no member can be watched now, or is "".
     """

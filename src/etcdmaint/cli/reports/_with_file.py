@@ -1,6 +1,6 @@
 """Merges two diagnoses for `diagnose`: that of the members, and that of this host's database file.
 
-The file is read when the members do not stay up, so that their answers may not show the cause.
+The file is read when too few members answer, or when they keep exiting. It may show a cause that they cannot.
 """
 
 from __future__ import annotations

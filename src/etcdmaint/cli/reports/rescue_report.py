@@ -57,7 +57,7 @@ class RescueResult(CommandResult):
 
     @property
     def _is_estimated(self) -> bool:
-        """Whether the rows come from a sample. Only those have no writes: each key was written once."""
+        """Whether the rows come from a sample, which counts no writes. A scan counts at least one a key."""
         return any(not row.writes for row in self.largest_resources)
 
     def document(self) -> dict[str, Any]:
