@@ -194,7 +194,11 @@ async def ask_until_sent(
     require_room: _RequireRoom | None = None,
     once: bool = False,
 ) -> Round:
-    """Call `run_round` with one voter after another, until one can be reached. `voters` must not be empty."""
+    """Run one round of the election through the first voter that can be reached, and compact if it wins.
+
+    It calls `run_round`, which also compacts under NOSPACE, with one voter after another. Once the key is
+    written, it tries no other voter, even if the compaction fails. `voters` must not be empty.
+    """
     for voter in voters:
         others = [other for other in voters if other is not voter]
         outcome = await run_round(

@@ -40,7 +40,12 @@ from etcdmaint.quantities import format_part, format_size
 
 
 class Steps:
-    """Chooses and takes the steps of one run, and keeps what this process remembers between them."""
+    """Chooses and takes the steps of one run, and keeps what this process remembers between them.
+
+    The `lock` also carries what all parts of the run share: `deps` (the request, the clock and so on), `record`
+    (which saves the progress) and `view` (the connection to the members). So each part takes only the lock,
+    whether or not that is held yet.
+    """
 
     def __init__(self, lock: RunLock, admission: Admission) -> None:
         self._lock = lock

@@ -8,6 +8,7 @@ calls `reconcile` for each object. `etcdmaint.operator` builds and starts all co
 - A StorageCompressionConfiguration: `compression.controller`.
 - The status of an EtcdConnection: `clusters.connection`. Cozystack's EtcdCluster: `clusters.cluster`.
 - Starting and stopping regular compaction: `clusters.compaction`.
+- Compacting from every replica, also without the leader Lease: `clusters._contenders`.
 - Quota protection: `clusters.protection`, with `clusters.floods` and `clusters.brakes`.
 - Whether an object is left to another operator: `runtime.authority`.
 - kopf's settings and login: `runtime.kopf_setup`.

@@ -3,9 +3,16 @@
 Compactors elect one of them through a key in etcd, once in each interval. That election and its compaction are
 a *round*. These controllers write neither a status nor an Event.
 
-The leader's controllers (`cluster_object.py`) join the same `Compactors`, and do the reporting. They must join
-too, because they are released classes that also compact by themselves. The leader still runs only one round in
-an interval, but reads the object twice before it.
+For each EtcdConnection or EtcdCluster:
+
+1. A controller keeps a `Contender`: the object, a connection to its etcd, and a `CompactionRequest`.
+2. While the object asks for compaction, that request hands a `Participant` to the process's `Compactors`. The
+   participant has the connection and the interval.
+3. All participants of one object share a `Compactor`, which runs the rounds.
+
+In the leading replica, the controllers of `cluster_object.py` add a second participant, and report from the
+shared compactor. They join too, because they are public classes that must also compact in a program without
+these controllers. The leader still runs one round in an interval, but each participant first reads the object.
 """
 
 from __future__ import annotations

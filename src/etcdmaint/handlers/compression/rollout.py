@@ -34,9 +34,11 @@ __getattr__ = moved_names(__name__)
 
 
 class RolloutCache:
-    """Keeps the API servers' answers and the measurements of etcd between reconciles, for one spec.
+    """Observes the API servers (`observe`) and carries out the rollout's actions (`act`), for one spec.
 
-    Nothing here needs to survive a restart. The API servers are asked again after `ask_every` seconds.
+    So it is more than a cache: `act` also drives the migration, which rewrites stored objects. It caches the
+    API servers' answers and the measurements of etcd between reconciles. Nothing here needs to survive a
+    restart. The API servers are asked again after `ask_every` seconds.
     """
 
     def __init__(self, deps: Dependencies, ask_every: float) -> None:

@@ -198,7 +198,11 @@ class Controller(ABC, Generic[T]):
         return iter(tuple(self._tracked.values()))
 
     def watch(self, registry: kopf.OperatorRegistry) -> None:
-        """Register a kopf handler that passes this kind's events to this controller."""
+        """Register a kopf handler that passes this kind's events to this controller alone.
+
+        The operator does not use this. It calls `watch_kind` itself, because a kind can have several
+        controllers, and they change when the Lease is won or lost.
+        """
         watch_kind(registry, self.resource, lambda: (self,))
 
     def wake(self, uid: str) -> None:

@@ -47,7 +47,8 @@ def publish(
     if refusal := _refuse_file(seen, server):
         if not owned:
             return refusal, None
-        # Our earlier file stays. But it may have the draft's format, with which no API server starts.
+        # Our earlier file stays. But it may have the format of KEP-6264's draft, which lists the entries in
+        # `resources`. Kubernetes 1.38 expects `compressionResources`, and no API server starts with the draft.
         if Action.CORRECT_FILE not in seen.done:
             return Action.CORRECT_FILE
         message = f"{refusal.message}. ConfigMap {name} keeps the file that it has"
