@@ -122,6 +122,12 @@ def test_a_member_that_answers_slowly_is_still_sampled():
     assert verdict(two_writers(), seconds=0.04) == "right"
 
 
+def test_a_starved_machine_gets_more_time():
+    result = examine(member_with(two_writers()), seconds=0.12)
+    assert result.rows[0].resource == "/app/amber/"
+    assert 10 < result.seconds < 30
+
+
 def test_a_distant_member_is_sampled_within_a_hundred_round_trips():
     workload = two_writers()
     result = examine(member_with(workload), seconds=0.1, round_trip=0.1)

@@ -14,6 +14,7 @@ from etcdmaint.diagnosis._old_revisions.deleted_keys import DeletionSampler
 from etcdmaint.diagnosis._old_revisions.key_history import KeyHistory
 from etcdmaint.diagnosis._old_revisions.live_keys import LiveKeys, UpdateSampler
 from etcdmaint.diagnosis._old_revisions.rounds import MIN_ROUNDS, Rounds
+from etcdmaint.etcd._link import Link
 from etcdmaint.storage.groups import Grouper
 from etcdmaint.storage.latest_changes import MOST_BYTES
 
@@ -29,6 +30,9 @@ _LISTING_SECONDS = 1.0
 _USUAL_SECONDS = 3.0
 _USUAL_ROUNDS = 20
 _MAX_SECONDS = 9.0
+# A machine that is short of processor time may go on until it has sent so many requests.
+_LEAST_REQUESTS = 2500
+_OVERTIME_SECONDS = 15.0
 _MAX_ROUNDS = 64
 _MAX_VALUE_BYTES = 96 << 20
 # Standard errors by which the first writer must lead: to be named, and for the rounds to end early.
@@ -40,6 +44,15 @@ _TOLERANCE = 0.2
 # holds where a search is costly: in a large etcd, from afar, or on a member that may be struggling.
 _NEGLIGIBLE_SHARE = 0.03
 _NEGLIGIBLE_IF_COSTLY = 0.15
+
+
+def overtime(link: Link) -> float:
+    """Return the seconds by which an estimate without an answer may exceed its time limit.
+
+    Only a member that can answer quickly gets any. If its sample is slow, processors are short, and more time
+    helps. Another member may be struggling.
+    """
+    return _OVERTIME_SECONDS if link.is_known_near else 0.0
 
 
 class OldRevisionEstimate:
@@ -71,7 +84,7 @@ class OldRevisionEstimate:
     async def run(self) -> None:
         """Sample until the answer is clear, or the time is over. Raises EtcdError and KmsUnavailable."""
         with suppress(TimeoutError):
-            async with asyncio.timeout(self._link.allow(_MAX_SECONDS)):
+            async with asyncio.timeout(self._link.allow(_MAX_SECONDS) + overtime(self._link)):
                 await self._sample()
 
     async def _sample(self) -> None:
@@ -117,8 +130,13 @@ class OldRevisionEstimate:
     def _may_go_on(self, seconds: float) -> bool:
         if len(self.rounds) >= _MAX_ROUNDS or self.rounds.value_bytes > _MAX_VALUE_BYTES:
             return False
-        is_open = len(self.rounds) < _USUAL_ROUNDS and not self._is_answered()
-        return is_open or seconds < _USUAL_SECONDS
+        if seconds < _USUAL_SECONDS:
+            return True
+        if self._is_answered():
+            return False
+        if self._history.reader.requests < _LEAST_REQUESTS:
+            return True
+        return len(self.rounds) < _USUAL_ROUNDS and seconds < self._link.allow(_MAX_SECONDS)
 
     def _is_answered(self) -> bool:
         return self.has_clear_leader and 2 * self.rounds.bytes > self._expected_bytes

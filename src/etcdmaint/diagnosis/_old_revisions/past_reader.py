@@ -30,6 +30,7 @@ class PastReader:
         self.link = link.for_small_requests()
         self.quickest_seconds = math.inf
         """The least time that a request has taken. A count that takes far longer keeps etcd busy."""
+        self.requests = 0
         # Before 3.7, etcd loads the value of each key that it lists. So near by, one list is open at a time.
         self._list_slots = link.slots
         self._wide_slots = asyncio.Semaphore(1 + int(link.round_trip / _WIDE_SPACING))
@@ -78,6 +79,7 @@ class PastReader:
             began = clock()
             answer = await self.member.range(*span, revision=revision, serializable=True, **options)
             seconds = clock() - began
+        self.requests += 1
         self.quickest_seconds = min(self.quickest_seconds, seconds)
         return answer, seconds
 
