@@ -112,7 +112,7 @@ def highest(highs: Sequence[int]) -> int:
 def forecast_file(samples: Sequence[SizeSample], quota: int | None, now: datetime) -> Forecast:
     """Forecast when the file reaches the quota without a defragmentation. etcd then raises NOSPACE.
 
-    Only the samples since the file last shrank count.
+    Only the samples since the file last shrank by over a tenth count.
     """
     sizes: list[tuple[datetime, int]] = []
     for sample in samples:

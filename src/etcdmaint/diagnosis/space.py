@@ -68,7 +68,7 @@ def _describe_sizes(space: SpaceAnalysis) -> str:
 
 
 def _refuses_writes(space: SpaceAnalysis) -> str:
-    """Return the summary under NOSPACE. It says "full" only if that is known: an alarm outlives its cause."""
+    """Return the summary under NOSPACE. It says "full" only if that is known: an alarm can be outdated."""
     facts = space.facts
     is_full = not space.all_have_room and all(each.quota for each in facts.measured)
     why = facts.armed(AlarmKind.NOSPACE)
@@ -165,7 +165,7 @@ def _near_a_limit(space: SpaceAnalysis) -> str:
 
 
 def _growing(space: SpaceAnalysis) -> tuple[State, str] | None:
-    """Return the state and the summary of a file that has room, and may lose it; None if it will not."""
+    """Return the state and the summary of a file that has room, and may lose it; None if nothing shows that."""
     facts = space.facts
     figures = _describe_sizes(space) + _describe_history(space)
     if facts.flood_reported:

@@ -24,8 +24,7 @@ def leanest_member(facts: Facts, member: MemberReport) -> MemberReport | None:
     """Return the member that stores the same data in the fewest pages, if that is markedly less than `member`.
 
     etcd counts freed pages as in use until a later commit, and for as long as a snapshot is read. So the other
-    member must need under 75 %. If a snapshot is known to be read from `member`, under 95 % is no chance
-    either.
+    member must need under 75 %. If a snapshot is known to be read from `member`, under 95 % suffices.
     """
     if facts.differences or AlarmKind.CORRUPT in facts.alarms:
         return None

@@ -273,7 +273,8 @@ class SpaceAnalysis:
     def seconds_left(self) -> float:
         """The seconds until etcd is full; infinity if that is not expected.
 
-        Without a deadline too, a time below six hours counts if etcd fills at the longest possible retention.
+        This is `facts.full_in`, or the time at the longest possible retention if that is sooner and below six
+        hours. So it can be finite where the facts have no deadline.
         """
         pace = self.facts.pace
         possible = pace.full_in(pace.kept.most) if pace else math.inf

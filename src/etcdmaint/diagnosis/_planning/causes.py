@@ -333,7 +333,7 @@ def _snapshot_would_explain(space: SpaceAnalysis) -> bool:
 
 
 def _finished_runs(space: SpaceAnalysis) -> Evidence | None:
-    """Return the largest objects if they are workflow runs whose deletion reaches 70 % of the quota.
+    """Return the largest objects if they are workflow runs whose purge brings etcd down to 70 % full.
 
     Giving space back ends the finding, but leaves little room, and such runs do not expire.
     """
@@ -372,7 +372,8 @@ def _rescue_goes_first(space: SpaceAnalysis) -> bool:
 def _worth_deleting(space: SpaceAnalysis, excess: Evidence) -> float:
     """Return the bytes that a deletion has to free to be advised.
 
-    It must reach 80 % of the quota, which ends the finding. It must also reach 70 %, or take half of the group.
+    It must bring etcd down to 80 % of the quota, which ends the finding. It must also bring it down to 70 %, or
+    else free half of the group.
     """
     ends_it = space.unreclaimable_bytes - NEARLY_FULL * space.quota
     leaves_room = _bytes_above_target(space)

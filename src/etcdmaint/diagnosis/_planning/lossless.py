@@ -33,7 +33,7 @@ def defragmentation_suffices(space: SpaceAnalysis) -> bool:
 
 
 def _room_lasts(space: SpaceAnalysis) -> bool:
-    """Return whether only the file's size is wrong, and the writes will not fill it again within six hours."""
+    """Return whether only the file's size is wrong, and the writes leave it below 80 % for six hours."""
     facts = space.facts
     if facts.never_compacted or facts.flood_reported or space.seconds_left < FAR_SECONDS:
         return False

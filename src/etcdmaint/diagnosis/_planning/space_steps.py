@@ -97,7 +97,7 @@ def stop_before_rescue(facts: Facts, named: tuple[Evidence, ...]) -> Iterator[St
 def while_writable(space: SpaceAnalysis, cause: SpaceCause, *, is_urgent: bool) -> tuple[Step, ...]:
     """Return the steps while etcd still takes writes.
 
-    Unless it `is_urgent`, they begin with a check whether the writes are only a burst.
+    If writes were seen and it is not urgent, they usually begin with a check whether those are only a burst.
     """
     facts = space.facts
     is_lossless = defragmentation_suffices(space)
