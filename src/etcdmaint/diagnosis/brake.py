@@ -114,6 +114,8 @@ def _scope_of(facts: Facts, cause: Evidence) -> BrakeScope | None:
     )
     if facts.brake_policy is None or not is_object or cause.percent <= 50 or runaways_of(cause):
         return None
+    if cause.has_many_writers:  # A brake on all of them could stop the nodes.
+        return None
     scope = _run_scope(cause) or BrakeScope.of_writer(cause.resource, cause.namespace, cause.writer)
     # On a part of Kubernetes, a wider brake would deny the objects of every workload.
     is_wide = acts_for_others(cause) and (scope.lacks_user or not scope.namespace)

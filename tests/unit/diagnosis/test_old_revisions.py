@@ -13,7 +13,8 @@ from etcdmaint.compression.resources import Keyspace
 from etcdmaint.diagnosis._measuring.contents import ContentsReader
 from etcdmaint.diagnosis._old_revisions.draws import KeptHistory, WeightedRows
 from etcdmaint.diagnosis._old_revisions.past_reader import PastReader
-from etcdmaint.diagnosis.findings import Facts
+from etcdmaint.diagnosis._remedies.writers import stop_writer_step
+from etcdmaint.diagnosis.findings import Facts, Role
 from etcdmaint.etcd._link import Link
 from tests.sampling import soak
 from tests.unit.defrag.pretended import now, timeless
@@ -300,3 +301,18 @@ def test_a_large_resource_without_changes_is_not_searched():
     member.range = record
     assert examine(member).rows[0].resource == "/app/amber/"
     assert len(past_reads) == 1
+
+
+def test_many_small_writers_of_a_resource_are_added_up_and_no_smaller_client_is_stopped():
+    folder = "/registry/leases/kube-node-lease"
+    nodes = [Writer(f"node{number}", folder, "updates", 5000, 1, 60) for number in range(20)]
+    client = Writer("amber", "/registry/configmaps/web", "updates", 5000, 2, 800)
+    rows = examine(member_with(Workload([*nodes, client], Random(1)))).rows
+    assert [(each.namespace, each.writer) for each in rows] == [
+        ("kube-node-lease", ""),
+        ("web", "amber"),
+    ]
+    assert rows[0].percent == pytest.approx(60, abs=3)
+    assert str(rows[0]).endswith("20 objects, by many writers")
+    step = stop_writer_step(Facts(members=()), rows, Role.CURE)
+    assert step.text.startswith("Reduce the writes to leases.coordination.k8s.io/kube-node-lease")

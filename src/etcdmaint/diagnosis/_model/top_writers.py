@@ -12,11 +12,12 @@ from typing import Final
 
 from etcdmaint.diagnosis._model.ties import ActivityWithTies
 from etcdmaint.diagnosis.findings import Evidence
-from etcdmaint.storage.activity import Activity, GroupWrites, common_name
+from etcdmaint.storage.activity import DELETED, Activity, GroupWrites, common_name
 from etcdmaint.storage.groups import Group
 
 MAX_ROWS: Final = 3
 """How many groups are named for one cause."""
+_MANY: Final = "(many writers)"
 
 
 def top_by_writes(activity: Activity) -> tuple[Evidence, ...]:
@@ -33,15 +34,20 @@ def top_by_writes(activity: Activity) -> tuple[Evidence, ...]:
 def top_by_bytes(activity: Activity, size: int | None = None) -> tuple[Evidence, ...]:
     """Return the groups that have written the most bytes, each with its percentage of all bytes.
 
-    With a `size`, each row also gets that share of it in `bytes`: 30 % of 1 GB are 300 MB.
+    With a `size`, each row also gets that share of it in `bytes`: 30 % of 1 GB are 300 MB. Many small
+    writers of one resource then get one row.
     """
     groups = _merge_small_groups(activity.groups)
+    if size is not None:
+        groups = _merge_small_writers(groups)
     total = max(sum(count.bytes for count in groups.values()), 1)
     ranked = sorted(groups.items(), key=lambda item: item[1].bytes, reverse=True)
     rows = []
     for group, all_writes in ranked[:MAX_ROWS]:
         count = _narrow_to_main_key(all_writes)
         row = _row(activity, group, count, round(100 * count.bytes / total))
+        if group.by == _MANY:
+            row = replace(row, writer="", has_many_writers=True)
         rows.append(row if size is None else replace(row, bytes=round(size * count.bytes / total)))
     return significant(rows)
 
@@ -98,9 +104,33 @@ def _merge_small_groups(groups: dict[Group, GroupWrites]) -> dict[Group, GroupWr
         members_of.setdefault(wider, []).append(group)
     merged = {}
     for wider, members in members_of.items():
-        counts = [groups[group] for group in members]
-        keys = {key: each for count in counts for key, each in count.keys.items()}
-        joined = GroupWrites(sum(c.writes for c in counts), sum(c.bytes for c in counts), keys)
+        joined = _joined([groups[group] for group in members])
         # A group that was merged with no other keeps its own name.
         merged[wider if len(members) > 1 else members[0]] = joined
     return merged
+
+
+def _merge_small_writers(groups: dict[Group, GroupWrites]) -> dict[Group, GroupWrites]:
+    """Merge the writers of a resource that each have under a tenth of all bytes, if there are many.
+
+    For example, each node writes its own Lease. Together they can have far more than the largest single writer.
+    """
+    all_bytes = sum(count.bytes for count in groups.values())
+    small_in: dict[str, list[Group]] = {}
+    for group, count in groups.items():
+        if group.by not in ("", DELETED) and 10 * count.bytes < all_bytes:
+            small_in.setdefault(group.resource, []).append(group)
+    merged = dict(groups)
+    for resource, members in small_in.items():
+        if len(members) > MAX_ROWS:
+            namespaces = {group.namespace for group in members}
+            namespace = namespaces.pop() if len(namespaces) == 1 else ""
+            merged[Group(resource, namespace, _MANY)] = _joined(
+                [merged.pop(each) for each in members]
+            )
+    return merged
+
+
+def _joined(counts: list[GroupWrites]) -> GroupWrites:
+    keys = {key: each for count in counts for key, each in count.keys.items()}
+    return GroupWrites(sum(c.writes for c in counts), sum(c.bytes for c in counts), keys)
