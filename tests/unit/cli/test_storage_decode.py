@@ -41,6 +41,12 @@ def test_a_value_is_told_layer_by_layer(storage: Storage) -> None:
     assert yaml.safe_load(told.partition("\n\n")[2]) == said.document()["object"]
 
 
+def test_a_zeroed_checksum_is_shown_as_eight_digits(storage: Storage) -> None:
+    value = frame.encode(POD)
+    said = storage("decode", "-o", "json", stdin=value[:5] + bytes(4) + value[9:])
+    assert said.document()["layers"][0]["checksum"] == "00000000"
+
+
 @pytest.mark.parametrize("style", ["table", "json", "raw"])
 @pytest.mark.parametrize(
     ("value", "code"),

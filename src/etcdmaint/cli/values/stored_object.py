@@ -234,10 +234,11 @@ def _layer(value: bytes) -> dict[str, Any]:
     details = asdict(identify(value))
     if frame.is_framed(value):
         header = frame.describe(value)
+        checksum = header.stored_checksum
         names = {int(each): each.name.lower() for each in frame.Algorithm}
         details |= {
             "algorithm": names.get(header.algorithm or 0, header.algorithm),
-            "checksum": header.stored_checksum and f"{header.stored_checksum:08x}",
+            "checksum": None if checksum is None else f"{checksum:08x}",
             "intact": header.intact,
             "declared_length": header.declared_length,
         }
