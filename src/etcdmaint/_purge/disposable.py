@@ -9,6 +9,10 @@ An object is *disposable* only if we know that its deletion sets nothing off:
 
 `why_it_stays` checks the first three, and `why_its_dependents_keep_it` the fourth. Each returns an *objection*,
 or None. What is not known keeps an object. A backup never gets a row: it has finished, and is still needed.
+
+The rules read an object's `Outline`. Its `ending` is the word with which it has finished, such as Failed, or
+"". `declared_by` is the tool that would create it again, such as Helm. `creator` is the field manager that has
+created it. An owner `is_custom` if it is a custom resource.
 """
 
 from __future__ import annotations
@@ -139,6 +143,7 @@ def _when_renewed(at: Location, outline: Outline, find: FindOwner) -> Reason | N
         certificate = find(at.namespace, owner)
         if certificate is MissingOwner.GONE and len(outline.owners) == 1:
             return _when_finished(at, outline, find)
+        # These revisions are cert-manager's count of issuances, not etcd's. 0 means that it is not known.
         if isinstance(certificate, Ancestor) and 0 < outline.revision < certificate.revision:
             return None
     return Reason.NOT_SUPERSEDED
@@ -370,6 +375,8 @@ def _by_owners(at: Location, outline: Outline, find: FindOwner) -> Objection | N
             continue
         if ancestor is MissingOwner.UNKNOWN:
             return Objection(Reason.OWNER_UNREADABLE, owner.kind)
+        # A custom controller may create the object again, unless that owner is a workflow run that has
+        # finished.
         if owner.is_custom and not (_is_run(owner) and ancestor.has_finished):
             return Objection(Reason.CONTROLLED, owner.kind)
         # The loop goes on through the owners' owners.
@@ -398,6 +405,7 @@ def may_go_with_its_owner(at: Location, outline: Outline, *, creator: str) -> bo
     It does so only once all owners are gone, so they are treated as gone here.
     """
     rows = (_BY_KIND.get((owner.group, owner.kind)) for owner in outline.owners)
+    # It is a mere part of each of its owners, as a task result is of a Workflow.
     if all(row and (at.group, at.resource) in row.parts for row in rows):
         return not outline.finalizers
     return not why_it_stays(
@@ -430,6 +438,8 @@ def who_may_create_it_again(at: Location, outline: Outline) -> str:
     owner = outline.controller
     if outline.declared_by or owner is None:
         return outline.declared_by
+    # An unknown custom controller may replace even a finished object. Any other replaces only an unfinished
+    # one.
     if owner.is_custom and not _is_run(owner) and (owner.group, owner.kind) not in SCHEDULES:
         return f"their {owner.kind}"
     return f"their {owner.kind}" if owner.is_controller and not outline.ending else ""

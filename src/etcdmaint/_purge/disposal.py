@@ -2,6 +2,10 @@
 
 `diagnose` uses it to choose its advice. A purge does not: it checks every object. `disposal_in` looks up owners
 and dependents in a member. `disposal_by_references` does without those lookups.
+
+An *objection* says why an object is not disposable. A sampled object's *weight* is the bytes that it
+represents. A *creator* is the client that has created objects without a controller. Only it knows whether it
+would create them again, so a purge takes them only if `--creator` names it.
 """
 
 from __future__ import annotations
@@ -80,6 +84,8 @@ def disposal_by_references(
     """
 
     def find(namespace: str, owner: Owner) -> Ancestor | MissingOwner:
+        # Certificates matter because a CertificateRequest is disposable once its Certificate has a later
+        # revision.
         if certificates is None or (owner.group, owner.kind) != CERTIFICATE:
             return Ancestor(has_finished=True)
         if certificates.get(_CERTIFICATES_DEFINITION) is None:

@@ -7,6 +7,9 @@ estimate.
 All objects count as alike. Batches are largest if no other value lies between the objects in etcd's file. They
 are smallest if all other values do, and the file has no usable free page. Only the purge finds out which it is,
 so the estimate is a range.
+
+`usage.spare` is by how many bytes the file is below the quota. The *reserve* is the part of that which is left
+to other clients. A compaction needs room too: it copies the values that share a page with a deleted one.
 """
 
 from __future__ import annotations
@@ -88,8 +91,11 @@ class _Compactions:
         """Return the seconds of one compaction after so many deletions, which leave two old revisions each."""
         waiting = self.history + max(usage.in_use, 1) / _SCAN_BYTES_PER_SECOND
         wanted = 2 * deleted
+        # `step` is how many old revisions one compaction step can remove, if its copies may take a share of the
+        # room.
         free = usage.spare - first_reserve(usage)
         step = deletable(self.values, STEP_SHARE * free, wanted)
+        # Either one step removes all, or none fits, so that there is no number of steps to estimate.
         if step in (0, wanted):
             return waiting
         # Each step walks all values that are still in the file.
@@ -116,14 +122,16 @@ def compaction_time(
         # Their dependents may lie beside any value, so a batch is sized for a compaction in one step.
         seconds = _simulate(usage, objects, _Compactions(history), math.inf)
         return CompactionTime(seconds, seconds)
+    # The best case: no other value lies between the objects.
     least = _simulate(usage, objects, _Compactions(history), 0.0)
-    # A few large values, which a sample can miss, make all copies count.
+    # The worst case: all other values lie between them. A few large values, which a sample can miss, make all
+    # copies count.
     usage = replace(usage, values=ValueSizes.of([(usage.in_use, 1)]))
-    beside = (usage.in_use - objects.freed) / objects.number
+    other_bytes_per_object = (usage.in_use - objects.freed) / objects.number
     # A compaction reads what lies beside the deleted objects, so large values elsewhere add few steps.
     object_bytes = max(1, objects.freed // objects.number)
     in_steps = _Compactions(history, ValueSizes.of([(object_bytes, usage.in_use / object_bytes)]))
-    most = _simulate(usage, objects, in_steps, beside, is_scattered=True)
+    most = _simulate(usage, objects, in_steps, other_bytes_per_object, is_scattered=True)
     return CompactionTime(least, max(least, most))
 
 

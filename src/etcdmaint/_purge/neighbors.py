@@ -39,6 +39,9 @@ class _Gap(NamedTuple):
 class Neighbors:
     """The values around the objects that are deleted, whose `revisions` are sorted.
 
+    A page has at least two values, and one that is left alone is merged with the next page. So a removal copies
+    up to NEIGHBORS (3) values. `copied_beside(n)` is their bytes if each has at most n, and at least a page.
+
     Gap n holds the other values that were written between object n - 1 and object n. `slack` is the bytes
     that are added to each gap with any value.
     """
@@ -60,10 +63,12 @@ class Neighbors:
         # The pages at both ends also hold objects of other portions, and the gaps between those.
         low = max(0, first - NEIGHBORS)
         high = min(len(gaps) - 1, end + NEIGHBORS)
+        # The sum of `copied` over the gaps `low` to `high`.
         in_gaps = gaps[high].copied_before + gaps[high].copied - gaps[low].copied_before
         # Once the earlier objects are removed, any value before them can be a neighbor.
         before = max(sum(gap.object for gap in gaps[low:first]), gaps[low].earlier)
         after = sum(gap.object for gap in gaps[end:high])
+        # At each of the two ends, allow for one more page, and for the rest of a transaction.
         return in_gaps + before + after + 2 * (copied_beside(0) + self._max_transaction_bytes)
 
     def object_sizes(self) -> Iterator[int]:
@@ -83,7 +88,7 @@ class Neighbors:
 
         A last gap follows the last object.
         """
-        values = self._values.drain()
+        values = self._values.drain()  # Each is (revision, bytes).
         value = next(values, None)
         copied_before = 0
         earlier_bytes = 0
@@ -107,7 +112,8 @@ class Neighbors:
             object_count = sum(1 for _ in objects)
             staying = same_revision[object_count:]
             last_staying.extend(staying)
-            # Only the values at a gap's two ends share a page with a deleted object.
+            # Only the values at a gap's two ends share a page with a deleted object. For example, of a gap of
+            # 100 values of 8 KiB, 2 * 3 are copied, which is 48 KiB.
             copied = min(gap_bytes, 2 * copied_beside(largest)) + sum(staying)
             copied += self._slack * (bool(gap_bytes) + min(object_count, len(staying)))
             gap_bytes = gap_bytes + sum(staying)

@@ -32,7 +32,8 @@ _NO_CREATORS: Final = ("ancient-changes", "before-first-apply", "workflow-contro
 class Manager(NamedTuple):
     """An entry of metadata.managedFields that is not for a subresource.
 
-    `fields` is the JSON text of what it owns. `is_first`: it has not written since the object's creation.
+    `applies`: it has used server-side apply. `fields` is the JSON text of what it owns. `is_first`: it has not
+    written since the object's creation.
     """
 
     name: str

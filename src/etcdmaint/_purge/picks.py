@@ -3,6 +3,10 @@
 A *pick* is a kept value. Values are picked at even steps of bytes, so a large value is picked more often than a
 small one. `diagnose` fills `ValueSample` while it reads a member or a file. It then asks what the objects of
 a large resource have in common, such as an owner.
+
+A `Kin` is such a *subgroup*: objects that share an owner, a finished phase or a name prefix. A *keyspace* is
+the keys of one Kubernetes cluster. An etcd may store several, and `keyspace.owner(key)` returns the one with a
+key.
 """
 
 from __future__ import annotations
@@ -59,6 +63,8 @@ class ValueSample:
         passed = self._bytes_since_pick
         step = self._step_bytes
         for entry in entries:
+            # `entry[1]` is the value. With steps of 1 MB, a value of 3 MB gets the weight 3, and every tenth
+            # value of 100 kB gets the weight 1.
             if (passed := passed + values * len(entry[1])) >= step:
                 self._weighted_entries.append((entry, passed // step))
                 passed %= step
@@ -89,10 +95,10 @@ class ValueSample:
         The `writer` narrows only Events and custom resources. Other objects are written by several parts of
         Kubernetes, one after another.
         """
-        traits = self._traits(resource, namespace)
-        resources = ((each.at.group, each.at.resource) for each in traits)
+        objects = self._traits(resource, namespace)
+        resources = ((each.at.group, each.at.resource) for each in objects)
         has_one_writer = all(each == ("", "events") or is_custom(*each) for each in resources)
-        return kin_of(traits, writer=writer if has_one_writer else "")
+        return kin_of(objects, writer=writer if has_one_writer else "")
 
     def runs(self, resource: str, namespace: str) -> WorkflowRuns | None:
         """Return the workflow runs that most bytes of a resource are, or belong to. Raises KmsUnavailable."""
@@ -112,10 +118,10 @@ class ValueSample:
 
         Without a subgroup, all of the resource counts. Raises KmsUnavailable.
         """
-        traits = self._traits(resource, "")
-        traits = filter_by_selection(traits, kin.selection) if kin else traits
-        blocked = (each.weight for each in traits if not each.outline or each.outline.finalizers)
-        return 10 * sum(blocked) > sum(each.weight for each in traits)
+        objects = self._traits(resource, "")
+        objects = filter_by_selection(objects, kin.selection) if kin else objects
+        blocked = (each.weight for each in objects if not each.outline or each.outline.finalizers)
+        return 10 * sum(blocked) > sum(each.weight for each in objects)
 
     async def with_controllers(self, member: MemberClient, resource: str) -> None:
         """Look up in etcd which finished picks have a custom controller that has not finished.

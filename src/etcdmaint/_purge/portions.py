@@ -4,6 +4,11 @@ To delete a Pod, or an object with finalizers, the API server first writes it on
 *terminating* until its key is removed. A *portion* is the deletions between two measurements of etcd. A *batch*
 is the portions between two compactions. Its compaction frees both revisions of each removed object, so the next
 batch can be larger. The loop itself is in the base class `Portions`, which calls the methods here.
+
+Names here call a batch a *round*. The base class has `_written`, the deletions of this batch so far, and
+`_usage`, the last measurement, whose `spare` is by how many bytes the file is below the quota. The *reserve* is
+the part of that which is left to other clients. *Neighbors* are the values that share a page with a removed
+object. A compaction copies them, and so needs room too.
 """
 
 from __future__ import annotations
@@ -157,6 +162,7 @@ class PortionedPurge(Portions[PendingDeletion]):
             return 0
         copied = math.inf
         # The neighbors bound the copies only in a batch without owners: where dependents lie is not known.
+        # Equal positions in `_owner_indexes` mean that no object from `first` to `end` has dependents.
         if self._neighbors and bisect_left(self._owner_indexes, end) == bisect_left(
             self._owner_indexes, first
         ):

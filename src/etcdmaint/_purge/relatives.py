@@ -2,6 +2,10 @@
 
 The rules in `disposable` are pure. They need to know whether an object's owners may still act, and whether the
 garbage collector would delete anything that must stay. `storage purge --disposable` and `diagnose` ask here.
+
+An *objection* says why an object must stay. An object is *below* another if that owns it, at any depth. The
+base class indexes dependents in `_by_name` and `_by_uid` of their owners, and has the purged kind's
+`_spellings`.
 """
 
 from __future__ import annotations
@@ -104,7 +108,8 @@ class Relatives(Dependents):
             at, outline, creator=self.creator
         ):
             self._keys_that_must_stay.add(entry.key)
-        # There can be one for each Pod, and each lookup would be a request of its own.
+        # `row.runs` marks the kinds whose creation starts work: Pods, Jobs and workflow runs. Cache the last
+        # two as owners: there can be one for each Pod, and each lookup would be a request of its own.
         row = disposable.ROWS.get(resource)
         if row and row.runs and resource != PODS:
             name = _owner_key(at.namespace, at.group, disposable.KINDS[resource], at.name)

@@ -51,6 +51,7 @@ class WorkflowEngine(NamedTuple):
 ARGO: Final = WorkflowEngine("Argo", ("workflow-controller", "argoexec"))
 TEKTON: Final = WorkflowEngine("Tekton", ("controller", "resolvers", "watcher"))
 _ENGINES: Final = {"argoproj.io": ARGO, "tekton.dev": TEKTON}
+# The resources of workflow runs, by API group and kind. `row.runs` marks kinds whose creation starts work.
 _RUNS: Final = {
     (resource[0], KINDS[resource]): resource
     for resource, row in ROWS.items()
@@ -130,6 +131,7 @@ class WorkflowRuns:
             for run, number in counts.items()
             if run
             and number >= _MIN_RUNAWAY_DRAWS
+            # For example, 5 of 31 draws from 62 objects stand for 10 objects, which is at least 8.
             and number * self.seen >= _MIN_RUNAWAY_OBJECTS * _SAMPLE_SIZE
         ]
         return sorted(large) if 2 * sum(counts[run] for run in large) > _SAMPLE_SIZE else []
@@ -192,6 +194,7 @@ def runs_written_by(objects: Sequence[SampledObject], writer: str) -> WorkflowRu
     if runs is None or runs.engine.has_part_in_runs(writer):
         return runs
     are_many = len({each.at for each in objects}) > 1 and not runs.runaways
+    # `certain_creator` is the field manager that has created a run, or "" unless that is sure.
     creators = {each.outline.certain_creator for each in objects if each.outline}
     return runs if are_many and writer in creators else None
 
@@ -235,6 +238,7 @@ def _submitter_or_owner(at: Location, outline: Outline | None) -> Submitter | Lo
 def _submitter_of(at: Location, run: Outline) -> Submitter:
     """Return who has submitted a run: by its owner, by a trigger's label, or else its creator."""
     controller = _ENGINES[at.group].managers[0]
+    # `ending` is set once the run has finished.
     name = "" if run.ending else f"{KINDS[at.group, at.resource]}/{escaped(at.name)}"
     submitter = Submitter(named(at.group, at.resource), run=name)
     # A run whose creator has the controller's name cannot be distinguished from the controller's own work.
@@ -248,8 +252,10 @@ def _submitter_of(at: Location, run: Outline) -> Submitter:
         return client
     owner = run.controller
     if owner and owner.kind == "CronWorkflow":
+        # Blame the schedule only if no other client is known to have created the run.
         if not submitter.manager and _is_scheduled(at.name, owner.name):
             return submitter._replace(kind=owner.kind, name=owner.name, manager=controller)
+    # Any other custom resource counts if it controls the run, or is one of the kinds known as SCHEDULES.
     elif owner and owner.is_custom and (owner.is_controller or owner[:2] in SCHEDULES):
         return submitter._replace(kind=owner.kind, name=owner.name)
     for label, kind in _TRIGGERS.items():
