@@ -13,7 +13,7 @@ from etcdmaint.api.protection import IncidentCause
 from etcdmaint.clock import SystemClock
 from etcdmaint.compaction.manual import read_history
 from etcdmaint.compression.resources import Keyspace
-from etcdmaint.diagnosis._model.top_writers import top_by_bytes
+from etcdmaint.diagnosis._top_writers import top_by_bytes
 from etcdmaint.errors import EtcdmaintError
 from etcdmaint.etcd.client import MemberClient
 from etcdmaint.storage.activity import Activity
