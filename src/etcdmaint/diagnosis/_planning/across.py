@@ -35,6 +35,7 @@ def reconcile_findings(facts: Facts, findings: Sequence[Finding]) -> tuple[Findi
     ]
     for effect in (Effect.DEFRAGMENTS, Effect.RAISES_QUOTA):
         _only_in_one(ranked, effect)
+    # If a defragmentation alone makes room, it need not wait for a compaction, which loses history.
     if not (facts.fullest and defragmentation_suffices(SpaceAnalysis(facts, facts.fullest))):
         _compact_first(advice_lists)
     return tuple(
@@ -109,6 +110,7 @@ def _majority_first(facts: Facts, advice: list[Advice]) -> Iterator[Step]:
     for each in advice:
         is_back |= each.does(Effect.RESTORES_MEMBER)
         stalls = each.does(Effect.RESTARTS_MEMBERS) or each.lead.effect is Effect.DEFRAGMENTS
+        # Empty unless the voters that answer are only just a majority, which one more absence would end.
         before = list(members.before_restart(facts, each.role)) if stalls else []
         if before and not is_back:
             is_back = True
@@ -133,7 +135,9 @@ def _with_caveats(facts: Facts, steps: Iterator[Step]) -> Iterator[Step]:
             f"Set etcd's flags in the chart or operator that makes StatefulSet {facts.statefulset}."
         )
     for step in steps:
+        # `diagnose` has run the checks of the advised command in advance. This is their objection, if any.
         obstacle = facts.obstacles.get(step.call, "") if step.call else ""
+        # An etcd in Pods without Kubernetes' keys belongs to an application, which may read old revisions.
         may_need_history = facts.statefulset and not facts.kubernetes
         history_warning = (
             _OLD_REVISIONS if may_need_history and Effect.LIMITS_HISTORY in step.effect else ""

@@ -3,6 +3,17 @@
 `space.py` and `host_steps.py` call `cause_of`. It tries the special cases in `_CAUSES`, each of which returns
 None if it does not apply. Otherwise it blames a *part* of the file, such as live data, old revisions or free
 pages. A *rescue* compacts, defragments, and disarms the alarm NOSPACE.
+
+The rules ask a `SpaceAnalysis` of the fullest member:
+
+- `armed`: NOSPACE is armed. `is_nearly_full`: the file takes over 80 % of the quota, which raises the finding.
+- `is_counted`: enough was read to know what the file contains.
+- `excess`: the largest group of objects, if there is certainly too much live data.
+- `reclaiming_suffices`: a compaction and a defragmentation end the finding. `rescue_suffices`: they certainly
+  get below 90 % of the quota, where NOSPACE can be disarmed.
+- The part `SURPLUS` is the pages in use that another member does not need for the same data.
+
+`facts.file` is set if a database file was read, and `facts.is_stopped` if that is a stopped member's own.
 """
 
 from __future__ import annotations
@@ -78,6 +89,7 @@ def cause_of(space: SpaceAnalysis) -> SpaceCause:
     """Return the first cause that applies. A writer that floods etcd is named in addition to any other."""
     cause = next(filter(None, (each(space) for each in _CAUSES)), None) or _by_part(space)
     growing = space.facts.growing
+    # `is_flooded`: the watched writes fill etcd soon. `growing` has their groups, the largest first.
     if not (space.is_flooded and growing) or cause.evidence is growing:
         return cause
     already_named = cause.evidence[:1] if writers.describe_main_source(cause.evidence, "in") else ()
@@ -93,6 +105,7 @@ def _dropped_by_rescue(space: SpaceAnalysis) -> SpaceCause | None:
     """Blame old revisions while a rescue seems to run: it has turned that evidence into free pages."""
     facts = space.facts
     is_gone = space.all_have_room or space.blamed_part in (FREE, UNEXPLAINED)
+    # The signs of a rescue: a client holds its lock, or a member is dropping all history.
     is_rescued = space.armed and (facts.ticket_held or facts.rescuing)
     if not (is_rescued and is_gone) or not space.is_counted or space.has_smaller_quota:
         return None
@@ -135,6 +148,7 @@ def _present_writer(space: SpaceAnalysis) -> SpaceCause | None:
 
 def _reported_writer(space: SpaceAnalysis) -> SpaceCause | None:
     """Blame the flood that the operator reports, while etcd still has room."""
+    # `reported` is the source that the operator names, and `flooded` the stored groups that match it.
     if space.armed or space.is_nearly_full or not space.facts.flood_reported:
         return None
     return SpaceCause(
@@ -230,6 +244,7 @@ def _part_in_words(space: SpaceAnalysis, evidence: tuple[Evidence, ...]) -> str:
     if space.armed and part == FREE and space.parts[LIVE] > space.parts[FREE]:
         # Free pages name nobody, and whoever wrote the rest may go on after the rescue.
         return f"{FREE}. Most of the rest is live data{writers.describe_main_source(facts.largest, 'in')}."
+    # `groups_of` gives two groups only for finished Pods and their owners, in this order.
     if part == LIVE and evidence and len(pair := groups_of(facts, evidence[0])) > 1:
         where = f" in namespace {pair[0].namespace}" if pair[0].namespace else ""
         owners = "Jobs" if plural_of(pair[1]) == "jobs" else pair[1].resource
@@ -276,6 +291,8 @@ def _remarks(space: SpaceAnalysis) -> Iterator[str]:
         yield f"{space.member.name} is a learner, whose file only etcdutl can shrink."
     if facts.estimated and 10 * (live.most - live.least) > live.likely:
         yield f"By a sample, live data takes {format_size(live.least)} to {format_size(live.most)}."
+    # Even the lowest estimate takes 90 % of the quota. Leases and users (`non_key_bytes`) count half, because
+    # their pages may be half empty. Below, `is_packed` means that live data fills 95 % of the file.
     if 0 < HEADROOM_LIMIT * space.quota <= live.least + space.non_key_bytes // 2:
         yield "Dropping history will not suffice."
     elif space.armed and space.quota and not space.rescue_suffices and not space.is_packed:
@@ -307,7 +324,9 @@ def _against_part(space: SpaceAnalysis) -> Iterator[Step]:
         yield from room_for_live_data(facts, finished, Role.FOLLOW_UP, _bytes_above_target(space))
         yield _SHRINK_LATER
     elif part not in RECLAIMABLE:
-        # To rescue a stopped member takes long, so it is not tried first.
+        # The blamed part stays after a compaction and a defragmentation, so offer a larger quota. That comes
+        # first in two cases: a stopped member's rescue, which takes long, may not suffice; or etcd still takes
+        # writes, and has too much live data for those two commands to end the finding.
         quota_goes_first = may_not_fit and facts.is_stopped
         quota_goes_first |= not (space.armed or space.reclaiming_suffices) and part == LIVE
         yield cures.raise_quota_step(
@@ -347,6 +366,7 @@ def _finished_runs(space: SpaceAnalysis) -> Evidence | None:
     ):
         return None
     largest = facts.largest[0]
+    # The row of a kind that can be *disposable*: deleting such objects is known to set nothing off.
     disposable_kind = table_row(largest)
     gain = sum(disposable_bytes(each) or 0 for each in groups_of(facts, largest))
     return (
@@ -390,6 +410,7 @@ def _against_excess(space: SpaceAnalysis, excess: Evidence) -> list[Step]:
         role = Role.FOLLOW_UP
     steps = room_for_live_data(facts, excess, role, _worth_deleting(space, excess))
     gains = [each.gain for each in steps if Effect.DELETES in each.effect]
+    # Keep the steps if the deletion's gain is unknown, or brings etcd down to 80 % of the quota.
     if gains and (
         not gains[0] or space.unreclaimable_bytes - gains[0] <= NEARLY_FULL * space.quota
     ):

@@ -5,6 +5,9 @@ etcd up, such as kubeadm or k3s. Its *server* is a service that starts etcd, as 
 
 etcd starts while it is full, so its plan is that of a running one. Such a server does not start. It gets a
 larger quota first, which needs no other program. The alternative is to run a plain etcd and to rescue that.
+
+`space` is the analysis of that file. Its `excess` is the largest group of objects, if there is too much live
+data. Its `rescue_suffices` if a compaction and a defragmentation certainly leave enough room to disarm NOSPACE.
 """
 
 from __future__ import annotations
@@ -59,8 +62,10 @@ def while_down(space: SpaceAnalysis) -> tuple[Step, ...]:
         return tuple(
             _as_sequence(_start_with_room(space, installer.name, installer.server), Role.CURE)
         )
+    # No server exits because of this file, so the member only has to be started.
     if not (installer and installer.server and exiting_server(space)):
         return (*_ask_others(facts), *_start(facts), *usual_steps)
+    # The installer's settings may have a larger quota already, which waits for a restart.
     new_quota = max(_quota_that_fits(space), installer.pending_quota)
     raised = replace(started.facts, alarms=frozenset(), raised_quota=new_quota)
     raising_quota = (
@@ -128,6 +133,7 @@ def _missing_room(space: SpaceAnalysis, quota: int) -> int:
         return 0
     # etcd deletes these when it starts.
     free = disk.free + sum(size for _, size in disk.leftovers)
+    # The file's growth to the quota, a copy of that size, a copy of the log, and one new file of the log.
     return max(2 * quota - space.size + disk.wal + SEGMENT - free, 0)
 
 
@@ -269,6 +275,8 @@ def _make_room(space: SpaceAnalysis) -> Iterator[Step]:
     """
     facts = space.facts
     excess = space.excess
+    # The objects may be deleted past the API server, enough of them are known to be safe to delete, and neither
+    # NOSPACE, a finalizer nor a missing definition is in the way.
     is_purged = bool(
         excess
         and prefix_in_etcd(facts, excess)

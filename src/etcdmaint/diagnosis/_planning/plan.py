@@ -3,6 +3,9 @@
 The `Role` of a step decides its position, and whether it is shown only among the details. A step that several
 findings advise is written once. No step's text is changed. An `Advice` is a step together with its warnings,
 notes, sequels and alternatives.
+
+A finding is *urgent* unless it has one of the `CALM_STATES`. The roles `AT_ONCE` are preparation, cure and
+follow-up. A step has a `call` if it runs a command of etcdmaint that changes something.
 """
 
 from __future__ import annotations
@@ -84,6 +87,7 @@ def plan_of(findings: Sequence[Finding]) -> Plan:
         )
     # Prevention comes after every cure: a restart of the members needs all of them.
     parts += writer.shared("To prevent it", _advice_with_role(shown, Role.PREVENTION))
+    # Leave out a minor finding if a warning above has reported its failed check already.
     not_yet_mentioned = [each for each in minor if each.check not in writer.warned_of]
     details = writer.shared("More steps", _advice_with_role(shown, Role.DETAIL))
     details += [writer.part(each, group_steps(each.steps)) for each in minor]
@@ -112,6 +116,7 @@ def _main_findings(findings: Sequence[Finding]) -> list[Finding]:
     steps_of_same_state = (
         step for each in best[:1] if each.state is first.state for step in each.steps
     )
+    # The first finding may only report a failed `check`, which a warning of the best one repeats (`tells_of`).
     if first.check and any(step.tells_of is first.check for step in steps_of_same_state):
         return best[:1]  # Its warning says what the first one does.
     return [each for each in findings if each is first or each in best[:1]]

@@ -2,6 +2,11 @@
 
 A compaction turns old revisions (the *history*) into free pages, and a defragmentation gives free pages back to
 the disk. `space_steps.py` calls `reclaim_steps`.
+
+`space` is the analysis of the fullest member. Its `parts` are the bytes of old revisions (`OLD`), free pages
+and so on, and are known if it `is_counted`. Its `reclaiming_suffices` if the two commands make enough room. Its
+`excess` is the largest group of objects, if there is too much live data. `facts.silent` are the voters that do
+not answer.
 """
 
 from __future__ import annotations
@@ -58,8 +63,10 @@ def reclaim_steps(space: SpaceAnalysis, deletable: int) -> Iterator[Step]:
         - space.unreclaimable_bytes
         - (0 if drops_history or follows_deletion else space.parts[OLD])
     )
-    # A member that may run out of reach would be left full.
+    # `accept_down` has the flags to go on without the missing voters. It is empty if one of them is known to
+    # run, and so would be left full, or if half of the voters are missing.
     can_begin = facts.accept_down or not facts.silent
+    # It gives back at least a twentieth of the file.
     helps = space.is_counted and 20 * gain >= space.size
     if can_begin and (is_cure or follows_deletion or helps):
         yield from _defragmentation(
@@ -85,8 +92,10 @@ def _defragmentation(
         return []
     facts = space.facts
     freed = compactable_bytes(space) if _drops_history(space) else 0
+    # Live data may be this much larger than estimated, and so much less may be freed.
     sample_error = space.live.most - space.live.likely
     rule = due_rule(due, max(freed - sample_error, 0))
+    # `rule.all`: no threshold would select the due members, unless the deletion is counted too.
     if deleted_bytes and rule and rule.all:
         # A person may keep many of the objects, so the default would ask for too much.
         rule = (
@@ -125,6 +134,8 @@ def _drops_history(space: SpaceAnalysis) -> bool:
         return False
     in_use = space.member.db_size_in_use or 0
     old = space.parts[OLD]
+    # Either only dropping history gets the size in use below 80 % of the quota, or history is the larger part
+    # of the gain, and the rest is not enough.
     room_depends_on_it = in_use - old < NEARLY_FULL * comparable_quota(space.member.quota) < in_use
     gain_without_history = space.size - space.unreclaimable_bytes - old
     room_depends_on_it |= old > gain_without_history and not space.is_enough(gain_without_history)

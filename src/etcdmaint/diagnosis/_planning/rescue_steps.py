@@ -2,6 +2,16 @@
 
 The command `rescue` compacts, defragments, and disarms the alarm NOSPACE. `space_steps.py` and `space.py` add
 these steps to the finding on space.
+
+These fields of the `Facts` decide the steps:
+
+- `silent`: the voters that do not answer. `accept_down`: the flags to go on without them; empty if one is known
+  to run, or if half of the voters are missing.
+- `restarted` and `statefulset`: members have just restarted, or run in Pods. A missing one may then come back.
+- `file`: a database file was read instead of a running etcd. `is_stopped`: it is a stopped member's own.
+- `held`: quota protection is *on hold*: it leaves NOSPACE armed, because the members lack room for more raft
+  log.
+- `raised_quota`: the quota that an earlier step of the plan sets.
 """
 
 from __future__ import annotations
@@ -43,6 +53,7 @@ def rescue_steps(facts: Facts, flood: Evidence | None, gain: int | None = None) 
     compacted = all(has_room(each.db_size_in_use, each.quota) for each in learners)
     yield from shrink_learners(facts, learners if compacted else [], Role.PREPARATION)
     lead = "Make etcd accept writes again"
+    # A sentence on why a rescue seems to be running, or "". Under NOSPACE, a *ticket* serves as its lock.
     sign_of_rescue = facts.rescuing or _LOCK_IS_HELD * facts.ticket_held
     # Quota protection that is on hold leaves the rescue to a person, so waiting for it would not help.
     if sign_of_rescue and facts.held:
@@ -119,6 +130,7 @@ def _plain_etcd(facts: Facts) -> Iterator[Step]:
         return
     size = facts.raised_quota or facts.members[0].quota
     url = "http://127.0.0.1:23790"
+    # A data directory without a write-ahead log may have it elsewhere.
     wal_flag = " --wal-dir=WAL_DIR" if facts.file.in_directory and facts.file.wal is None else ""
     quota_hint = ""
     if not size:

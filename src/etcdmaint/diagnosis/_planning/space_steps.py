@@ -6,6 +6,17 @@ most rules here only choose a role.
 
 `facts.held` means that quota protection is *on hold*: it leaves NOSPACE armed, because more writes would add
 more raft log than the members have disk or memory for.
+
+The rules ask a `SpaceAnalysis` of the fullest member:
+
+- `seconds_left`: until etcd is full; infinite if that is not expected. `history_fills`: it would last much
+  longer without the old revisions (the *history*) that the present writes leave.
+- `is_flooded`: the watched writes fill etcd so soon that they must stop. `facts.growing` has their groups.
+- `reported`: the source of a flood that the operator sees. `facts.flood_reported`: only the operator sees it.
+- `excess`: the largest group of objects, if there is certainly too much live data.
+- `reclaiming_suffices`: a compaction and a defragmentation make enough room.
+
+`facts.pace` has the growth rates, and `facts.full_in` the time left if it is certain enough to state.
 """
 
 from __future__ import annotations
@@ -51,6 +62,7 @@ def while_full(space: SpaceAnalysis, cause: SpaceCause) -> tuple[Step, ...]:
     # A member with a smaller quota gets that of the others instead.
     raises_quota &= len({each.quota for each in facts.measured}) == 1
     facts_at_rescue = replace(facts, raised_quota=cures.larger_quota(facts) if raises_quota else 0)
+    # Live data alone nearly fills the quota, so the rescue may need a brake on the largest group.
     too_large = space.exceeds(space.live.likely)
     flood = facts.largest[0] if facts.largest and too_large else None
     steps += rescue_steps(
@@ -59,6 +71,7 @@ def while_full(space: SpaceAnalysis, cause: SpaceCause) -> tuple[Step, ...]:
         gain=space.size - space.unreclaimable_bytes if space.is_counted else None,
     )
     # etcd compacts under NOSPACE too, and the history that has filled it is then free pages.
+    # So history is blamed if both together take over a quarter of the file.
     was_history = space.is_nearly_full and 4 * (space.history + space.parts[FREE]) > space.size
     # No retention shortens the raft log.
     if was_history and not (too_large or facts.held or space.has_smaller_quota):
@@ -89,6 +102,7 @@ def stop_before_rescue(facts: Facts, named: tuple[Evidence, ...]) -> Iterator[St
 
     A hold counts as that risk even if one reading shows none, because quota protection has counted the log.
     """
+    # `next_fill` says in words how another fill would overload a member. Without it, there is no step.
     if facts.held and not facts.next_fill:
         facts = replace(facts, next_fill="its raft log could fill a member's disk or memory")
     return writers.stop_before_rescue(facts, named)
@@ -154,6 +168,7 @@ def _stop_writers(
 ) -> Iterator[Step]:
     """Yield the steps that stop whoever fills etcd. They are a cure only if they cannot wait."""
     facts = space.facts
+    # The writer can wait if a nearly full file can shrink, and at least an hour is left.
     role = Role.FOLLOW_UP if space.writer_can_wait else Role.CURE
     is_flooded = space.is_flooded and not writers.are_deletions(facts.growing)
     if not is_urgent:
@@ -202,6 +217,7 @@ def _adding_groups(space: SpaceAnalysis) -> tuple[Evidence, ...]:
 def _stop_history(space: SpaceAnalysis, prevention: list[Step]) -> Iterator[Step]:
     """Return the steps that stop a writer of history. They come first if no other step gains enough time."""
     facts = space.facts
+    # That is ten minutes, the most history that kube-apiservers keep by default.
     can_wait = space.seconds_left >= HISTORY_SECONDS
     if (
         can_wait
