@@ -1,6 +1,9 @@
 """Shows what a purge has selected, what stays, and what the deletion sets off.
 
 `by_api` and `in_etcd` print this preview before their question, or as the result of a dry run.
+
+With --disposable, only objects whose deletion is known to set nothing off are deleted. The others are *kept*.
+`ROWS` describes the kinds that this flag knows. *Dependents* are the objects that the selected ones own.
 """
 
 from __future__ import annotations
@@ -59,6 +62,8 @@ class Preview:
             if description is None:
                 self._unread += number
                 continue
+            # `ending` is the word with which the object has finished, if it has. `selector` is its state as
+            # FIELD=VALUE.
             ending, selector, age, finalizers, creator, _ = description
             self._states[ending or selector.partition("=")[2] or _NO_STATE] += number
             self._selectors[selector] += number
@@ -67,6 +72,7 @@ class Preview:
             self._creators[creator] += number
         del self._selectors[""]
         del self._creators[""]
+        # Up to three labels by which the user could narrow the selection.
         self._labels = count_labels(going).dividing() if count.with_labels else []
 
     def as_result(self) -> int:
@@ -92,6 +98,7 @@ class Preview:
         """Print what is about to be deleted. A script only gets a warning of unreadable objects."""
         request = self._request
         result = self._result
+        # With --yes, a script is assumed, unless --in-etcd or --disposable is given.
         has_reader = not request.yes or result.in_etcd or request.selection.disposable
         if not (request.is_for_people and has_reader):
             if unread := self._count.relatives.unread:
@@ -133,6 +140,7 @@ class Preview:
         """Yield the lines about the objects' states, ages and labels."""
         request = self._request
         selection = request.selection
+        # `by_key`: no flag tests the objects' values, such as their age, labels or state.
         if replace(selection, disposable=False).by_key and not selection.name_prefix:
             where = f"namespace {request.namespace}" if request.namespace else "the whole cluster"
             which = "all disposable" if selection.disposable else "all"
@@ -168,6 +176,7 @@ class Preview:
         elif request.resource == ("", "secrets"):
             yield f"Not looked at: {_LAST_GOOD_REVISION}."
         elif known_kind and known_kind.runs:
+            # `runs`: objects of this kind stand for work, as a Job does.
             yield "Not looked at: whether anyone still needs their logs or results."
 
     def _next_steps(self) -> Iterator[str]:
@@ -190,9 +199,9 @@ class Preview:
         label = self._labels[0].name if self._labels else "LABEL"
         flags = [f"--selector={label}=VALUE"]
         ages = self._ages.keys() - {UNKNOWN}
-        a_day_divides = ages & _UNDER_A_DAY and ages - _UNDER_A_DAY
+        has_young_and_old = ages & _UNDER_A_DAY and ages - _UNDER_A_DAY
         # Of two --older-than, only the last counts.
-        if a_day_divides and not self._request.selection.older_than:
+        if has_young_and_old and not self._request.selection.older_than:
             flags.insert(0, "--older-than=1d")
         if self._selectors and len(self._states) > 1 and not self._request.selection.fields:
             field = self._selectors.most_common(1)[0][0].partition("=")[0]

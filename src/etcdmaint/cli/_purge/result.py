@@ -23,7 +23,10 @@ def name_of(at: Location) -> str:
 
 @dataclass(frozen=True, slots=True)
 class Staying:
-    """The number of `objects` that --disposable keeps for one reason, and the name of one of them."""
+    """The number of `objects` that --disposable keeps for one reason, and the name of one of them.
+
+    `reason` is a code, and `message` its wording. `about` names what it refers to, such as a creator.
+    """
 
     reason: str
     about: str
@@ -44,6 +47,7 @@ class Purged(console.CommandResult):
     - `spared` ones have finished, and stay because their controller or a dependent has not.
     - Of `unconfirmed` ones it is not known whether they were deleted.
     - `with_finalizers` and `with_dependents` count objects that stay, only with `in_etcd`.
+    - `not_disposable` ones stay because --disposable deletes only what is known to set nothing off.
     - `no_match` says why none was matched.
     """
 

@@ -58,6 +58,7 @@ async def measure_for_forecast(
     sampler = ValueSizeSampler(SystemClock())
     usage = await sampler.usage(etcd.cluster, connection.target.quota_bytes, scope.keyspace)
     usage = replace(usage, history=(await read_voter_history(etcd.cluster)).kept)
+    # A compaction between batches also copies values that are not rewritten, so the forecast needs their sizes.
     if not work.fits_at_once(usage):
         await work.read_other_keys(partial(_feed, etcd))
     return usage
@@ -76,6 +77,7 @@ def print_forecast(
         return
     forecast = forecast_batches(work, usage, defragments=defragments)
     text = f"etcd has little room. This takes {forecast.effort(history, scope.bytes_per_second)}"
+    # `left` counts the values for which no batch is expected to have room.
     if forecast.left:
         left = format_count(forecast.left, "value")
         text = f"etcd has too little room. This is expected to stop with about {left} left"

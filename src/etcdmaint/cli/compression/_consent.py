@@ -44,6 +44,7 @@ class ProposedRewrite:
         from etcdmaint.cli.compression._batching import print_forecast
 
         usage = await self._scan_and_measure()
+        # Without values, without a measurement, or if all fits at once, there are no batches to forecast.
         if self._first_pass is None or usage is None or self._first_pass.work.fits_at_once(usage):
             self.defragments = False
             return console.confirm(question, otherwise)

@@ -100,6 +100,7 @@ async def verify_cluster(
         if not faults:
             facts = [await server.facts() for server in servers]
             server_count = await servers[0].known_servers()
+            # The reasons why some API server may still write frames.
             faults = fleet_faults(facts, server_count, policies, wanted)
             for warning in await servers[0].warnings(of_all=not asked):
                 console.print_note(f"warning: {warning}")

@@ -59,6 +59,7 @@ def policy_flags(names: Iterable[str], gateway: str, present: Mapping[str, str])
         if BUILT_IN.get(plural) == (group, plural):
             overrides[f"{group}/{plural}"] = gateway.replace(",", ";")
         elif servers != gateway:
+            # The first custom resource: make the gateway the default, and keep _BUSY at the old URLs.
             overrides = {**dict.fromkeys(_BUSY, servers.replace(",", ";")), **overrides}
             servers = gateway
     joined = ",".join(f"{name}#{url}" for name, url in overrides.items())
@@ -75,6 +76,7 @@ def _warn_of_other_etcds(present: Mapping[str, str], flags: Sequence[str]) -> No
     """Warn where the new flags replace an override that may lead to another etcd."""
     new = _overrides(dict(each.split("=", 1) for each in flags))
     for name, urls in _overrides(present).items():
+        # No warning if the override stays, or has led to the same URLs as --etcd-servers.
         if urls not in (new[name], present.get("--etcd-servers", "").replace(",", ";")):
             console.print_note(
                 f"the API server now stores {name.partition('/')[2]} at {urls}. Use these flags only if "

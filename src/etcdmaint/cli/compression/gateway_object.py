@@ -123,6 +123,7 @@ class GatewayObject(CompressionObject):
                 last_message = message
                 console.print_note(f"waiting: {with_grant(message)}")
             is_unproven = reason in ("NoGateway", "NotThroughGateways", "Encrypted")
+            # `has_refusal`: RBAC has refused the read that would prove it. Other flags would not change that.
             if tell_flags and is_unproven and not has_refusal(message):
                 tell_flags()
                 tell_flags = None
@@ -157,6 +158,7 @@ def compressed(obj: Json | None) -> list[str]:
 def _entry_of(spec: Json, resource: str) -> Entry | None:
     """Return the first entry of `spec.resources` that names this resource."""
     entries = spec.get("resources") or ()
+    # An entry names the resource if removing the resource changes it.
     return next((each for each in entries if without([each], resource) != [each]), None)
 
 

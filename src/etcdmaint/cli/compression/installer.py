@@ -78,10 +78,14 @@ class Installer:
                 f"{copy} describes the same Pod as {manifest.path.name}, and the kubelet may start either: "
                 "move it out of that folder"
             )
+        # The *fleet* is the cluster's API servers. This raises unless all are up, can compress, and use this
+        # etcd.
         fleet = await self._plane.proven_fleet()
         obj = await self._plane.objects.require()
         file = file_of(obj["spec"])
         server = self._own_server(fleet)
+        # The API server loads the file only if its minimum compatibility version is high enough. Raising that
+        # rules out a rollback to 1.37.
         raises_version = needs_version_flag(file, server)
         pod = manifest.with_compression(
             file_beside(manifest.path) if file.policy.compresses else None,

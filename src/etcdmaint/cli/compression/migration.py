@@ -108,8 +108,12 @@ class Follower:
             status = await self._follow_operator()
             # Scan etcd for values in the old form that the operator cannot see.
             rows = await self.plane.plan(self._policy, ())
+            # `row.stale` counts them. Events expire by themselves, and the resources in `left` were tried
+            # already.
             stale = [row.name for row in rows if row.stale and row.name not in (EVENTS, *self.left)]
             unfinished = UnfinishedMark(self.plane.connection, "compression")
+            # The mark stays in etcd from the first write until the compaction. So after an interruption, the
+            # next invocation still compacts.
             if stale or await unfinished.exists():
                 await unfinished.write()
                 for names in self._by_direction(stale):
@@ -129,6 +133,7 @@ class Follower:
         def needs_us(now: MigrationStatus) -> bool:
             actor = self._next_actor(now)
             if actor is Turn.COMPACTOR:
+                # Compact only once for each revision up to which the operator has migrated.
                 return now.migrated_revision != compacted_for
             return actor not in (Turn.WAIT, Turn.OPERATOR)
 
@@ -139,6 +144,7 @@ class Follower:
                 self.left.pop(name, None)
             match self._next_actor(status):
                 case Turn.ENDED if self.left.keys() >= set(status.incomplete):
+                    # Each resource that is still incomplete, if any, was tried by this invocation.
                     return status
                 case Turn.ENDED:
                     # An earlier invocation has left objects. Ask the operator for another attempt.
@@ -155,6 +161,7 @@ class Follower:
                 case Turn.COMMAND:
                     await self._migrate_pending(status)
                 case _:
+                    # An administrator has to act, and the message says what to repair.
                     raise click.ClickException(status.message)
 
     async def _compact(self) -> None:

@@ -135,6 +135,7 @@ class ObjectWriter:
         except (WouldChange, KubeError) as error:
             self._skip(value.key, conversion_failure(error) or str(error))
             self.left.would_change |= isinstance(error, WouldChange)
+            # If only a webhook is down, the API server has answered, and has stored nothing.
             if isinstance(error, Unavailable) and not is_webhook_failure(error):
                 # The write may have been stored although it got no answer.
                 self._unanswered += 1

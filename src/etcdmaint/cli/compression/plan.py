@@ -135,6 +135,7 @@ class ControlPlane:
                     # Events are not rewritten: they expire.
                     if row.name != EVENTS:
                         work.add(row.pending)
+                        # `unread` values could not be decrypted, so their new sizes are not known.
                         work.is_exact &= not row.unread
                     row.pending.clear()
 
@@ -195,6 +196,7 @@ class ControlPlane:
         else:
             verdict = fits(rows, usage)
             share = usage.share(sum(row.growth for row in rows))
+            # True: the values fit. False: they do not. None: the size of encrypted values is not known.
             if verdict.status:
                 if any(row.growth_unknown for row in rows):
                     console.print_line("Unknown sizes are counted as the largest that they can be.")
@@ -247,6 +249,7 @@ def _keys_of_host(manifest: Path) -> EncryptionChain | None:
 def file_of(spec: Json) -> PolicyFile:
     """Render the file of a spec. Raises ClickException where no API server would load it."""
     file = render_policy(parse(StorageCompressionSpec, spec))
+    # A valid policy can still have a field that no released API server knows.
     fault = unreleased_field(file.spec) if file.spec and file.valid.status else file.valid
     if fault is not None:
         raise click.ClickException(f"the policy cannot be used: {fault.message}")
@@ -254,6 +257,10 @@ def file_of(spec: Json) -> PolicyFile:
 
 
 def _print_sizes(rows: Sequence[ResourcePlan]) -> None:
+    """Print each resource's size `now`, and `then` under the policy.
+
+    `stale` values have the wrong form. `unread` ones are encrypted, and may have it.
+    """
     if not rows:
         console.print_line("No stored value has to change its form.")
         return

@@ -120,6 +120,8 @@ async def rewrite_all(
             report = found.report
             found = None
             written += report.written
+            # `changed` counts the values that other clients wrote between the scan and the write. The next pass
+            # checks them again.
             complete = not (report.changed or report.written)
             if complete:
                 break
@@ -167,6 +169,7 @@ async def request_audit(cluster: ClusterClient, scope: Scope, *, has_written: bo
     prefix = scope.keyspace.root.decode()
     try:
         # The status may have asked for this rewrite, although other clients have written the values since.
+        # `stored`: etcd has a policy for gateways.
         if has_written or (await read_keys(cluster, prefix)).stored:
             await note_rewrite(cluster, prefix)
     except EtcdError as error:

@@ -3,6 +3,10 @@
 Under NOSPACE, a liveness or startup probe may fail, so that the kubelet restarts each member again and again.
 It waits longer before each restart: the *back-off*. A *cycle* is the longest time for which a member may then
 not answer. `CrashLoop` lengthens the rescue's waits to a cycle, and repeats a part that restarts have ended.
+
+`pods.uptime_when_full` is the seconds that a full etcd runs before a probe may restart it, or None if NOSPACE
+fails no probe. `pods.probe_limit` is the seconds without an answer that the liveness probe allows. A *turn* is
+one member's defragmentation.
 """
 
 from __future__ import annotations
@@ -64,6 +68,8 @@ class CrashLoop:
             # NOSPACE waits for all.
             presence = Presence(deps.clock, cycle, grace=0.0)
             presence.seen = {each.header.member_id: each for each in self._earlier_statuses}
+        # These are the waits for a member that has gone, for one that catches up, and between two health
+        # checks.
         timing = replace(
             deps.timing,
             absence_limit=cycle,
@@ -82,6 +88,8 @@ class CrashLoop:
         """
 
         async def is_worth_repeating(reason: str, began: float) -> bool:
+            # `harms`: a defragmentation has restarted a member or filled its disk, and another attempt would do
+            # so again.
             if rescue.harms or terminal.asked_to_stop.is_set():
                 return False
             has_waited = terminal.clock.monotonic() - began > self._cycle
@@ -162,6 +170,7 @@ class CrashLoop:
                 await ask_any(cluster, lambda voter: voter.range(b"\0", timeout=timeout))
         except EtcdError as error:
             self._last_error = str(error)
+            # If the port-forward to every Pod fails, waiting for etcd does not help.
             has_no_tunnel = len(self.pods.tunnels.broken) == len(self.pods.statefulset.pods)
             return has_no_tunnel or isinstance(error, TLSFailed) or not error.retryable
         return True
@@ -172,6 +181,7 @@ class CrashLoop:
         states = await self.pods.restarting(
             self.accept_down, unready=unready and bool(self.pods.uptime_when_full)
         )
+        # Only restarts that a probe may have caused count.
         self._has_seen_restarts |= any(
             each.restarting and not each.out_of_memory for each in states.values()
         )
@@ -195,12 +205,15 @@ class CrashLoop:
 
     def advise_before(self, rows: Sequence[MemberRow], recorded: Sequence[Turn] = ()) -> None:
         """Warn if a probe may restart the members before the rescue has ended."""
+        # RESERVE is a safety factor: a prediction of 40 s counts as 60 s.
         defrag_seconds = [
             RESERVE * predict(row.member_id, row.db_size_in_use_before or 0, (), recorded).seconds
             for row in rows
         ]
         uptime = self.pods.uptime_when_full
         probe_limit = self.pods.probe_limit
+        # Either the whole rescue outlasts the uptime, or one member is blocked for longer than its probe
+        # allows.
         if uptime and (
             _CHECK_SECONDS + sum(defrag_seconds) > uptime
             or any(each > (probe_limit or uptime) for each in defrag_seconds)

@@ -6,6 +6,9 @@ its progress.
 
 `compact_after` serves purges and rewrites, which have stopped their own writes. `StepsBeforeRound` serves
 `etcdmaint compact`, whose last step is a *round*: the election in which API servers decide who compacts.
+
+`PASSING` are the errors that may go away by themselves, such as a timeout. `needs_no_steps` says that etcd has
+enough room to compact at once.
 """
 
 from __future__ import annotations
@@ -133,6 +136,7 @@ async def why_steps_cannot_help(
     store = _Store(connection, cluster, tell=lambda _: None)
     compaction = SteppedCompaction(cluster, state.revision, store, connection.command_timeout)
     verdict = await compaction.preview()
+    # `revisions` is how many the first step could compact now.
     return "" if verdict.revisions else verdict.reason
 
 
@@ -336,5 +340,7 @@ class _HurriedStore(_Store):
         """
         values = adjacent.sizes(deleted_keys)
         densest = adjacent.densest(deleted_keys)
+        # etcd compacts in the order of the file and reuses the freed pages, so the copies of values far apart
+        # do not add up. `densest` is the most bytes that are copied before pages are reused.
         is_spread = 0 < densest < copied_by_compaction(values, math.inf)
         return ValueSizes.of([(densest, 1)]) if is_spread else values

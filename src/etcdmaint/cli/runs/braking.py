@@ -74,6 +74,7 @@ class BrakeRequest:
     async def check(self, api: KubeApi, *, warn_of_helm: bool = True) -> None:
         """Raise unless such a brake would deny something. Raises KubeError too."""
         scope = self.scope
+        # Without the namespace, this asks whether the resource itself is exempt from all brakes.
         if replace(scope, namespace="").is_exempt:
             raise InvalidInput(
                 "RESOURCE",
@@ -163,6 +164,7 @@ async def prepare_late_brake(
         await check_etcd(connection, cluster, api, keyspace)
         await request.check(api)
         await set_brake(api, request.brake(api), dry_run=True)
+        # The late brakes of earlier rescues that are still in force.
         earlier_brakes = [
             each
             for each in await list_brakes(api)
@@ -174,6 +176,7 @@ async def prepare_late_brake(
         metrics = await cluster.metrics(member_id, timeout=timeout)
     quota = quota_of(status, metrics, connection.target.quota_bytes)
     step = f"deny new {request.scope} at once"
+    # The usual share, which leaves the quota's last tenth free.
     limit = HEADROOM_LIMIT
     if earlier_brakes:
         step += f". etcd has filled up under the brake {earlier_brakes[0].name}, so it needs the usual room"

@@ -145,6 +145,7 @@ def result_of(held: Round, state: State) -> CompactResult:
         reason = held.error.reason
         text = sentence(held.error)
     elif held.new_world:
+        # etcd's revision is lower than when the round began.
         code = ExitCode.FAILED
         reason = "restored"
         text = (
@@ -160,8 +161,10 @@ def result_of(held: Round, state: State) -> CompactResult:
             f"Won this interval, but another client had compacted revision {held.revision} already."
         )
     elif held.result is Outcome.BOOTSTRAP:
+        # The round is won, but has no revision to compact to yet.
         text = f"Nothing to compact at revision {state.revision}."
     elif held.revision:
+        # The round is lost, and this is the revision that the winner announces.
         text = f"Another compactor won this interval (revision {held.revision})."
     else:
         text = "Another client changed or deleted the key compact_rev_key: nothing was compacted."

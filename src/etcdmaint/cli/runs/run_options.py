@@ -96,6 +96,8 @@ class RunOptions:
             if not down:
                 return ""
             _, turns = await ask_any(cluster, lambda client: read_turns(client, timeout=timeout))
+        # *Turns* are the earlier defragmentations that etcd has a record of. They predict how long each member
+        # is blocked.
         turns = still_valid(turns, datetime.now(UTC))
         expected = [predict(n, each.db_size_in_use, (), turns).seconds for n, each in up.items()]
         blocked = time_blocked(max(expected, default=0.0), before_compaction=compacts)

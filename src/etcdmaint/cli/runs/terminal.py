@@ -144,10 +144,12 @@ class TerminalRun:
 
         Nothing is stored: the run ends with the process.
         """
+        # `in_flight` is the defragmentation that the run has sent and not seen end.
         if state.in_flight is None:
             self._turn = None
         self._is_compacting = state.reason == "Compacting"
         was_silent = self._is_member_silent
+        # The run waits in a turn, and the member does not report that it is defragmenting.
         self._is_member_silent = bool(self._turn and state.waiting and not state.member_at_work)
         if self._turn and self._is_member_silent and not was_silent:
             self.say(

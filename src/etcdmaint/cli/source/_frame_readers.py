@@ -44,6 +44,8 @@ async def with_readers(
     framed = {**dict.fromkeys(facts.compressed, False), **facts.framed}
     kubernetes = connection.named_kubernetes
     why = connection.why_no_kubernetes
+    # Ask only for an etcd of Kubernetes that has a majority, and that has frames or was only sampled
+    # (`estimated`).
     if not (facts.kubernetes and facts.majority and (framed or facts.estimated)):
         return facts
     try:
@@ -54,6 +56,7 @@ async def with_readers(
             prefix = keyspace.root.decode("utf-8", "replace")
             timeout = connection.command_timeout
             async with asyncio.timeout(2 * timeout) as deadline, kubernetes.api() as api:
+                # `why` is empty if these API servers are proven to use this etcd.
                 if not (why := await unproven_reason(cluster, api, prefix, timeout=timeout)):
                     old = await old_servers(api)
                     # The facts come from a sample, which may have missed the frames.

@@ -35,6 +35,7 @@ async def with_identity(connection: ConnectionOptions, keyspace: Keyspace, facts
     ):
         with suppress(EtcdmaintError, TimeoutError, ModuleNotFoundError, KeyError, TypeError):
             facts = replace(facts, identity=await _read_identity(connection, keyspace))
+    # The plan has kubectl commands too, and the proof is only for the API that etcdmaint has reached.
     if facts.identity is ClusterIdentity.OWN and _kubectl_differs(connection):
         return replace(facts, identity=ClusterIdentity.UNKNOWN)
     return facts

@@ -82,7 +82,9 @@ async def noting_exits(cluster: ClusterClient, exited: set[int]) -> AsyncIterato
 def does_not_stay_up(connection: ConnectionOptions, facts: Facts, *, has_exited: bool) -> bool:
     """Return whether the members are down so much that this host's file may show more than they did.
 
-    `has_exited` says that one of them has exited during the diagnosis.
+    `has_exited` says that one of them has exited during the diagnosis. In `facts`, `measured` are the
+    members that have reported their sizes, `majority` says that a majority has answered a read, and `live` is
+    the size of the current keys and values, if they were counted.
     """
     # Only a host profile leads to the file.
     if connection.place is None:

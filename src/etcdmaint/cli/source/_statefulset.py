@@ -58,6 +58,7 @@ class EtcdInPods:
     def probe_limit(self) -> float | None:
         """The seconds without an answer after which the first liveness probe fails; None if none does."""
         shortest_probes = (probes_of(pod.obj).shortest for pod in self.statefulset.pods)
+        # A tcpSocket probe (`connects_only`) passes even while etcd is blocked.
         return min(
             (each.budget for each in shortest_probes if each and not each.connects_only),
             default=None,
@@ -85,6 +86,8 @@ class EtcdInPods:
 
     async def stopped_by_probes(self) -> dict[str, str]:
         """Return the state of each Pod that a probe may have stopped, or {} if the others are a majority."""
+        # Skip the Pods whose node cannot be reached. `backs_off` below means that the container has ended, and
+        # waits for its restart.
         states = await self.restarting(self.tunnels.broken) if self.uptime_when_full else {}
         stopped = {
             name: state.text
@@ -237,6 +240,7 @@ def _volume_warnings(pod: EtcdPod, size: int | None) -> Iterator[str]:
     """Yield warnings of a data volume that is not persistent, or no larger than the quota."""
     if "emptyDir" in data_volume(pod):
         yield "etcd's data is on an emptyDir. A Pod that is deleted or replaced loses it"
+    # The quota is known only if it is a plain number and no setting is `unread`. 0 means etcd's default.
     stated = pod.settings.get("quota-backend-bytes", "0")
     if (
         size

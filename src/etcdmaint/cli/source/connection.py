@@ -255,6 +255,7 @@ class ConnectionOptions:
         kubernetes = self.kubernetes
         if kubernetes.kubeconfig or kubernetes.context or self.object_name:
             return kubernetes
+        # `otherwise` is the host profile's kubeconfig.
         path = kubernetes.otherwise or os.environ.get("KUBECONFIG")
         return replace(kubernetes, kubeconfig=path) if path else None
 
@@ -418,6 +419,7 @@ def _from_other_options(
     `typed` names the options that were given on the command line, and not by a variable or a default.
     """
     ref, profile, root = (values.pop(name, None) for name in ("connection", "profile", "root"))
+    # The first is --file. The other two are read from click's context when the file is opened.
     file, *_ = (values.pop(str(each.name), None) for each in FILE_OPTIONS)
     events = values.pop("events_etcd", False)
     if events and not profile:

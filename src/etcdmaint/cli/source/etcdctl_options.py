@@ -79,6 +79,8 @@ def target_from(
     if place is None or place.cluster is None:
         return target
     target = replace(target, kubernetes_prefix=place.cluster.prefix or target.kubernetes_prefix)
+    # --endpoints may lead to an etcd that the host's files do not describe. Their quota and metrics URLs then
+    # do not apply.
     if (cluster := place.cluster_at(seeds)) is None:
         return target
     access = replace(access, metrics_listeners=cluster.metrics)

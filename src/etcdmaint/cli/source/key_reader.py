@@ -63,6 +63,7 @@ class FileKeyReader:
         for current, old in self.file.revisions(key):
             entries = [entry for entry in (*current, *old) if entry.key == key]
             for entry in sorted(entries, key=lambda each: -each.mod_revision):
+                # etcd stores a deletion as an entry with version 0.
                 yield entry if entry.version else entry.mod_revision
 
     def _range(self, start: bytes, end: bytes) -> Iterator[KeyValue]:
@@ -101,6 +102,7 @@ class MemberKeyReader:
             client, response = await ask_any(cluster, ask(alone=False))
             return cls(client, False, timeout, response.header.revision)
         except ANSWERS:
+            # etcd has refused the request itself, as for a wrong password. One member alone would too.
             raise
         except EtcdError as error:
             fault = error

@@ -119,6 +119,8 @@ def _scope(kms_rate: float, **values: Any) -> Scope:
         raise InvalidInput("--kms-rate", "must be more than 0")
     scope = Scope(**values)
     source = click.get_current_context().get_parameter_source("kms_rate")
+    # Limit the calls to the KMS plugin if KMS v1 is read, which takes one for each value, or if --kms-rate was
+    # typed.
     if scope.chain and (scope.decrypt_kms or source is ParameterSource.COMMANDLINE):
         scope.chain.reads_kms_v1 = scope.decrypt_kms
         scope.chain.pace = Pace(kms_rate)
