@@ -1,9 +1,20 @@
-"""Samples the old revisions of deleted keys, from the keys that existed at drawn revisions.
+"""Estimates the old revisions of deleted keys, which etcd cannot list, from a random sample.
 
-A key that lived briefly was unlikely to be met, so it stands for that many more. A *visit* counts a range
-of keys at one revision, with one request. Some visits that show unknown keys lead to a search for them, and
-some of the keys found are *followed* to their deletion. Each folder with deleted keys is a range of its own,
-so that a few large values are not lost among many small ones.
+etcd can count and read keys as they were at any revision that it has kept. The *known* keys are the live ones
+that were read earlier. Any other key that existed at a past revision is *unknown*: it was deleted since, unless
+the sample of live keys has missed it. A *round* is one independent estimate; `estimate.py` averages several.
+For each range of keys, a round takes three steps:
+
+1. *Visit* random revisions: count the range's keys there. The *surplus* is the count less the known keys.
+2. *Search* some visits that have a surplus (*hits*) for the unknown keys. Those found are *candidates*.
+3. *Follow* some candidates to their deletion, and read their old revisions.
+
+Each step takes only some items, so each item *stands for* 1 / its chance to be taken, and the factors multiply.
+A key that lived for 1 % of the history is met by about 1 % of the visits. If one of 20 visits finds it, it
+stands for 100 / 20 = 5 such keys. A key's *life* is counted in revisions.
+
+Each folder with deleted keys is a range of its own, so that a few large values are not lost among many small
+ones. `_link.each` maps a function over items, several at once if the member is far away.
 """
 
 from __future__ import annotations
@@ -90,6 +101,7 @@ class DeletionSampler:
         """
         start, end = resource.span
         oldest = self._kept.oldest
+        # The part of the resource in which the latest revisions have deleted keys, or None.
         turnover = self._index.live.turnover_in(resource.span)
         spans = [turnover] if turnover else []
         has_changed = any(entry.create_revision > oldest for entry in resource.entries)
@@ -104,6 +116,7 @@ class DeletionSampler:
         self._ranges += map(self._new_folder, spans)
 
     async def _try_folder(self, folder: KeyRange) -> None:
+        """Follow a few keys of a folder, only to learn their lives and sizes. The sample is dropped."""
         if folder.first_surplus is None:
             folder.first_surplus = await self._visit(folder, self._kept.oldest)
         candidates = await self._candidates(folder, _TRIAL_REQUESTS)
@@ -135,6 +148,7 @@ class DeletionSampler:
         await self._link.each(lambda side: self._divide(side, revisions), sides)
 
     def _new_folder(self, span: Span) -> KeyRange:
+        """Return the range for a folder. Its largest known value limits how many keys one request may list."""
         known = self._index.live.known
         sizes = (known[self._index.keys[at]].size for at in self._index.places(span))
         return KeyRange(span, is_folder=True, largest_value=max(sizes, default=0))
@@ -149,6 +163,7 @@ class DeletionSampler:
             if all_bytes:
                 # Ranges in which little was found yet keep a part of the effort: they may hide a burst.
                 share = (share + key_range.old_bytes / all_bytes) / 2
+            # A costly range takes part in only some rounds. At a chance of 1/4, its result counts four times.
             chance = key_range.chance(requests * share, self._history.reader.quickest_seconds)
             if self._history.random.random() >= chance:
                 return []
@@ -166,8 +181,11 @@ class DeletionSampler:
         revisions = sorted(kept.draw(min(visits, kept.length), self._history.random))
         surpluses = await self._link.each(partial(self._visit, key_range), revisions)
         hits = [hit for hit in zip(revisions, surpluses, strict=True) if hit[1] > 0]
+        # Not every hit can be searched. Prefer those with a large surplus, at a revision that is rarely drawn.
+        # `kept.chance(a, b)` is the chance that one drawn revision is at least a, and below b.
         guesses = [surplus / kept.chance(revision, revision + 1) for revision, surplus in hits]
-        # A revision with few keys keeps a fair chance: they may be the short-lived ones.
+        # Add a quarter of the mean to each weight, so that a revision with few keys keeps a fair chance: they
+        # may be the short-lived ones.
         floor = fmean(guesses) / 4 if guesses else 0
         drawn = WeightedRows(hits, [guess + floor for guess in guesses])
 
@@ -176,6 +194,8 @@ class DeletionSampler:
             found = await self._search(key_range, revision, surplus)
             new = [(entry, n) for entry, n in found if entry.create_revision > kept.oldest]
             new = await self._without_live(new, key_range.page_keys)
+            # The key stands for `n` keys of this hit, and the hit for `stands_for` hits. Each visit estimates
+            # the whole history, so the division takes the mean of the visits.
             return [
                 _Candidate(entry, revision, n * stands_for / len(revisions)) for entry, n in new
             ]
@@ -190,6 +210,10 @@ class DeletionSampler:
     async def _follow_some(
         self, key_range: KeyRange, candidates: list[_Candidate], draws: int
     ) -> Sample:
+        """Follow up to `draws` candidates, and return their old revisions, scaled to stand for all of them.
+
+        The range records the bytes that were found, and the largest value.
+        """
         drawn = self._weighted(key_range, candidates).draw(draws, self._history.random)
         followed = await self._link.each(partial(self._follow, key_range), drawn)
         sample = [row for rows in followed for row in rows]
@@ -200,6 +224,7 @@ class DeletionSampler:
         return sample
 
     async def _first_keys(self, key_range: KeyRange) -> Found:
+        """Sample the unknown keys that the range had at the oldest kept revision."""
         oldest = self._kept.oldest
         if key_range.first_surplus is None:
             key_range.first_surplus = await self._visit(key_range, oldest)
@@ -216,6 +241,7 @@ class DeletionSampler:
         return surplus
 
     async def _search(self, key_range: KeyRange, revision: int, surplus: int) -> Found:
+        """Sample the `surplus` unknown keys that a range had at a revision, and record what that has cost."""
         if surplus <= 0:
             return []
         reader = self._history.reader
@@ -226,11 +252,13 @@ class DeletionSampler:
 
     async def _without_live(self, found: Found, page_keys: int) -> Found:
         """Drop keys that still exist, where only a sample of those is known. They would use up the draws."""
-        doubtful = sorted(entry.key for entry, _ in found if self._index.live.is_sampled(entry.key))
-        if not doubtful:
+        maybe_live = sorted(
+            entry.key for entry, _ in found if self._index.live.is_sampled(entry.key)
+        )
+        if not maybe_live:
             return found
-        # One page suffices: `_follow` tells the rest.
-        span = (doubtful[0], doubtful[-1] + b"\0")
+        # List only one page of the present keys. `_follow` recognizes a live key that is not on it.
+        span = (maybe_live[0], maybe_live[-1] + b"\0")
         page = await self._history.reader.page(span, self._kept.head, page_keys)
         live = {(entry.key, entry.create_revision) for entry in page.kvs}
         return [row for row in found if (row[0].key, row[0].create_revision) not in live]
@@ -238,19 +266,28 @@ class DeletionSampler:
     def _weighted(
         self, key_range: KeyRange, candidates: list[_Candidate]
     ) -> WeightedRows[_Candidate]:
-        """Weigh keys by a guess of the revisions that they stand for."""
+        """Weigh the candidates by a guess of the old revisions that each stands for, to draw some of them.
+
+        The guess is the key's writes so far (its `version`), divided by the chance that a visit meets it. That
+        chance depends on its life, which is not known yet. So there are two guesses: it has the `usual` life of
+        the keys that were followed, or it is deleted right after the visit (`if_dying_now`). A poor guess makes
+        the estimate less precise, but not biased.
+        """
         usual: list[float] = []
         if_dying_now: list[float] = []
         for entry, revision, number in candidates:
             born = entry.create_revision
+            # Such a key was looked for at the oldest revision, and not met by chance.
             if born <= self._kept.oldest:
                 usual.append(number)
                 if_dying_now.append(number)
                 continue
             lives = key_range.lives_from(revision - born + 1)
+            # The harmonic mean, since the guess divides by the life: lives of 10 and 90 give 18.
             life = round(len(lives) / sum(1 / each for each in lives))
             usual.append(number * entry.version / self._kept.chance(born, born + life))
             if_dying_now.append(number * entry.version / self._kept.chance(born, revision + 1))
+        # Scale the second guesses, so that they add up to 15 % of the first.
         factor = _YOUNG_SHARE * sum(usual) / max(sum(if_dying_now), 1e-9)
         weights = [each + factor * young for each, young in zip(usual, if_dying_now, strict=True)]
         return WeightedRows(candidates, weights)
@@ -264,6 +301,7 @@ class DeletionSampler:
                 return []  # The sample of live keys stands for it.
         is_new = entry.create_revision > self._kept.oldest
         born = max(entry.create_revision, self._kept.oldest)
+        # An approximate end takes fewer requests, but could miss a last update.
         exactly = key_range.has_updates or len(key_range.lives) < _EXACT_LIVES
         usual_life = median_low(key_range.lives_from(revision - born + 1))
         life = await self._history.follow(entry, revision, usual_life, exactly=exactly)
@@ -273,6 +311,7 @@ class DeletionSampler:
         sample = await self._history.replaced_by_updates(life.last)
         sample += await self._history.replaced_by_deletion(life)
         if is_new:
+            # Now that its life is known, so is the chance that a visit meets it.
             number /= self._kept.chance(entry.create_revision, life.deleted_at or self._kept.head)
         return scaled(sample, number * stands_for)
 

@@ -3,6 +3,10 @@
 etcd cannot list old revisions without loading them all into its memory. But each one belongs either to a live
 key (`live_keys.py`) or to a deleted key (`deleted_keys.py`). A *round* samples both, and adds them. Rounds are
 independent, so their spread shows how far their mean can be off.
+
+The *leader* is the writer with the most bytes of old revisions, and has nothing to do with raft. `live.sampled`
+lists the resources of which only some live keys are known. `link.allow` lengthens a time limit for a distant
+member.
 """
 
 from __future__ import annotations
@@ -88,6 +92,7 @@ class OldRevisionEstimate:
                 await self._sample()
 
     async def _sample(self) -> None:
+        """Add rounds: of live keys alone if those explain the history, and otherwise of deleted keys too."""
         clock = asyncio.get_running_loop().time
         began = clock()
         updates = UpdateSampler(self._live, self._history)
@@ -111,9 +116,11 @@ class OldRevisionEstimate:
         deletions = DeletionSampler(self._live, self._history)
         listed = clock()
         await deletions.find_folders()
+        # If finding the folders took 1.6 s instead of up to 0.8 s, each round gets half the effort.
         self._effort = max(_SLOW_SECONDS / max(clock() - listed, _SLOW_SECONDS), _MIN_EFFORT)
         await self._add_rounds(MIN_ROUNDS, updates, deletions)
         while not self._is_settled() and self._may_go_on(clock() - began):
+            # Each revision has probably been visited, so more rounds would hardly find other keys.
             if deletions.has_covered_history and self.has_clear_leader:
                 break
             await self._add_rounds(2, updates, deletions)
@@ -128,6 +135,7 @@ class OldRevisionEstimate:
         return self.rounds.has_clear_leader(_ERRORS_TO_END, self._expected_bytes, max(unseen, 0))
 
     def _may_go_on(self, seconds: float) -> bool:
+        """Whether more rounds may begin after so many `seconds`. Past the usual time, only for an answer."""
         if len(self.rounds) >= _MAX_ROUNDS or self.rounds.value_bytes > _MAX_VALUE_BYTES:
             return False
         if seconds < _USUAL_SECONDS:
@@ -139,11 +147,13 @@ class OldRevisionEstimate:
         return len(self.rounds) < _USUAL_ROUNDS and seconds < self._link.allow(_MAX_SECONDS)
 
     def _is_answered(self) -> bool:
+        """Whether a writer can be named: one clearly leads, and the rounds explain over half of the bytes."""
         return self.has_clear_leader and 2 * self.rounds.bytes > self._expected_bytes
 
     async def _add_rounds(
         self, count: int, updates: UpdateSampler, deletions: DeletionSampler | None
     ) -> None:
+        """Add `count` rounds. Without `deletions`, they sample only live keys."""
         effort = self._effort
         # Each of the two samples gets effort by the share that it probably has to explain.
         live_share = min(updates.guessed_bytes / self._expected_bytes, 1)

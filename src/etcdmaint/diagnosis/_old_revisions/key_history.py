@@ -1,4 +1,9 @@
-"""Looks up the past of single keys: when one was deleted, and what its old revisions hold."""
+"""Looks up the past of single keys: when one was deleted, and what its old revisions hold.
+
+The samplers of live and of deleted keys use it. A *life* lasts from a key's creation to its deletion, and is
+counted in revisions. A key's `version` counts its writes in this life, and is 0 in the record of a deletion.
+`kept` is the revisions that can still be read, from `oldest` to `head`.
+"""
 
 from __future__ import annotations
 
@@ -45,9 +50,11 @@ class KeyHistory:
     """How often each sampled key was written, by its name and the revision that created it."""
 
     def stand_ins(self, sample: Sample) -> set[bytes]:
-        """Return the keys whose revisions in a sample mostly stand for those of other keys.
+        """Return the keys that only represent many others in a sample, and so must not be blamed by name.
 
-        A name that was met in several lives is none: it is created again and again.
+        A key that was written 3 times, and whose sampled revisions count as 500, is such a *stand-in*. The
+        limit is twice its own writes. A name that was met in several lives is none: it is created again and
+        again.
         """
         numbers = defaultdict[bytes, float](float)
         for entry, number in sample:
@@ -71,6 +78,7 @@ class KeyHistory:
         last = entry
         alive_at = seen_at
         gone_at = self.kept.head + 1
+        # Bisect between `alive_at` and `gone_at`. First try just before and just after the usual end.
         guesses = [before_birth + usual_life * share // 100 for share in (92, 109)]
         while gone_at - alive_at > 1:
             is_close = 5 * (gone_at - alive_at) < alive_at - before_birth

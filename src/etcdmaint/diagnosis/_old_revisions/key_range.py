@@ -1,4 +1,10 @@
-"""Remembers what the search for deleted keys has shown of a range, and plans its effort there. Pure."""
+"""Remembers what the search for deleted keys has shown of a range, and plans its effort there. Pure.
+
+`deleted_keys.py` samples in *rounds*, each of which is one independent estimate. A *visit* counts the range's
+keys at one past revision. It is a *hit* if there were *unknown* keys: more than the known live keys explain. A
+*search* then finds some of those, and a few are *followed* to their deletion. `old_bytes` sums the old
+revisions that were found so. Costs are in requests: a count that takes as long as five quick requests costs 5.
+"""
 
 from __future__ import annotations
 
@@ -74,6 +80,7 @@ class KeyRange:
 
     def chance(self, requests: float, request_seconds: float) -> float:
         """Return its chance to be part of a round that has so many `requests` for it."""
+        # Only a range with hits and no old revisions is ever left out: its unknown keys were all still alive.
         if self.old_bytes or not self.hits:
             return 1.0
         least_cost = self.visit_cost(request_seconds) + 2 * self.search_cost(request_seconds)
@@ -89,6 +96,7 @@ class KeyRange:
         visit_cost = self.visit_cost(request_seconds)
         search_cost = self.search_cost(request_seconds)
         # Where few visits show anything, all of those can be searched.
+        # With 100 requests, visits that cost 1, searches that cost 4, and hits in a quarter: 50 visits.
         visits = requests / (visit_cost + search_cost * self.hits / self.visits)
         visits = max(visits, _VISITS_SHARE * requests / visit_cost)
         searches = (1 - _VISITS_SHARE) * requests / search_cost

@@ -3,6 +3,9 @@
 etcd counts the keys of a range at any kept revision without loading a value. The live keys tell how many of
 them existed then. So a range with a surplus has other keys, and halving it leads to them. Where there are too
 many to list, a half is drawn by its surplus, and stands for both.
+
+The *surplus* is etcd's count less the known keys. If a half with 10 of 40 surplus keys is drawn, each key that
+is found in it stands for 4. A *span* is a range of keys, as its start and its end.
 """
 
 from __future__ import annotations
@@ -90,6 +93,8 @@ class KeySearch:
             return found
         start = page.kvs[-1].key + b"\0"
         rest = page.count - len(page.kvs)
+        # `part.middle()` guesses a name that halves the rest. Draw one half by its number of keys: `inside`
+        # counts those of the drawn part, which stand for all the `rest`.
         part = SampledRange(span[1], page.count, list(page.kvs), [])
         inside = rest
         while inside > _FEW_PAGES * self.page_keys and (middle := part.middle()) > start:
@@ -100,6 +105,7 @@ class KeySearch:
                 break
             inside -= in_upper
             part.end = middle
+            # Count the guesses in a row that had no key above them. The next guess takes that into account.
             part.misses = 0 if in_upper else part.misses + 1
         later = await self._list((start, part.end))
         return found + [(entry, number * rest / inside) for entry, number in later]

@@ -1,4 +1,9 @@
-"""Keeps the keys that exist now, and samples the old revisions that their updates have left."""
+"""Keeps the keys that exist now, and samples the old revisions that their updates have left.
+
+`estimate.py` averages several *rounds*, each of which is one independent estimate. In a sample, a key *stands
+for* a number of similar keys that were not read. A key's `version` counts its writes, and is 0 for a deletion.
+`kept` is the revisions that can still be read, from `oldest` to `head`. A *span* is a range of keys.
+"""
 
 from __future__ import annotations
 
@@ -21,7 +26,7 @@ from etcdmaint.storage.scan import EVERYTHING, Span
 from etcdmaint.storage.usage import file_bytes
 
 FOLDS: Final = 4
-"""A sample of live data is split into so many parts. Rounds use them in turn, so its error shows too."""
+"""A sample of live keys is split into so many *folds*. Rounds alternate among them, so its error shows too."""
 # Before 3.7, etcd loads the value of each key that it lists. So lists are limited by the values' sizes too.
 _PAGE_KEYS = 128
 _PAGE_BYTES = 4 << 20
@@ -164,6 +169,7 @@ class UpdateSampler:
             each.size * guess / self.guessed_bytes
             for each, guess in zip(rewritten, guesses, strict=True)
         )
+        # No rewritten key stands for others, so one fold suffices.
         is_whole = all(each.number == 1 for each in rewritten)
         self.is_exact = is_whole and len(rewritten) <= _FEW_KEYS and not live.sampled
         """Whether each round has every rewritten key."""
@@ -192,11 +198,13 @@ class UpdateSampler:
         entry = key.entry
         life = max(entry.mod_revision - entry.create_revision, 1)
         kept_share = min((entry.mod_revision - self._history.kept.oldest) / life, 1)
-        # The root favors an old key, whose writes may all be recent.
+        # An old key's writes may all be recent, so take the square root: if a quarter of its life is kept,
+        # half of its updates count.
         updates = max((entry.version - 1) * kept_share**0.5, 1)
         return float(key.number * updates * file_bytes(key.size))
 
     async def _look_up(self, drawn: tuple[LiveKey, float]) -> Sample:
+        """Return a drawn key's old revisions, scaled to all keys that it stands for."""
         key, stands_for = drawn
         name = key.entry.key
         is_heavy = self._guess(key) > _HEAVY_SHARE * self.guessed_bytes

@@ -1,4 +1,8 @@
-"""Averages independent estimates of the old revisions, and tells from their spread who surely leads. Pure."""
+"""Averages independent estimates of the old revisions, and tells from their spread who surely leads. Pure.
+
+A *round* is one such estimate: a sample of old revisions, each with the number of revisions that it stands for.
+The *leader* is the writer with the most bytes.
+"""
 
 from __future__ import annotations
 
@@ -75,6 +79,8 @@ class Rounds:
         for rival in writers[1:] or [""]:
             other = [_AS_LARGE * (each[rival] + unseen_bytes) for each in self._bytes_by_writer]
             leads = [ours - theirs for ours, theirs in zip(first, other, strict=True)]
+            # The part of the lead that the miss of `expected_bytes` could explain, up to twice the allowed
+            # errors.
             by_luck = min(abs(excess), 2 * errors * _standard_error(first if excess > 0 else other))
             if fmean(leads) < max(errors * _standard_error(leads), by_luck):
                 return False
