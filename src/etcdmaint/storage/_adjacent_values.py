@@ -3,6 +3,10 @@
 etcd's file is sorted by revision. It holds what was live at the last compaction, and every revision since. A
 compaction deletes old revisions, and rewrites the pages that they are on. So it copies only the live values
 that lie next to a deleted revision in the file.
+
+One revision may have written several keys. It *loses* those that were overwritten or deleted since, and its
+other values are *staying*. An *unlocated* write is one that the keys' versions prove, but whose revision is not
+known.
 """
 
 from __future__ import annotations
@@ -22,7 +26,7 @@ from etcdmaint.storage.usage import size_of
 
 # The bytes within which values are copied, on each side of a deleted one. None counts for more than a page.
 _REACH: Final = NEIGHBORS * PAGE
-# A copy can take the place of one that lies 3,000 entries before it. Twice that allows for a slow read.
+# A copied value can reuse the page that was freed 3,000 entries before it. Twice that allows for a slow read.
 _WINDOW_ENTRIES: Final = 6000
 
 
@@ -103,6 +107,8 @@ class AdjacentValues:
         """Return which revisions are near a deleted one, and the sizes of other values that may be."""
         deletes = bytearray()
         widths = array("H")
+        # All writes in between, less those that the loop finds. A deleted key counts twice, as a put and a
+        # deletion.
         unlocated_writes = self._puts + 2 * deleted_keys
         for is_new, lost, staying in self._revisions():
             deletes.append(lost > 0)
@@ -132,6 +138,7 @@ class AdjacentValues:
             sizes = [size for _, size in rows]
             staying = [size for size in sizes if size]
             if revision > self._compacted:
+                # A revision wrote at least one key. If none of its values stays, it loses at least one.
                 yield True, self._replaced[revision] or int(not staying), staying
             else:
                 yield False, sizes.count(0) - len(staying), staying

@@ -73,7 +73,7 @@ class Portions(ABC, Generic[Item]):
         """Measure etcd again, and add what it has grown by to `_grown`."""
         usage = replace(await self._measure(), history=self._history)
         if self._written:
-            # The sizes of items may be only upper bounds.
+            # The growth is measured, not added up, because the sizes of items may be only upper bounds.
             self._grown += max(0, usage.in_use - self._usage.in_use)
         self._usage = usage
         self._is_measured = True

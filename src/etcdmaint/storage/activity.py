@@ -28,7 +28,7 @@ DELETED: Final = "(deleted)"
 
 # The share of one core that counting may take, gRPC included.
 _CPU_SHARE = 0.25
-# A shorter lag is made by large writes, which must not be left out.
+# A watch may lag for so long before it is ended. Large writes cause shorter lags, and must not be left out.
 _LAG_SECONDS = 10.0
 _MAX_GROUPS = 2_000
 _OTHERS: Final = Group(OTHERS)
@@ -223,7 +223,8 @@ async def follow(
                     activity.skip_to(int(min(newest, last_revision)))
         except PASSING as error:
             failures += 1
-            # As a scan does: during an election no member is fit to be read from.
+            # The error is transient: during an election, no member is fit to be read from. So retry, as a scan
+            # does, unless no watch has ever begun or the failures go on.
             if not begun or failures > MOST_FAILURES:
                 raise
             activity.fault = str(error)
@@ -260,6 +261,7 @@ async def _count_for_a_while(
                 return 0.0
             newest = await present_revision(member)
             asked_at = clock.monotonic()
+            # The watch has stood still for ten seconds, and has missed too much to catch up.
             if elapsed > _LAG_SECONDS and not activity.next_revision(newest):
                 return 0.0
         if elapsed > 1.0:

@@ -103,6 +103,7 @@ class Estimator:
     ) -> None:
         def make(name: str, resource: tuple[str, str] | None) -> ResourceEstimate:
             secret = resource == ("", SECRETS) and not include_secrets
+            # INTERNAL has the API server's own records, which no policy can select.
             if resource is None or resource in INTERNAL or secret:
                 return ResourceEstimate(name, False, {})
             return ResourceEstimate(name, True, self._no_savings(), decrypt_for(*resource))
@@ -269,6 +270,7 @@ def forecast_file(
     `live`, `written` and `then` are the bytes of the live revisions now, of the frames, and of the live
     revisions afterwards. `values` is the number of frames, and `sizes` describes the stored values.
     """
+    # New values fill the file's free pages first. It grows only if they need more.
     peak = max(fill.used, fill.in_use + written)
     batches: int | None = 0
     if fill.quota is not None and written > 0:

@@ -110,6 +110,7 @@ class Export:
         """Collect the selected objects among these keys. Raises KmsUnavailable."""
         for entry in entries:
             location = self._locate(entry)
+            # INTERNAL has the API server's own records, which the API does not serve.
             if location is None or (location.group, location.resource) in INTERNAL:
                 continue
             if (location.group, location.resource) in (NAMESPACES, DEFINITIONS):
@@ -129,6 +130,7 @@ class Export:
             for location in self._manifests
         }
         namespaces = {Location(*NAMESPACES, "", location.namespace) for location in self._manifests}
+        # Find the Namespaces and CRDs whose deletion had begun.
         for location in self._dependencies.keys() & {*needed, *namespaces, *self._selected}:
             # It is a failure only if the export needs the object.
             with suppress(*_UNREADABLE):
@@ -142,6 +144,7 @@ class Export:
             entry = self._dependencies[location]
             with self._recording_failure(entry.key):
                 manifest = self._manifest(entry, self._decode(entry))
+                # Only a CRD has versions. Record those whose status is restored by applying.
                 for version in part(manifest, "spec").get("versions", ()):
                     if "status" not in part(version, "subresources"):
                         resource, _, group = location.name.partition(".")
@@ -242,7 +245,8 @@ class Export:
         targets = selection.targets_of(at)
         self.missing.difference_update(targets)
         hides_secrets = Omission.SECRETS not in selection.include
-        # These two are not decoded, so they need no encryption key.
+        # Secrets, and the state of a running cluster (Events, Leases, Nodes) unless a target names it, are left
+        # out before they are decoded. So they need no encryption key.
         if hides_secrets and resource == ("", "secrets"):
             return Omission.SECRETS
         if (
@@ -259,6 +263,8 @@ class Export:
         if not all(condition(labels) for condition in selection.labels):
             return None
         self._selected[at] = entry.key
+        # The reasons to leave it out, such as that it is owned or finished. None counts for an object that is
+        # named.
         reasons = restoring.omissions(at, document)
         has_ended = Omission.FINISHED in reasons or final_state_of(
             *resource, part(document, "status")
@@ -274,6 +280,8 @@ class Export:
         self._manifests[at] = json.dumps(manifest)
         if reasons_against:
             self._undecided[at] = str(manifest["apiVersion"])
+        # Remember what may run again when it is applied, for `starting_again`. A Pod counts only if it has
+        # ended.
         if has_ended or (can_finish(*resource) and resource != PODS):
             self._runs.add(at)
         return None
@@ -282,6 +290,7 @@ class Export:
         decoded = decoding.decode(self._plaintext(entry.value, entry.key))
         if decoded is None or (decoded := decoded.parsed()).damaged:
             raise ObjectDamaged("the value is not a complete Kubernetes object")
+        # No protobuf schema fits the value, and `unmatched` says why.
         if decoded.unmatched:
             raise SchemaUnknown(decoded.unmatched)
         return decoded

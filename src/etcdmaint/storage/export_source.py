@@ -48,6 +48,7 @@ async def live_spans(export: Export, reader: RangeReader, revision: int) -> tupl
             if location is not None and location.namespace:
                 prefixes += [prefix + f"{each}/".encode() for each in selection.namespaces]
             elif location is None or selection.targets:
+                # An unknown resource, or a cluster-scoped one that was named, is read whole.
                 prefixes.append(prefix)
             start = prefix_end(prefix) if prefix.endswith(b"/") else key + b"\0"
     return spans_of([(each, prefix_end(each)) for each in prefixes])

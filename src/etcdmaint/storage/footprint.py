@@ -27,11 +27,12 @@ from etcdmaint.storage.usage import file_bytes
 _FIELD_BYTES: Final = (0, *(1 + -(-bits // 7) for bits in range(1, 65)))
 # What `Packer` takes these fields of a revision to be.
 _ASSUMED_FIELD_BYTES: Final = 24
-# Each leaf has an element of 33 bytes in a branch page.
+# Each leaf of 4 KiB also has an element of 33 bytes in a branch page, which adds nearly 1 %.
 _WITH_BRANCHES: Final = 1.009
 # A defragmentation commits every 10,000 keys, which ends a page early, and etcd has records of its own.
 _PACKING_ERROR: Final = 0.02
-# Below and above. A sample that has missed large values is too low, and also seems more even than the store is.
+# The range reaches so many standard errors below and above. A sample that has missed large values is too low,
+# and also seems more even than the store is.
 _STANDARD_ERRORS: Final = (2, 4.5)
 _SHUFFLED_VALUES: Final = 2000
 # Values are sorted by revision in groups of this many revisions, so that each needs eight bytes.
@@ -124,10 +125,13 @@ class Footprint:
         """Return the size of the pages that these values take after a defragmentation."""
         for _ in self.pack():
             pass
+        # `read` is the bytes of the values that were all read, and `sampled` those of the rest, each in several
+        # orders.
         read = [self._in_order.bytes + pages.bytes for pages in (self._pages, self._shuffled_pages)]
         sampled = self._sampled_in_orders()
         # The more the tried orders differ, the more an untried one may differ too.
         untried = math.hypot(_PACKING_ERROR * sampled[0], (max(sampled) - min(sampled)) / 4)
+        # The errors of sampling and of packing are added as independent ones: 3 MB and 4 MB give 5 MB.
         below, above = (math.hypot(n * self._variance**0.5, untried) for n in _STANDARD_ERRORS)
         least = min(read) * (1 - _PACKING_ERROR) + min(sampled) - below
         most = max(read) * (1 + _PACKING_ERROR) + max(sampled) + above
@@ -175,6 +179,8 @@ def _variance(parts: Sequence[tuple[int, Sequence[int]]]) -> float:
     rest of their part. That shows where parts differ from the next one by more than their noise.
     """
     all_sizes = [size for _, read in parts for size in read] or [0]
+    # `noise` is the variance of one value's size. `between` is that of the parts' means, beyond noise and
+    # chance.
     noise = max(fmean([size * size for size in all_sizes]) - fmean(all_sizes) ** 2, 0)
     differences = [
         ((fmean(a) - fmean(b)) ** 2 - noise / len(a) - noise / len(b)) / 2
@@ -187,9 +193,10 @@ def _variance(parts: Sequence[tuple[int, Sequence[int]]]) -> float:
 
 
 def _are_bunched(sizes: Sequence[int]) -> bool:
-    """Whether a few sizes have a third of the bytes. Only a writer with such templates keeps to a pattern."""
+    """Whether four sizes have over a third of the bytes. Only then may a writer alternate them regularly."""
     classes = Counter[int]()
     for size in sizes:
+        # Sizes within about 4 % of each other form one class.
         classes[round(16 * math.log2(max(size, 1)))] += size
     return 3 * sum(size for _, size in classes.most_common(4)) > classes.total()
 

@@ -148,12 +148,13 @@ async def replace_policy(
     try:
         answer = await member.txn([keys.unchanged], [change])
     except PermissionDenied:
-        # After other errors the policy may have been written, and would go with its lease.
+        # Only a refusal proves that the new lease is unused. After other errors the policy may have been
+        # written, and revoking its lease would delete it.
         await _revoke(member, lease)
         raise
     # Revoke the lease that is now unused: the new one after a lost race, else the old policy's.
     if answer.succeeded:
-        # If the old value was no policy, its lease may have other keys, and stays.
+        # Without an `owner`, the old value was no readable policy. Its lease may have other keys, and stays.
         lease = keys.stored.lease if keys.stored and keys.policy.owner else 0
     await _revoke(member, lease)
     return answer.header.revision if answer.succeeded else None

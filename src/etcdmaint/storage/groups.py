@@ -203,6 +203,7 @@ class Grouper:
             resource, namespace = located
         else:
             return None
+        # The name of a Helm Secret shows its release, so its value is not read.
         if resource.secrets and name.startswith(HELM_KEY) and self._attribution:
             helm = _helm_release(name.decode("utf-8", "surrogateescape"))
             return resource.name, namespace, helm.owner if self._by is By.OWNER else helm.writer
@@ -211,6 +212,8 @@ class Grouper:
         if self._attribution is None:
             return resource.name, namespace, ""
         plaintext: bytes | None = value
+        # Decrypt and decompress the value. Without keys, JSON is read as it is, and an encrypted value not at
+        # all.
         if resource.decrypt or not value.startswith(_NOT_WRAPPED):
             plaintext = examine(value, key, resource.decrypt)[1]
         elif value.startswith(ENCRYPTED_MAGIC):
@@ -239,7 +242,8 @@ class Grouper:
         resource = _Resource(
             self._resources.row(key), location.resource, read, decrypt, kind == _SECRETS
         )
-        # Below ranges/, the last part of a key names its resource.
+        # Not every key lies below its resource's prefix: below ranges/, the last part of a key names its
+        # resource. Such a key is not cached.
         if key.startswith(prefix := keyspace.prefix(*kind)):
             if len(self._by_prefix) >= _MOST:
                 self._by_prefix.clear()

@@ -48,6 +48,7 @@ def held(old: KeyValue | None, new: KeyValue | None) -> tuple[int, int]:
         # Deleted: its last value is there as long as the deletion is not compacted.
         return (1, _size(old)) if old is not None else (0, 0)
     if old is None:
+        # Created since the oldest revision: all versions but the present one are old.
         return new.version - 1, (new.version - 1) * _size(new)
     if old.mod_revision == new.mod_revision:
         return 0, 0
@@ -161,7 +162,7 @@ async def _side_by_side(
             more_new = bool(new)
         if not old and not new:
             return
-        # Up to here both are known whole.
+        # Both readings have passed `end`, so a key up to it that one of them lacks is really absent there.
         end = min(chunk[-1].key for chunk in (old, new) if chunk)
         was = {entry.key: entry for entry in old if entry.key <= end}
         now = {entry.key: entry for entry in new if entry.key <= end}

@@ -36,7 +36,7 @@ QUICK_SECONDS = 0.005
 _SMALL_READS = 5
 # An idle connection does not explain a read that takes longer than this.
 _WAKING_SECONDS = 0.05
-# An etcd that stays slow is read for one second in eleven, and the scan still ends.
+# After so many pauses of a second, a scan reads for a second. So it ends even if etcd stays slow.
 _MAX_PAUSES = 10
 # Reading is tried so often in a row, a second apart, before a scan gives up.
 MOST_FAILURES = 30
@@ -149,6 +149,7 @@ class Scanner:
         """
         begun = False
         failures = 0
+        # Whether the revision to read at is chosen.
         pinned = bool(progress.revisions)
         while not progress.finished:
             try:
@@ -234,7 +235,8 @@ class Scanner:
         limit = max(2 * self._usual_latency, QUICK_SECONDS)
         for _ in range(_MAX_PAUSES):
             latency = await self._latency(reader, progress)
-            # The first read after a pause is slower than reads in a row, which gave the usual time.
+            # The usual latency was measured with reads in a row, and a single read on an idle connection is
+            # slower. So if it is only a little late, measure again with several.
             if latency <= limit or (
                 latency < _WAKING_SECONDS and await self._median_latency(reader, progress) <= limit
             ):

@@ -138,7 +138,10 @@ class StorageStatistics:
         for key, value, version, _, mod_revision, lease in entries:
             row = row_of(key)
             size = len(value)
+            # Here `stale` says only that the encryption is outdated. `rule.stale` says the same of the
+            # compression.
             form, plaintext, stale = examine(value, key, row.decrypt)
+            # A frame begins with a zero byte, but so may any value of another application.
             if not row.located and only_looks_framed(self._keyspace, key, value):
                 form = Form(Content.OPAQUE)
             count = row.forms.get(form)

@@ -1,7 +1,7 @@
 """Counts the bytes of etcd's file by owner: Kubernetes objects by group, other keys by subtree.
 
-A *group* is the objects of one resource, namespace and writer. A *subtree* is the keys below one folder. The
-diagnosis feeds `Usage` from a scan or a sample, to name what fills etcd.
+A *group* is the objects of one resource, namespace and writer. A *subtree* is the keys below one *folder*, a
+key prefix that ends in a slash. The diagnosis feeds `Usage` from a scan or a sample, to name what fills etcd.
 """
 
 from __future__ import annotations
@@ -21,7 +21,7 @@ from etcdmaint.storage.value_faults import LARGE, FaultGroup, FaultyValues, Valu
 _MAX_DEPTH = 6
 # So many light groups must share a writer or a namespace for its name to be kept.
 _MIN_JOINED = 8
-# How kube-apiserver ends protobuf and JSON.
+# How kube-apiserver ends protobuf and JSON. A value that ends otherwise may have been cut off.
 _WHOLE_ENDS = (b'\x1a\x00"\x00', b"}\n")
 _new_tuple = tuple.__new__
 Path = tuple[bytes, ...]
@@ -124,6 +124,8 @@ class Usage:
             # except a Helm Secret, whose writer comes from its name.
             by = names[2]
             parsed = by and (by != "helm" or HELM_KEY not in key)
+            # A value may be faulty if it is unparsed, near a size limit, or cut off. One that begins with a
+            # zero byte may be compressed, which `framed` reports.
             if not parsed or size > LARGE or not value.endswith(whole_ends) or not value[0]:
                 self._faults.add(key, value)
 
@@ -131,12 +133,15 @@ class Usage:
         """Count a key that names no object."""
         key = entry.key
         value = entry.value
+        # It still lies below the prefix of a Kubernetes resource, so it counts for that resource.
         if self._keyspace.owner(entry.key).resource(entry.key):
             self.groups.add(self._grouper.group(entry), values, size)
             self._objects += 1
             self._faults.add(key, value)
             return
         self._other_values += values
+        # The key's folders from the top down, and then the key. Without a folder, `job-17` counts under
+        # `job-*`.
         path = (*(folders(entry.key, _MAX_DEPTH) or [stem(entry.key) + b"*"]), entry.key)
         if among:
             start, end = among
@@ -179,6 +184,7 @@ class Usage:
         while pending:
             path = pending.pop()
             size = counts[path].bytes
+            # A child is heavy with over 40 % of the bytes. Descend if the heavy ones together have over half.
             heavy = [each for each in children[path] if counts[each].bytes > 0.4 * size]
             if 2 * sum(counts[each].bytes for each in heavy) > size:
                 pending += heavy

@@ -73,7 +73,8 @@ def fault_of(form: Form, *, is_object: bool, with_keys: bool) -> Fault | None:
     if content is Content.NEWER:
         return Fault.NEWER
     unreadable = content in DAMAGED or (is_object and content in _NO_OBJECT)
-    # aescbc has no authentication: one value in 256 decrypts to noise with a wrong key.
+    # aescbc has no authentication. A wrong key mostly gives invalid padding, but for one value in 256 the
+    # padding is valid by chance, and the result is noise.
     if content is Content.UNDECRYPTABLE or (
         unreadable and form.provider == "aescbc" and content is Content.OPAQUE
     ):
@@ -99,6 +100,7 @@ class ValueFaults:
 
     def add(self, key: bytes, value: bytes) -> None:
         """Examine one value, if it has the key of a Kubernetes object. Raises KmsUnavailable."""
+        # `owner` is the keyspace of the key's cluster, and `kind` its API group and resource.
         owner = self._keyspace.owner(key)
         kind = owner.resource(key)
         if kind is None:
@@ -144,6 +146,7 @@ class ValueFaults:
 def _fault_of_size(size: int, kind: tuple[str, str]) -> Fault | None:
     if size > REQUEST_LIMIT:
         return Fault.PAST_REQUEST_LIMIT
+    # A Secret or ConfigMap meets its limit on data first, unless it is within a tenth of etcd's limit already.
     if kind in _WITH_DATA_LIMIT and 10 * size < 9 * REQUEST_LIMIT:
         return Fault.NEAR_DATA_LIMIT
     return Fault.NEAR_REQUEST_LIMIT if size > NEAR_LIMIT else None

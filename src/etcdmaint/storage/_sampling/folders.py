@@ -55,6 +55,7 @@ async def split_at_folders(
         )
         if part.count <= VALUES_PER_RESOURCE or not (key_range := next(inner, None)):
             return []
+        # `is_named` is False for a folder with an ID. `behind` is the keys of the span that follow the folder.
         low, high, is_named = key_range
         behind = await reader.part(high, end, FIRST_VALUES)
         if behind:
@@ -63,6 +64,7 @@ async def split_at_folders(
             part.count = max(part.count - behind.count, len(part.read))
         del found[span]
         part.end = high
+        # The folder is set apart from the keys before it if it has a name of its own, or if nothing follows it.
         is_apart = is_named or not behind
         if is_apart and (keys_before := sum(entry.key < low for entry in part.read)):
             # The keys before the folder were all read, and represent only themselves.
@@ -112,6 +114,7 @@ async def split_at_heaviest(
     high = high if end == _NO_END else min(high, end)
     before = await reader.part(start, low, FIRST_VALUES) if start < low else None
     behind = await reader.part(high, end, FIRST_VALUES) if high != end else None
+    # Among the span's keys, the folder has the indexes from `first` up to `last`.
     first = before.count if before else 0
     last = keys - (behind.count if behind else 0)
     del found[span]
@@ -179,6 +182,7 @@ def _ranges_around(key: bytes) -> Iterator[tuple[bytes, bytes, bool]]:
     above = b""
     for folder in (*folders(key, _MAX_DEPTH), b""):
         if word := _BEFORE_NUMBER.match(key, len(above)):
+            # All names that go on with a digit: in ASCII, ":" follows "9".
             yield key[: word.end()] + b"0", key[: word.end()] + b":", True
         if folder:
             yield folder, prefix_end(folder), not (word or _ID.search(folder, len(above)))

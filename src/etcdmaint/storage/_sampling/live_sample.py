@@ -3,6 +3,9 @@
 `sample_live` is the entry. `Sampling.count` finds the resources, and `Sampling.refine` divides each into
 *parts*: ranges of keys whose first values represent them. Most requests go to the resources that have most
 bytes. Reads are serializable, so a member answers them without a majority.
+
+A *span* is the key range of one resource, or of one folder of another application (a *foreign* folder). To
+*list* a resource is to read the names of its keys, from which `every_nth` then draws values.
 """
 
 from __future__ import annotations
@@ -95,6 +98,8 @@ class LiveSample:
             is_whole = not any(part.unread for part in parts)
             for entry, number in (row for part in parts for row in weighted(part.read, part.count)):
                 key = entry.key
+                # Another application's key may represent keys of other folders. Count it for the folder that
+                # has them all.
                 if not is_whole and not key.startswith(keyspace.owner(key).root):
                     key = representative_key(key, span)
                 estimate.add([entry._replace(key=key, version=0)], number)
@@ -164,6 +169,7 @@ class Sampling:
             span: max(round(VALUES_PER_RESOURCE * shares.get(span, 1)), FIRST_VALUES)
             for span in parts_by_span
         }
+        # A span is large if it has more keys than values may be read of it.
         large = {span: size for span, size in sizes.items() if counts[span] > values[span]}
         first_parts = (part for parts in parts_by_span.values() for part in parts)
         negligible_bytes = _NEGLIGIBLE * sum(
@@ -184,8 +190,11 @@ class Sampling:
             secrets = _is_secrets(parts)
             if secrets and keys <= _MANY_KEYS:
                 wanted += _PARTS  # they are listed only if a key of Helm shows
+            # Stop early in a resource with few keys and bytes. Not in Secrets, where Helm's large ones may be
+            # unseen.
             stop_below = negligible_bytes if keys < few_keys and not secrets else 0
             await reader.divide(parts, min(wanted, _MAX_PARTS), stop_below, values[span])
+            # It is a foreign span that is not read whole.
             if span in shares:
                 await split_at_heaviest(reader, parts_by_span, span)
 
@@ -243,6 +252,8 @@ async def _corrected(
     uncertain_bytes = keys * pstdev(sizes) if max(sizes) > _UNEVEN * median(sizes) else 0
     uneven = uncertain_bytes > max(total / 2, _UNEVEN_BYTES)
     has_helm = any(HELM_KEY in entry.key for part in parts for entry in part.read)
+    # List the keys if they are not too many, and the sample may be far off: it has a Helm Secret, or there are
+    # many keys, which are of uneven sizes or are Secrets.
     if keys <= _MAX_LISTED_KEYS and (
         has_helm or (keys > _MANY_KEYS and (uneven or _is_secrets(parts)))
     ):

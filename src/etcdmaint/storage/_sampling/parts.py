@@ -63,6 +63,7 @@ class SampledRange:
 
     @property
     def size(self) -> float:
+        """The estimated bytes of all its keys and values."""
         return self.count * max(fmean(self.sizes), 1)
 
     @property
@@ -81,16 +82,18 @@ class SampledRange:
             len(common_prefix(last, key)) for key in (self.end, self.read[0].key)
         )
         if self.misses >= _MISSES and shared_by_read - shared_with_end > 1:
-            # All names may begin alike for long.
+            # The guesses found no keys, so all names may share a long prefix. Guess halfway along the
+            # characters that the read keys share and `end` does not.
             guess = prefix_end(last[: (shared_with_end + shared_by_read) // 2 + 1])
             if last < guess and (guess < self.end or self.end == _NO_END):
                 return guess
         rng = random.Random(last)  # noqa: S311  # the same guess each time
         for index in range(shared_with_end, len(last)):
+            # Choose the alphabet from what follows: digits, hexadecimal digits, letters, or any bytes.
             base = 10 if _DECIMAL.match(last, index) else 16 if _HEX.match(last, index) else None
             letters = _LETTERS.upper() if last[index : index + 4].isupper() else _LETTERS
             letters = letters if last[index] in _TEXT else bytes(range(256))
-            # Sizes may change at round numbers, so parts should not all begin there.
+            # Sizes may change at round numbers, so parts should not all begin there: draw the later digits.
             rest = last[index + 1 :] if base == 10 else b""
             rest = re.sub(rb"\d", lambda _: b"%d" % rng.randrange(10), rest)
             names = (last[:index] + bytes([each]) + rest for each in letters[:base])
@@ -162,13 +165,15 @@ class RangeSampler:
         for _ in range(_REQUESTS):
             if len(parts) >= _MIN_PARTS and sum(each.size for each in parts) < negligible:
                 return
-            # A few small values may stand before many large ones.
+            # A few small values may stand before many large ones, so assume at least the mean size for unread
+            # keys.
             mean_size = max(fmean([size for part in parts for size in part.sizes]), 1)
             part = max(parts, key=lambda each: each.unread * max(fmean(each.sizes), mean_size))
             splits_left = min(
                 wanted - len(parts), (MAX_COUNTED_KEYS - counted) // max(part.unread, 1)
             )
-            # A guess with a few keys behind it has divided nothing.
+            # A guess with only a few keys behind it has divided nothing. So go on past the limit on counted
+            # keys until those behind the guesses are a tenth of this part's unread keys (or of the limit).
             divided = 10 * counted > min(part.unread, MAX_COUNTED_KEYS) or len(parts) >= wanted
             if part.unread <= 0 or (splits_left <= 0 and divided):
                 break
@@ -176,7 +181,8 @@ class RangeSampler:
             limit = max(
                 _values_per_request(parts, max(splits_left, 1), values - deferred_values), 1
             )
-            # A namespace often begins with its oldest keys, or with one kind. So most is read further on.
+            # A guess that leaves the folder lands at the start of a namespace, which often has its oldest keys,
+            # or one kind. Then two thirds of the values are deferred, to be read further on.
             inside = splits_left <= 1 or middle.startswith(_folder(part.read[-1].key))
             deferred = 0 if inside else 2 * limit // 3
             if behind := await self.part(middle, part.end, limit - deferred):

@@ -60,11 +60,13 @@ class _LimitedMember:
     @property
     def large(self) -> float:
         """The bytes of large values in the range that has most. Infinite if they ended the reading."""
+        # The limit on bytes was reached, and over half of what was read is large values.
         ended = self._bytes >= _BYTES and 2 * self._large_bytes > self._bytes
         return math.inf if ended else self._large_in_range
 
     async def range(self, start: bytes, end: bytes, **options: Any) -> RangeResult:
         for first, behind in self._gaps:
+            # The range lies within a known gap: it ends before the next key, or there is no next key.
             if first <= start and (not behind.kvs or _NO_END != end <= behind.kvs[0].key):
                 return replace(behind, kvs=(), more=False, count=0)
         answer = await self._read(start, end, **options)
