@@ -102,6 +102,8 @@ class LastSeen:
         stranger_urls = {
             url for each in strangers.values() for _, url in addresses_of(each.members)
         }
+        # A stranger is neither remembered nor listed by a remembered member. It is a conflict if our cluster
+        # answers too, or if seeds are outdated and the stranger's cluster has none of our addresses.
         self.conflict = bool(
             strangers and (remembered or (self.outdated and not stranger_urls & self.urls))
         )
@@ -109,6 +111,7 @@ class LastSeen:
             our_urls = self.urls | {
                 url for each in remembered for _, url in addresses_of(each.members)
             }
+            # A seed is outdated if it is a stranger's own address or was vacant, and no member of ours has it.
             self.outdated |= (strangers.keys() & (stranger_urls | self.vacant)) - our_urls
             advice = "Set spec.endpoints to the members of the one that is meant"
             if not remembered:

@@ -16,7 +16,8 @@ from etcdmaint.etcd.client import MemberClient
 # One more request may be open for each of these seconds of round trip. etcd answers most in a tenth of that.
 _SPACING = 0.01
 _WIDEST = 16
-# Round trips in a row for each second that is allowed nearby. A cluster's sample has 10 s, and up to 200.
+# Round trips in a row for each second that is allowed nearby: a sample of a cluster has 10 s, and needs up to
+# 200 round trips.
 _WAITS: Final = 20
 _SMALL_REQUESTS: Final = 6
 _PROBES = 3

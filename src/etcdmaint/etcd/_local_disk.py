@@ -102,6 +102,7 @@ class LocalDisks:
         with suppress(OSError):
             if time.monotonic() - self._searched_at < _SEARCH_SECONDS:
                 disk = self._measure(status)
+                # Search again before the 30 s are over only for a member that was measured here before.
                 if disk or status.header.member_id not in self._local:
                     return disk
         # The member may have restarted.

@@ -3,6 +3,14 @@
 etcd reports only how many bytes it has logged, and how many snapshots it has taken. The log's length follows
 from the size of an entry (`Pace`) and the entries between two snapshots (`SnapshotCount`). `MetricsFinder`
 passes every scrape to the member's `LogCounter`. Sizes are in bytes.
+
+A *segment* is one file of the log, of 64 MB. An *interval* is the entries between two snapshots. Of a
+`RaftLog`:
+
+- `logged` is all that was ever counted, and `counted` the part after the last snapshot.
+- `unplaced` may lie before or after that snapshot. `at_most` is `counted` and `unplaced` together.
+- `released` lies before it, and may still be on the disk.
+- `let_in` was logged since quota protection first let a writer go on after that snapshot.
 """
 
 from __future__ import annotations
@@ -44,12 +52,14 @@ class SnapshotCount:
         since = self.since if reading.snapshots == last.snapshots else reading.index
         entries = reading.index - self.before.index
         new_snapshots = reading.snapshots - self.before.snapshots
+        # So many entries have passed without a snapshot, so the count is at least that.
         least = max(self.least, reading.index - since)
         # Each pair is some entries, and the whole intervals among them. 25,000 entries with three snapshots
         # contain two intervals, so the count is at most 12,500.
         spans = (self.most, 1), (entries, new_snapshots - 1), (reading.index, reading.snapshots)
         bounds = (length // intervals for length, intervals in spans if intervals > 0)
-        # A snapshot that a member has received is counted too, and makes a bound too low.
+        # etcd also counts a snapshot that it has received from the leader, which makes a bound too low. So drop
+        # the bounds that contradict `least`.
         most = min((each for each in bounds if _LATE * each > least), default=0)
         return SnapshotCount(self.before if new_snapshots else reading, since, least, most)
 
@@ -142,6 +152,7 @@ class LogCounter:
         # A restarted member replays its log before it stores anything. A restored one has a new log.
         is_first |= self._index_before_restart > 0
         if reading.puts:
+            # It stores again, at a lower index than before: it was restored.
             if reading.index < self._index_before_restart:
                 log = RaftLog(log.logged)
             self._index_before_restart = 0
@@ -154,6 +165,7 @@ class LogCounter:
                 self._paces.append(Pace(reading.mean_put(put_bytes)))
                 self._is_pace_known = not reading.snapshots
         elif added >= SEGMENT:
+            # A whole segment came since the last reading: measure the pace over that span alone.
             self._span = last.index, log.logged, self._last_at
         self._interval = self._interval.after(last, reading)
         self._measure_pace(reading, log.logged + added, now)
@@ -187,6 +199,7 @@ class LogCounter:
         if not were_seen:
             return RaftLog(log.logged + added, mean=share)
         self._is_partial = False
+        # No more than one interval's bytes can follow the last snapshot. This is 0 if they are not known.
         interval = self._interval.most * self._pace.size * self._is_pace_known
         unplaced = max(0, min(added, interval or added) - share)
         return RaftLog(log.logged + added, counted=share, unplaced=unplaced)
@@ -197,7 +210,8 @@ class LogCounter:
         if (grown := logged - logged_before) >= SEGMENT:
             entries = max(1, reading.index - first_index)
             pace = Pace(grown // entries, int(grown / max(1.0, now - began)))
-            # Up to one interval of small entries came before a burst, and can hide the size of its own.
+            # In a new burst of large entries, up to one interval of small ones may lower the mean size. So
+            # trust it only if the span has over two intervals.
             is_new_burst = grown >= 3 * SEGMENT and pace.size > 2 * self._pace.size
             self._is_pace_known = not is_new_burst or entries > 2 * self._interval.assumed(reading)
             self._paces.append(pace)
@@ -265,6 +279,7 @@ class LogCounter:
         )
         theirs = replay.note(last, self._last_at)
         log = self.log
+        # Our count began after the last snapshot, and theirs covers at least as much: take theirs.
         if self._is_partial and theirs.at_most >= log.at_most:
             counted = theirs.counted if earlier_reading.snapshots == last.snapshots else log.counted
             log = replace(log, counted=counted, unplaced=theirs.at_most - counted)

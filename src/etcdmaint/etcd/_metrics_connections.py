@@ -1,4 +1,4 @@
-"""Keeps the connection to a member's /metrics open while they are read again and again, as in a run.
+"""Keeps the connection to a member's /metrics open while they are read again and again.
 
 No response is cached: each reading is a request. A failure on a kept connection is not reported, because only a
 new connection shows why /metrics cannot be read. etcd closes idle connections at once when it stops, or does
@@ -61,7 +61,8 @@ class MetricsConnections:
         is_kept = False
         try:
             answer = await request_metrics(streams, endpoint.target)
-            # A slow member would be taken for dead the next time, and be asked twice.
+            # Keep it only after a quick answer. `read_again` would give up on a slow member, which is then
+            # asked twice.
             if answer.reusable and loop.time() - began < timeout * _PATIENCE:
                 is_kept = self._keep(endpoint, streams)
             return answer.page

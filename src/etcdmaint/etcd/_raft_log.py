@@ -104,6 +104,8 @@ class LogReading:
         stored = max(0, self.stored - (last.stored or 0))
         entries = max(0, self.index - last.index)
         without_put = max(0, entries - self.puts + last.puts)
+        # The most that the log can have apart from the stored values: each entry's overhead, and the entries
+        # without a put.
         others = entries * _ENTRY_BYTES + 2 * without_put * counted // max(entries, 1)
         # An entry is stored after it is logged, so one span can store more than it logs.
         return stored + min(max(0, counted - stored), others)

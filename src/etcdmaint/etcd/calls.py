@@ -244,6 +244,7 @@ class Caller:
         """
         channel = self._connection.channel
         verified = channel is not None and channel is self._verified_on()
+        # It is not sent over a new connection, or without a token at hand.
         if not verified or (self._session and not self._session.current):
             raise self.not_sent(rpc, f"{self.endpoint}: the connection has just broken")
         answers, _ = await self.open(rpc, request, timeout, lambda _: None, channel=channel)
@@ -307,6 +308,7 @@ class Caller:
                     if first is None:
                         # etcd never ends a call well without a message, so a proxy has done that.
                         raise self.fault(rpc, NOT_ETCD)
+                    # The usual check has verified the member on this channel. `send_prepared` relies on that.
                     if accept is None:
                         self._verified_on = weakref.ref(channel)
                     return answers, first

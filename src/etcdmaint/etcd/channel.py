@@ -116,6 +116,7 @@ class MemberConnection:
         since = time.monotonic()
         if self._tunnels:
             self._dialled, self._server_name = await self._tunnels.route(self._endpoint)
+        # An earlier attempt may have run out of time, and left its handshake to go on. Use that channel if so.
         finished = self._handshakes.take(self._dial_key) if self._handshakes else None
         channel = finished or self._open()
         self._channels.add(channel)

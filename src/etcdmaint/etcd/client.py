@@ -37,6 +37,7 @@ from etcdmaint.etcd.types import (
 
 __all__ = ["MemberClient", "MemberIdentity", "RpcObserver"]
 
+# `log` says whether a call adds an entry to the raft log, and since which release etcd can apply that entry.
 _RANGE = Rpc("/etcdserverpb.KV/Range", pb.RangeResponse, unary=True, log=NOT_LOGGED)
 _RANGE_STREAM = Rpc("/etcdserverpb.KV/RangeStream", pb.RangeStreamResponse, log=NOT_LOGGED)
 _PUT = Rpc("/etcdserverpb.KV/Put", pb.PutResponse, log=logged_since(3, 0))
@@ -227,7 +228,8 @@ class MemberClient(Caller):
             rest = await read(next_key, range_end, limit=key_count - half, revision=revision)
             return replace(whole, kvs=first.kvs + rest.kvs, more=rest.more)
         if range_end and limit != 1:
-            # What was too large may have been deleted since.
+            # At most one key is left, but what was too large may have been deleted since. Try the usual channel
+            # first.
             return replace(whole, kvs=(await read(key, range_end, limit=1, revision=revision)).kvs)
         return messages.range_result(await self._unary_unbounded(_RANGE, request, timeout))
 

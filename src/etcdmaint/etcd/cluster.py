@@ -2,8 +2,9 @@
 
 The *seeds*, the endpoints that the user gave, are only where it starts. The member list says who belongs to the
 cluster, and every address has to prove whose it is before anything else is asked there. A seed is *vacant* if
-no member was found at it. This module does not know what the members are asked, and never lets one member
-answer for another.
+no member was found at it, and *outdated* if it is known to lead to no member any more. `last_seen` remembers
+the members from earlier connections. This module does not know what the members are asked, and never lets one
+member answer for another.
 """
 
 from __future__ import annotations
@@ -302,7 +303,8 @@ class ClusterClient:
 
     async def _ask_seeds(self, clients: Sequence[MemberClient]) -> MemberLists:
         """Ask the seeds and the remembered members for the member list. Raises as `LastSeen.judge` does."""
-        # A login comes before the IDs can be checked, so an old address gets one only if nothing else helps.
+        # A login sends the password before the IDs can be checked, and a remembered address may be another's by
+        # now. So with a login, ask the seeds alone first, unless all of them are vacant.
         seeds_first = self._logs_in and not self._vacant.issuperset(self._seeds)
         first = [c for c in clients if c.endpoint in self._seeds or not seeds_first]
         unawaited = self._unawaited | self._absence_monitor.endpoints
@@ -332,7 +334,8 @@ class ClusterClient:
         last_seen.judge(answers)
         lost = {each.endpoint for each in others if not isinstance(answers.get(each), MemberList)}
         unlisted = frozenset(lost) - {url for _, url in addresses_of(self.members)}
-        # A seed may be another name of a member that is down.
+        # A seed that no member advertises may be another name of a member that is down. So it becomes outdated
+        # only while every member is reached.
         reached = sum(isinstance(answers.get(each), MemberList) for each in self._clients.values())
         last_seen.outdated = (
             unlisted if reached == len(self._members) else unlisted & last_seen.outdated
@@ -369,6 +372,7 @@ class ClusterClient:
                             self._reach(member, deadline, seed_clients.get(member.id))
                         )
         for fault in self._faults.values():
+            # `Access.check_member` has refused a member in this way, which refuses the whole cluster.
             if isinstance(fault, NamespaceNotAllowed):
                 await self._forget(list(self._clients))
                 raise fault
@@ -391,6 +395,7 @@ class ClusterClient:
             return
         identity = MemberIdentity(self.cluster_id, member.id)
         endpoints, unusable = self._addresses(member)
+        # A member that a person accepts as down, and that still does not answer, is not waited for.
         if seed_client is None and (
             absence := await self._absence_monitor.still_silent(member.id, endpoints)
         ):

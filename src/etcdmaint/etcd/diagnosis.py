@@ -73,9 +73,11 @@ async def diagnose(dialled: Endpoint, tls: Tls | None, server_name: str) -> Etcd
             session = streams[1].get_extra_info("ssl_object")
             certificate = session.getpeercert(binary_form=True) if session else None
     except (OSError, InvalidInput) as fault:
+        # A reset of a plain connection may mean that the port speaks TLS, which is tested below.
         if tls is not None or not isinstance(fault, ConnectionResetError):
             return refusal(fault, secure=tls is not None)
         answer = b""
+    # The server speaks HTTP/2 with us, although gRPC has failed.
     if _SETTINGS.fullmatch(answer):
         if certificate and (key := _unusable_key(certificate)):
             return TLSFailed(

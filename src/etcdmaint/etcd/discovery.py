@@ -76,6 +76,7 @@ async def _member_list(client: MemberClient) -> MemberList | EtcdError:
         try:
             return await client.member_list(linearizable=False)
         except errors.LearnerRefused:
+            # A learner gives no list. Its status still shows which member of which cluster it is.
             return MemberList((await client.status()).header, ())
     except EtcdError as fault:
         return fault
@@ -190,7 +191,7 @@ def unreachable(what: str, faults: Sequence[Exception], endpoint: str = "") -> M
     all_tls = bool(faults) and all(isinstance(fault, errors.TLSFailed) for fault in faults)
     kind = errors.TLSFailed if all_tls else MemberUnreachable
     reasons = sorted(why_unreachable(fault) for fault in faults if isinstance(fault, EtcdError))
-    # An address at which something answers shows more than one at which nothing does.
+    # Prefer a reason that a stopped member cannot cause, such as a bad certificate: something answers there.
     observed = min(reasons, key=lambda why: why.may_be_down, default=Unreachable.BAD_ADDRESS)
     error = kind(
         f"{what}: {'; '.join(map(str, faults))}",

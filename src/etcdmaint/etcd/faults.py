@@ -73,6 +73,7 @@ def fault(
     MemberUnreachable (nothing was done).
     """
     kind = classify(code, details, proven=proven)
+    # Unless the server has reported the timeout in its own words, name our time limit.
     if kind is errors.RPCTimeout and not details.startswith(("etcdserver", "context")):
         text = f"no answer within {round(seconds, 2):g} s"
     elif kind is errors.NotEtcd or (code == NOT_ETCD and not details):

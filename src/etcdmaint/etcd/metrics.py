@@ -21,7 +21,7 @@ from etcdmaint.etcd.access import Access
 from etcdmaint.etcd.diagnosis import dial, refusal
 from etcdmaint.etcd.endpoint import Endpoint
 
-# etcd keeps the rows of removed peers. Each peer takes a pass over the rows of all.
+# At most so many peers are parsed: etcd keeps the rows of removed ones, and each takes a pass over all rows.
 _MOST_PEERS = 64
 # Only the lines that are needed, a twentieth of all: to parse all takes longer than to fetch them.
 _SAMPLE = re.compile(
@@ -348,6 +348,7 @@ def parse_metrics(page: str) -> MemberMetrics | None:
     snapshots = _whole(total("etcd_snap_fsync_duration_seconds_count"))
     if snapshots is None or metrics.wal_bytes is None:
         return metrics
+    # Before 3.6, `wal_bytes` counts some entries twice. The bytes of the puts serve to correct that.
     counts_twice = any(total("etcd_server_version", f'="{old}.') for old in ("3.4", "3.5"))
     reading = LogReading(
         metrics.wal_bytes,

@@ -30,6 +30,8 @@ class MetricsFinder:
         loop = asyncio.get_running_loop()
         deadline = loop.time() + timeout
         candidates = self._candidates(member_id, client_urls)
+        # `readable_pages` has the address at which each member's /metrics were last readable, across
+        # connections.
         if self._access.readable_pages.get(member_id) not in candidates:
             self._access.readable_pages.pop(member_id, None)
         last_endpoint = self._found_at.get(member_id)

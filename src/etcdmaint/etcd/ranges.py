@@ -98,7 +98,8 @@ class RangeReader:
             try:
                 async with aclosing(parts):
                     async for entries in parts:
-                        # etcd at most doubles the keys of a part.
+                        # etcd at most doubles the keys from one part to the next. So if the next is too large,
+                        # its large values are among the next `refused` keys.
                         start = entries[-1].key + b"\0"
                         refused = 2 * len(entries)
                         yield _chunk(entries)
@@ -152,6 +153,8 @@ class RangeReader:
                 if answer.more:
                     key_limit = min(self._keys_for_distance(keys, now() - began), max_keys)
                 allowed_keys = _CAREFUL_PAGE_KEYS if refused > 0 else key_limit
+                # The next page has the keys that fit into `max_bytes` at this page's sizes, and grows at most
+                # fourfold.
                 keys = max(1, min(fitting, 4 * keys, allowed_keys))
             if not answer.more and not window.widen():
                 return
@@ -197,7 +200,7 @@ class Window:
         self.position = last + b"\0"
         if counted <= self._most:
             return
-        # The later ones alone: the first may still belong to another resource.
+        # Take the prefix from the last quarter of the page: its first keys may belong to another resource.
         late_key = keys[len(keys) * 3 // 4]
         prefix = common_prefix(late_key, last)
         narrower = prefix_end(prefix)

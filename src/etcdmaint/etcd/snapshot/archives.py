@@ -169,6 +169,7 @@ class ArchiveSearch:
         with zipfile.ZipFile(file) as archive:
             for member in archive.infolist():
                 name = self._inside(entry, member.filename)
+                # This bit marks an encrypted entry.
                 if member.flag_bits & 1:
                     self.skipped[name] = "needs a password: pipe `unzip -p` to --file=-"
                     continue
@@ -182,7 +183,7 @@ class ArchiveSearch:
         file.seek(0)
         method, *lengths = _ZIP_ENTRY.unpack(file.read(_ZIP_ENTRY.size))
         file.read(sum(lengths))
-        # gzip has the same stream behind its header.
+        # zip and gzip both contain a deflate stream. With gzip's header in front, `_search` unpacks it as gzip.
         header = _GZIP_HEADER if method == zipfile.ZIP_DEFLATED else b""
         rest = ArchiveEntry(entry.name, self._chunks(entry.name, file.read, depth), ahead=header)
         yield from self._search(rest, depth + 1)

@@ -40,6 +40,7 @@ def open_backup(
             name = str(path)
         with _source(path) as (source, size):
             metas = meta_pages(partial(os.pread, source.fileno())) if size and not entry else []
+            # A file that begins with bbolt's first meta page is a database itself. Anything else is searched.
             if metas and metas[0].offset == 0:
                 file = DatabaseFile.of_descriptor(os.dup(source.fileno()), path, name)
             else:
@@ -89,6 +90,7 @@ def _unpacked(
         assert copy is not None
         file = DatabaseFile.of_descriptor(os.dup(copy.fileno()), path, _joined(name, chosen))
     for each, text in messages.items():
+        # Damage around the chosen database may affect it. Any other problem is only reported.
         if each in search.faults and _contains(each, chosen):
             file.archive_fault = file.archive_fault or search.faults[each]
         else:
@@ -124,7 +126,8 @@ def _in_directory(folder: Path, entry: str | None, limit: int, note: Note) -> tu
                 for inner_name, why in search.skipped.items()
             ]
             problems += [f"{path} cannot be read: {why}" for why in search.faults.values()]
-            # k3s has metadata under the name of a snapshot, and kOps in _etcd_backup.meta.
+            # Report a file that is named like a backup, but is none. `snapshot` and `backup` count only for an
+            # empty file, since the metadata files of k3s and kOps have such names too.
             backup_name_pattern = r"(^|\.)db$" if size else r"(^|\.)db$|snapshot|backup"
             if not (search.faults or search.skipped) and re.search(backup_name_pattern, path.name):
                 # It may be the newest backup, which has failed.

@@ -73,6 +73,7 @@ def elements(page: bytes) -> Iterator[tuple[int, bytes, bytes]]:
             if middle + value_size > len(page):
                 raise DamagedPage
             yield flags, page[start:middle], page[middle : middle + value_size]
+        # `position` is now that of the first key, which must directly follow the last element.
         if count and position != count * LEAF_ELEMENT.size:
             raise DamagedPage
     except struct.error:

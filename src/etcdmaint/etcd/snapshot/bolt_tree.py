@@ -86,6 +86,7 @@ class BoltTree:
             # bbolt stores a larger count as the first entry.
             if count == 0xFFFF:
                 (count,) = next(entries)
+            # No free page may be listed twice, or be a meta page (0 and 1), the root, or a page of this list.
             for _ in range(count):
                 (free,) = next(entries)
                 if (

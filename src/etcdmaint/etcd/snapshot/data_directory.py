@@ -67,7 +67,7 @@ def read_member_files(file: DatabaseFile) -> MemberFiles:
         applied=int.from_bytes(index or b""),
         release=release[0].decode() if release else "",
     )
-    # A database from an archive has the archive's path, and another name.
+    # Only a member's `snap/db` has raft files next to it. One from an archive has a name other than its path.
     path = file.path.absolute()
     if path.parts[-2:] != ("snap", "db") or file.name != str(file.path):
         return files
@@ -77,6 +77,7 @@ def read_member_files(file: DatabaseFile) -> MemberFiles:
         is_torn = with_raft.wal and with_raft.wal.fault and _times_written(path.parent) != before
     except OSError as error:
         return replace(files, error=f"{error.filename or path.parent}: {error.strerror}")
+    # A running etcd can make the log look damaged, or the database look too old. Neither is a real fault then.
     if is_torn or (with_raft.is_behind and _has_applied_more(file, files)):
         return replace(files, error="etcd wrote to them while they were read")
     return with_raft

@@ -55,10 +55,12 @@ class DatabaseFile:
     salvaged: bool = False
     _descriptor: int = -1
     _page_size: int = 0
+    # From the meta page: the tree's root page, the number of pages, and the latest transaction.
     _root: int = 0
     _end: int = 0
     _transaction: int = 0
     _at: int = 0
+    # The offsets of damaged meta pages.
     _lost_metas: set[int] = field(default_factory=set)
     name: str = ""
     archive_fault: str = ""
@@ -69,6 +71,7 @@ class DatabaseFile:
     _free_list: int = NO_FREE_LIST
     _checksum: Checksum | None = None
     may_change: bool = field(default=False, kw_only=True)
+    # The latest transaction when the file was opened.
     _opened_at: int = field(default=0, init=False)
 
     @classmethod
@@ -143,6 +146,7 @@ class DatabaseFile:
         if self._damage is None:
             self.start_checksum()
             if not self._read_whole:
+                # An empty tuple of prefixes matches no key, but every page is read.
                 for _ in self.revisions(()):
                     pass
             self.other_buckets()
@@ -255,7 +259,7 @@ class DatabaseFile:
             return tree.leaves(bucket)
         if not self.damaged:
             self.damaged.add(self._root * self._page_size)
-        # Pages that are free now have old revisions.
+        # The bucket is lost, so search every page. That includes free ones, which may have deleted revisions.
         self.salvaged = True
         pages = []
         for offset, _, page in self._tree().leaves_among(range(2, tree.end)):
@@ -277,6 +281,8 @@ class DatabaseFile:
         # The two are written in alternation: without the newer one, the latest transaction is missing.
         self._lost_metas = {0, self._page_size} - {offset for *_, offset in metas}
         names = self._tree().buckets().keys()
+        # etcd's buckets are missing, and neither damage explains that, nor does a checksum show it to be
+        # etcd's.
         if names and not (names & {b"key", b"alarm"} or self.damaged or self.is_snapshot):
             fault = "is a bbolt database, but not one of etcd"
             if b"meta" in names:  # etcd makes this bucket before it joins a cluster.

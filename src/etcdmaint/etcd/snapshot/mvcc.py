@@ -73,7 +73,8 @@ def revisions_in(
             if fingerprint in keys_seen:
                 old.append(entry)
             elif version == 1:
-                # A key that was created by its newest revision has at most a deletion before it.
+                # The key was created here, so its next older revision, if any, is a deletion, which counts as
+                # old anyway. It need not be remembered, which saves memory.
                 current.append(entry)
             else:
                 (current if version else old).append(entry)
@@ -125,6 +126,8 @@ class _Decoder:
             for _, count, page in leaves:
                 length = len(page)
                 position = -1
+                # The page's header and each element take 16 bytes. An element's key is `position` bytes after
+                # it.
                 for at in range(16 * count, 0, -16):
                     _, position, key_size, value_size = element(page, at)
                     start = at + position
@@ -140,6 +143,7 @@ class _Decoder:
                     else:
                         return None
                     revision_keys.append(page[start:middle])
+                # The first key must directly follow the last element, or else the count is wrong.
                 if position != 16 * count:
                     return None
             # Each record follows a lease of 0, and the next lease is its own, or the 0 of the next record.
@@ -190,6 +194,8 @@ class _Decoder:
                     _, position, key_size, value_size = element(page, at)
                     middle = at + position + key_size
                     revision_key = page[middle - key_size : middle]
+                    # Skip the record of another key unparsed, if the newest revision is known, the record is in
+                    # order, and its key begins at its third byte.
                     if (
                         skim
                         and newest
@@ -208,6 +214,8 @@ class _Decoder:
                 # A deletion is marked behind its revision, and has the key alone. `etcdutl snapshot restore
                 # --bump-revision` marks the revision to go on from, without a key.
                 is_put = key_size == _REVISION
+                # The record must end within the page, and a put must state the revision that it is stored
+                # under.
                 if middle + value_size > len(page) or (
                     is_put and value_size and kv.mod_revision != revision
                 ):

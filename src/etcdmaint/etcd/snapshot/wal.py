@@ -46,6 +46,7 @@ def read_wal(folder: Path) -> WriteAheadLog | None:
         return None
     log = WriteAheadLog()
     crc = 0
+    # A segment's name has its sequence number (group 1), and the index of its first entry (group 2).
     first = int(segments[0][1], 16)
     for sequence, segment in enumerate(segments, start=first):
         if int(segment[1], 16) != sequence:
@@ -78,6 +79,7 @@ def read_ids(segment: Path) -> tuple[int, int] | None:
 
 def _frame_sizes(header: int) -> tuple[int, int]:
     """Return the lengths of a record and of its padding."""
+    # The low 56 bits are the record's length. If the top bit is set, bits 56 to 58 are that of the padding.
     return header & (1 << 56) - 1, header >> 56 & 7 if header >> 63 else 0
 
 
@@ -96,6 +98,8 @@ def _read_segment(path: Path, log: WriteAheadLog, crc: int, *, last: bool) -> in
                 kind = record[1][0]
                 stated = _varint(record[2])
                 data = frame[record.end() : length]
+                # A CRC record carries the sum over from the segment before. In the first segment, it gives the
+                # start value.
                 crc = (crc or stated) if kind == _CRC else google_crc32c.extend(crc, data)
             if not record or crc != stated:
                 # etcd cuts off a last record that a crash has left unfinished.
