@@ -2,7 +2,8 @@
 
 Compressed values are safe only if every API server can read them, so each such check begins here. No single
 source knows all API servers. One that shuts down removes its address from the Service `kubernetes`, and in
-newer releases also its identity Lease, but its Pod stays. An API server that no kubelet runs has no Pod.
+newer releases also its *identity Lease* (which each API server renews in kube-system), but its Pod stays. An
+API server that no kubelet runs has no Pod.
 
 A list can make etcd send all Pods of kube-system, so a periodic check takes their names from the watch cache,
 and reads everything else directly. A cache that lags can then hide only an API server that is both new and
@@ -79,6 +80,7 @@ class KnownServers:
         """Why an API server may be down or unknown, and what to delete if it is gone. "" if all are up."""
         if not self.hosts:
             return "no API server has an identity Lease in kube-system, so nothing tells how many there are"
+        # All known API servers are up. But if the Pods could not be listed, there may be more.
         if self.count == self._up_count:
             return self.pods_fault
         names = self.hosts
@@ -106,7 +108,8 @@ class KnownServers:
         """The names of the API server Pods whose address is not published."""
         published = hosts_at(self.addresses)
         if published.isdisjoint(pod.host for pod in self.pods):
-            return []  # Another program publishes, such as the address of a load balancer.
+            # No Pod's address is published, so another program publishes, perhaps that of a load balancer.
+            return []
         return sorted(pod.name for pod in self.pods if pod.host and pod.host not in published)
 
 

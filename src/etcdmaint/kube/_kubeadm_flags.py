@@ -61,7 +61,8 @@ def settings_of(configuration: Mapping[str, Any]) -> KubeadmSettings:
     etcd_urls = dict(_extra_args(part_of(etcd, "local"))).get("advertise-client-urls")
     if external := etcd.get("external"):
         etcd_urls = ",".join(external["endpoints"])
-    # To kubeadm, etcd_servers is another flag. To kube-apiserver it is the same.
+    # Without an entry `etcd-servers`, kubeadm writes its own value. It does so even with an entry
+    # `etcd_servers`, which kube-apiserver reads as the same flag.
     if "etcd-servers" not in dict(extra_args) and (etcd_urls or "etcd_servers" in dict(extra_args)):
         extra_args.insert(0, ("etcd-servers", etcd_urls or _LOCAL_ETCD[0]))
     words = [f"--{name}={value}" for name, value in dict.fromkeys(extra_args)]
@@ -90,6 +91,7 @@ def changed_flags(
         upgraded = settings.flags.get(flag, "")
         values = {each.get(flag, "") for each in running}
         differing = sorted(now for now in values if _meaning(flag, now) != _meaning(flag, upgraded))
+        # A repeated flag is harmless only if its values add up, in any order, to what the API servers run with.
         if flag in settings.repeated and (
             differing or not running or _depends_on_order(flag, upgraded)
         ):
@@ -119,6 +121,7 @@ def _meaning(flag: str, value: str) -> dict[str, str]:
     """
     if flag == _SERVERS and value in _LOCAL_ETCD:
         return {}
+    # An override is RESOURCE#SERVERS. A plain server has no `#`, and becomes a key without a value.
     return dict(each.partition("#")[::2] for each in value.split(",") if each)
 
 
@@ -132,8 +135,9 @@ def find_dropped(
 ) -> str:
     """Return why the next `kubeadm upgrade` may connect API servers to etcd without the gateways, or "".
 
-    Only the present etcd flags are proven to lead through a gateway, so kubeadm must write the same. The API
-    servers at the addresses `direct` already use no gateway, so their flags may change.
+    A *gateway* is the proxy that compresses between an API server and etcd. Only the present etcd flags are
+    proven to lead through a gateway, so kubeadm must write the same. The API servers at the addresses `direct`
+    already use no gateway, so their flags may change.
     """
     if settings is None or settings.fault:
         return settings.fault if settings else ""

@@ -116,6 +116,7 @@ async def check_routes(
         faults += (f"{each} refuses the probe" for each in refusing)
     elif refusing:
         faults.append(refusal_of(name))
+    # `known.missing` says why an API server may be down or unknown, and so was not probed.
     fault = "; ".join(filter(None, [*faults, known.missing]))
     return Routes(
         known.count,
@@ -146,6 +147,7 @@ async def probes_seen(server: KubeApi, resource: Resource, prefix: str, probes: 
             else:
                 await server.document(f"{resource.path(namespace)}?{_AT_FIRST_REVISION}")
         except KubeError as error:
+            # Both are expected: the object does not exist, and revision 1 may be compacted.
             if not isinstance(error, NotFound) and error.status != HTTPStatus.GONE:
                 raise
     counted = 0

@@ -54,6 +54,7 @@ class BrakePolicy:
 
     def exempts(self, scope: BrakeScope) -> bool:
         """Whether a brake of this scope would deny nothing."""
+        # `is_exempt` marks what is never braked, such as kube-system. The installed policy may exempt more.
         is_excluded = scope.is_exempt or scope.namespace in self.exempt_namespaces
         return is_excluded or not self.covers(scope.resource)
 
@@ -109,6 +110,7 @@ async def list_brakes(api: KubeApi) -> list[Brake]:
 
 async def set_brake(api: KubeApi, brake: Brake, *, dry_run: bool = False) -> None:
     """Create a brake. A person's brake replaces one that a person has set with the same scope."""
+    # The operator's own brake never replaces one that exists.
     if brake.automatic:
         await api.create(ETCD_BRAKES, "", brake.to_wire(), dry_run=dry_run)
         return

@@ -77,7 +77,7 @@ class Unavailable(KubeError):
 
 
 class MaybeUnreadable(Unavailable):
-    """The answer of an API server that cannot decode a stored value, such as a frame.
+    """The answer of an API server that cannot decode a stored value, such as a compressed one.
 
     The words differ by encoding and release, so this is any internal error that does not come from etcd.
     """
@@ -390,7 +390,8 @@ class KubeApi:
             return
         date = date.astimezone(UTC)
         now = self._clock.now()
-        # The header has whole seconds, rounded down: below that, the clocks are taken to agree.
+        # The header has whole seconds, rounded down. If it is within 1.5 s of our clock, use ours, which is
+        # finer.
         agree = abs((date - now).total_seconds()) <= 1.5
         self._server_time = now if agree else date, self._clock.monotonic()
 
@@ -442,6 +443,7 @@ def _error(status: int, answer: Json, what: str) -> KubeError:
         return Forbidden(text, status=status, cause=cause)
     # From Kubernetes 1.33 on, a watch cache that has failed to start names the cause.
     failed = status == 500 or f"{_NO_CACHE}: " in message
+    # An internal error in whose text etcd does not appear may come from a value that cannot be decoded.
     if failed and not any(each in message for each in _ETCD_ERROR_PHRASES):
         return MaybeUnreadable(text, status=status)
     if status in (410, 429) or status >= 500:  # 410: a page of a list that took too long

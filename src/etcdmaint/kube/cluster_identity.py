@@ -38,6 +38,8 @@ async def unproven_reason(
     where = key.decode()
     if stored is None:
         return f"that etcd has no key {where}"
+    # Without a readable UID, only the identity Lease (which each API server renews in kube-system) can prove
+    # it.
     uid = stored_uid(stored)
     if not uid:
         encrypted = stored.startswith(ENCRYPTED_MAGIC)

@@ -2,6 +2,9 @@
 
 A stored object does not name its creator. API Priority and Fairness lists the requests of the moment, so
 polling it samples them. A writer that is slow may never be seen. No body of a request is read.
+
+A *brake* denies new objects for a while, to stop a flood of them. Its *scope* names the resource, and perhaps a
+namespace.
 """
 
 from __future__ import annotations
@@ -94,6 +97,7 @@ class Creators:
                     for user, row in rows.items():
                         self._seen.setdefault((user, row["ArriveTime"]), (now, row))
                 self._seen = dict(list(self._seen.items())[-_MAX_REQUESTS:])
+                # Stop early once one user dominates, and this call has seen enough requests itself.
                 if (
                     self.user
                     and sum(seen_at >= began for seen_at, _ in self._seen.values()) >= _MIN_REQUESTS
@@ -130,6 +134,7 @@ def _requests_in(dump: str, scope: BrakeScope) -> Iterator[dict[str, str]]:
         if (
             request.get("Verb") in ("create", "patch")
             and not request["SubResource"]
+            # An alias counts as the resource that stores it: events.k8s.io's Events as the core group's.
             and named(*(stored_as(*resource) or resource)) == scope.resource
             and scope.namespace in ("", request["Namespace"])
         ):

@@ -106,7 +106,9 @@ class Elector:
         self._free_at = 0.0
         """When another replica's Lease may be taken, unless it changes before."""
         self._tried = False
+        """Whether this process has failed to take the Lease, or has lost it. Until then, `vacant` is False."""
         self._other_renewed: datetime | None = None
+        """The Lease's renewTime, if another replica holds it."""
         self._trouble: tuple[str, int] | None = None
         """What was logged last of the attempts that fail: the reason and the level."""
         self._trouble_since = 0.0
@@ -135,7 +137,7 @@ class Elector:
         if self._other_renewed is None:
             return True
         age = (self._api.server_now() - self._other_renewed).total_seconds()
-        # The last holder's clock may have been ahead.
+        # If the last holder's clock was ahead, `age` is too low. So also count since we first saw that renewal.
         return max(age, self._clock.monotonic() - self._seen_at) >= self._timing.renew_deadline
 
     def assert_held(self) -> None:
@@ -282,7 +284,8 @@ class Elector:
         if (lease.get("spec") or {}).get("holderIdentity") != self._identity:
             self._raise_lost("was taken by another replica")
         if lease["metadata"].get("uid") != self._lease["metadata"].get("uid"):
-            # Another Lease makes this another holder: the locks in etcd would not be its own any more.
+            # The locks in etcd name their `holder` by the Lease's UID. With a new Lease they are no longer
+            # ours.
             self._raise_lost("was replaced")
         return await self._write(lease, changes)
 

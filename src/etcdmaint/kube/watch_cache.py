@@ -28,7 +28,8 @@ _RESOURCES = (LEASES, CONFIG_MAPS, NAMESPACES, _NODES, DEPLOYMENTS, PODS)
 # A list from the cache has no pages. Of more objects than these, only the list's revision is compared.
 _MAX_OBJECTS = 500
 _METADATA = "application/json;as=PartialObjectMetadataList;g=meta.k8s.io;v=v1"
-# With a namespace, this is one key. An API server whose cache is off or not ready hands the list to etcd.
+# An API server whose cache is off or not ready hands the list to etcd. With a namespace, this selector limits
+# that read to one key.
 _NO_OBJECT = "&fieldSelector=metadata.name%3Detcdmaint-no-such-object"
 _CANDIDATES = 20
 
@@ -90,6 +91,7 @@ async def _is_stored_here(
         version = int(served["metadata"]["resourceVersion"])
         if version <= newest.mod_revision:
             return version == newest.mod_revision
+        # The object may have been written since our read. Then this etcd must have that write too.
         rewritten = await _read(cluster, newest.key, revision=version, timeout=timeout)
         return any(each.mod_revision == version for each in rewritten.kvs)
     return False
@@ -126,7 +128,8 @@ async def _compare_resource(
         )
         written = stored.get(keyspace.key(location))
         version = int(each["resourceVersion"])
-        # At a later revision, the object may have been changed or deleted.
+        # At the cache's own revision, the versions must be equal. At a later one, the object may have been
+        # changed or deleted, so only an older version in etcd proves a difference.
         stale += written != version if exact else written is not None and written < version
     return (
         f"has {stale} of its {resource.plural} in a version that etcd does not have"

@@ -1,4 +1,8 @@
-"""Finds the CA, a client certificate and root's password among what a Pod mounts. They stay in memory."""
+"""Finds the CA, a client certificate and root's password among what a Pod mounts. They stay in memory.
+
+Of an `EtcdPod`, `settings` has etcd's flags, `variables` the environment, and `origins` the Secret or ConfigMap
+key that a variable comes from. `key_at` returns the key that is mounted at a path.
+"""
 
 from __future__ import annotations
 
@@ -140,6 +144,7 @@ async def _find_ca(reader: NamespaceReader, pod: EtcdPod, client_secret: str | N
         except Forbidden as error:
             fault = str(error)
             continue
+        # Accept a CA that has issued a certificate of the server's chain, or any if that chain is unknown.
         if value and (
             not issuers or issuers & {each.subject for each in _parse_certificates(value)}
         ):

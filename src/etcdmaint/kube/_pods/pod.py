@@ -120,7 +120,8 @@ class EtcdPod:
                                 bool(reference.get("optional")),
                             )
                         )
-        # A later source of a projected volume replaces the files of an earlier one.
+        # In a projected volume, a later source replaces the files of an earlier one. Take the last that has the
+        # key.
         while refs[1:] and refs[-1].key not in await reader.data(refs[-1].resource, refs[-1].name):
             refs.pop()
         return refs[-1] if refs else None
@@ -163,6 +164,7 @@ class EtcdPod:
         value = None if source else self._expand(entry.get("value") or "")
         self.origins.pop(name, None)
         self.variables.pop(name, None)
+        # A value that is only `$(OTHER)` has the origin of that variable.
         alias = _KUBELETS_VARIABLE.fullmatch(entry.get("value") or "")
         if alias and alias[1] in self.origins:
             self.origins[name] = self.origins[alias[1]]
@@ -171,6 +173,7 @@ class EtcdPod:
         elif ref := source.get("configMapKeyRef"):
             value = (await reader.data(CONFIG_MAPS, ref["name"])).get(ref["key"], b"").decode()
         elif ref := source.get("fieldRef"):
+            # A path is like `metadata.name` or `metadata.labels['app']`.
             path, _, key = ref["fieldPath"].removesuffix("']").partition("['")
             *parts, last = filter(None, (*path.split("."), key))
             value = part_of(self.obj, *parts).get(last)

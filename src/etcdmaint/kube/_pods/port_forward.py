@@ -106,7 +106,7 @@ class PortForward:
                 for task in both:
                     task.cancel()
         except KubeError as error:
-            # The Pod has no node, or does not exist.
+            # HTTP 400 means that the Pod has no node, and 404 that it does not exist.
             self._fail(
                 str(error), of_pod=error.status in (HTTPStatus.BAD_REQUEST, HTTPStatus.NOT_FOUND)
             )
@@ -144,6 +144,8 @@ class PortForward:
                     if not (answered or _HUNG_UP.search(text := data.decode(errors="replace"))):
                         self._fail(text[-500:], of_pod=True)
                     return
+            # A tunnel that has opened its channels and closes in good order is no failure, even without an
+            # answer.
             if not answered and not (started_channels and message.type is aiohttp.WSMsgType.CLOSE):
                 self._fail("the tunnel broke before etcd answered")
 

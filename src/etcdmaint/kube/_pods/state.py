@@ -60,6 +60,7 @@ def state_of(pod: Json, now: datetime) -> PodState:
         )
         exit_note = f" (restarts: {container.get('restartCount', 0)}, last exit: {why})"
     if running:
+        # It counts as restarting for a minute after its start, or for ten if it has exited before.
         recent = _age(running.get("startedAt"), now) < (_STABLE if last_exit else _NEW)
         conditions = {each["type"]: each["status"] for each in status.get("conditions") or ()}
         ready = conditions.get("Ready") == "True"

@@ -108,7 +108,8 @@ class PodTunnels:
             why = f"nothing listens on port {endpoint.port} of its loopback address"
         state = await self.state(endpoint.host)
         pod = f"Pod {endpoint.host} {state.text}"
-        # A node that cannot be reached leaves an old state behind.
+        # The Pod's status may be old if its node cannot be reached. So trust it only if the tunnel's failure
+        # concerns the Pod itself (`of_pod`), and not the path to the node.
         if (of_pod and state.stopped) or (refused and not state.ready):
             fault = f"etcd {'is stopped' if state.stopped else 'does not listen'}: {pod}"
             return MemberUnreachable(fault, observed=Unreachable.POD_NOT_RUNNING)

@@ -46,6 +46,7 @@ class UninstallHook:
         """Read the Job. Raises KubeError."""
         metadata = (await read_exactly(api, job))["metadata"]
         annotations = part_of(metadata, "annotations")
+        # The field manager that owns the Pod template is the program that has created the Job.
         creators = [
             str(entry.get("manager"))
             for entry in metadata.get("managedFields") or ()
@@ -88,5 +89,6 @@ class UninstallHook:
         """Whether Argo CD or a Helm release runs the Job as a hook. `operator` is the Deployment's metadata."""
         if self.by_argo:
             return True  # it runs hooks, and makes no release
+        # The Deployment's annotation shows a Helm release. If the Deployment is gone, one is assumed.
         released = operator is None or _RELEASE in part_of(operator, "annotations")
         return released and not self.applied_as_manifest

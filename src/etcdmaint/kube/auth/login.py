@@ -36,6 +36,7 @@ class KubeconfigLogin:
         self._files = [file.absolute() for file in files]
         self.context = read_context(files, context)
         self._configuration = configuration
+        # What the kubeconfig's exec plugin has last printed.
         self._issued: ExecCredential | None = None
         # The official loader keeps refreshed tokens in here.
         self._provider = copy.deepcopy(self.context.user.auth_provider)

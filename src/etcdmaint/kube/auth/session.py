@@ -92,6 +92,7 @@ async def _authenticate(
     if response.status != 401:
         return response
     await response.read()
+    # The refused credentials are still the current ones, so force a renewal.
     if (present := await attach()) == sent and access.login:
         access.login.reject()
         present = await attach()

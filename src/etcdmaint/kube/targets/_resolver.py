@@ -2,6 +2,9 @@
 
 The CRDs default its kind to EtcdCluster. Where the API server does not serve that kind, the name means the
 EtcdConnection in the same namespace. That is the *fallback*. Only a successful discovery leads to it.
+
+The *discovery* is the API server's list of the kinds that it serves. A *run* is one pass of defragmentation
+over the members, which an EtcdDefrag asks for.
 """
 
 from __future__ import annotations

@@ -140,6 +140,7 @@ class Clusters:
         """
         last_seen = self._seen.setdefault((obj["metadata"]["uid"], seeds), LastSeen(seeds))
         status = EtcdConnectionStatus.model_validate({**part_of(obj, "status"), "sizes": []})
+        # Use the status only if it was written for the present endpoints.
         if status.cluster_id and status.is_of(obj["spec"]["endpoints"], generation_of(obj)):
             members = (Member(m.member_id, "", (), (m.endpoint or "",)) for m in status.members)
             outdated = find_condition(status.conditions, ConnectionCondition.ENDPOINTS_OUTDATED)
@@ -173,7 +174,8 @@ class Clusters:
         pair = ref.certificate_key, ref.private_key_key
         try:
             identity = await self._secret(namespace, ref.name)
-            # It was named for an identity, so an empty one is a mistake, not a choice.
+            # `make_tls` would accept a Secret without both keys. But the spec asks for a client certificate
+            # here.
             for each in pair:
                 identity.require(each)
         except CredentialsUnavailable:
@@ -185,7 +187,7 @@ class Clusters:
         try:
             cluster = await self.api.get(ETCD_CLUSTERS, namespace, name)
         except NotFound:
-            # The kind is the default, so an object without it may mean the other one.
+            # EtcdCluster is the default kind, so a clusterRef that names none may have meant an EtcdConnection.
             raise ClusterNotFound(
                 f"there is no EtcdCluster {namespace}/{name}; an EtcdConnection needs "
                 f"clusterRef.kind: EtcdConnection{namespace_hint(namespace, name)}"

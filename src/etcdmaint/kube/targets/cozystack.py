@@ -46,6 +46,7 @@ def read_cluster(cluster: Json, members: Sequence[Json], snapshots: Sequence[Jso
     namespace = cluster["metadata"]["namespace"]
     if cluster["metadata"].get("deletionTimestamp"):
         raise ClusterNotReady("ClusterDeleting", f"EtcdCluster {name} is being deleted")
+    # `observed` has the replicas, storage and options that the other operator has recorded for the cluster.
     observed = part_of(cluster, "status", "observed")
     if not observed or not part_of(cluster, "status").get("clusterToken"):
         message = f"the etcd operator has not reconciled EtcdCluster {name} yet"
@@ -144,6 +145,7 @@ def _require_stable_members(
 ) -> None:
     """Raise ClusterNotReady while a member is deleted, or the cluster bootstraps, scales or is empty."""
     replicas = observed.get("replicas") or 0
+    # `dormant` marks an EtcdMember that is kept, but does not run.
     running = [m for m in members if not part_of(m, "spec").get("dormant")]
     leaving = [m for m in members if m["metadata"].get("deletionTimestamp")]
     if leaving:

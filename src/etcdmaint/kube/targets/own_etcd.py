@@ -3,6 +3,8 @@
 An etcd is this cluster's own if it stores the very object that leads to it. The API server assigns that
 object's UID and revision, and the storage prefix is read from etcd, so the object's spec decides nothing.
 Every member is asked, because a member list can name any address.
+
+A *tenant's object* is an EtcdConnection or EtcdCluster outside the chart's controlPlaneNamespaces.
 """
 
 from __future__ import annotations
@@ -52,6 +54,8 @@ class OwnEtcdCheck:
             return True
         if response.header.revision < self.revision:
             return False  # This etcd has not reached the object's revision, so skip the search for prefixes.
+        # The cluster may have another --etcd-prefix. Try those that etcd's keys show (`tenants` are those of
+        # further clusters in this etcd), and then the prefixes nested in them.
         detected = await detect(member, usual)
         others = [each for each in (detected, *detected.tenants) if each.root != usual.root]
         for keyspace in others:

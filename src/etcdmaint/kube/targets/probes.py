@@ -61,7 +61,9 @@ async def read_member_probes(
     labels = part_of(pod, "metadata", "labels")
     is_kubeadm_pod = (labels.get("tier"), labels.get("component")) == ("control-plane", "etcd")
     if is_kubeadm_pod and pod["metadata"].get("namespace") == CONTROL_PLANE_NAMESPACE:
-        return probes  # it counts only for the etcd that is proven to be this cluster's own
+        # Another cluster's etcd may have the same address. So this Pod counts only through
+        # `read_control_plane_probes`, which proves that the etcd is this cluster's own.
+        return probes
     etcd_probes = pod_probes(pod).found or ()
     return replace(probes, found=tuple(dict.fromkeys((*etcd_probes, *(probes.found or ())))))
 
@@ -89,6 +91,7 @@ async def find_pod(
 def _pod_names(member: Member, hosts: list[str], namespace: str) -> Iterator[tuple[str, str]]:
     """Yield the namespaces and names that the member's Pod may have, by its DNS names and its own name."""
     for host in hosts:
+        # A DNS name is NAME.NAMESPACE.svc or NAME.SERVICE.NAMESPACE[.svc], or a short form without a namespace.
         match [] if _IP_ADDRESS.fullmatch(host) else host.split("."):
             case [name, where, "svc", *_] | [name, _, where, "svc", *_] | [name, _, where]:
                 yield where, name
@@ -123,6 +126,7 @@ async def read_control_plane_probes(
 
     pods = await api.list(PODS, CONTROL_PLANE_NAMESPACE, labels=_CONTROL_PLANE_PODS, cached=True)
     probes = control_plane_probes(pods, member.client_urls)
+    # Neither the member's Pod nor an API server at its address is among them.
     if probes.found is None:
         return probes
     # Another Kubernetes cluster's etcd may have the same address.
