@@ -141,7 +141,8 @@ class MessageRewriter:
                         self._read(frame, bytes(message[key_start:key_stop]))
                     continue
                 except FrameError:
-                    # `read` counts the error, and raises it with the key.
+                    # The frame may be healthy, but cannot be read. `read` meets the same error, counts it, and
+                    # raises it with the key.
                     size = len(self._read(frame, bytes(message[key_start:key_stop])))
                 head = field_head(_VALUE, size)
                 self._edits += _EDIT.pack(at, start, stop, key_start, key_stop, head)

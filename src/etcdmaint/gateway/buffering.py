@@ -173,6 +173,8 @@ class MessageReader:
             need = PREFIX + int.from_bytes(buffer[1:5], "big")
             if len(buffer) < need:
                 self._need = need
+                # What the peer may not send yet: of 1 MiB, with 16 KiB received and 48 KiB of window left, that
+                # is 960 KiB.
                 missing = need - len(buffer) - self._stream.receive_window
                 if missing > 0:
                     grant = partial(self._connection.grant, self._stream)
@@ -190,6 +192,7 @@ class MessageReader:
         return messages
 
     def _progress(self) -> object:
+        # `turns` counts the pieces that were sent on the onward stream.
         return len(self._buffer), len(self._held), self._onward.turns
 
     def taken(self) -> None:
@@ -197,6 +200,7 @@ class MessageReader:
         if self._held:
             size, reservation = self._held.pop(0)
             if reservation is not None:
+                # The reserved bytes were granted on top of the stream's window, so they are not granted again.
                 size -= self._budget.release(reservation)
             self._connection.taken(self._stream, size)
 

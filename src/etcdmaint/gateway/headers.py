@@ -23,6 +23,8 @@ _TABLE_BYTES: Final = 4096
 _ENTRY_OVERHEAD: Final = 32
 _MAX_CACHED_BLOCKS: Final = 16
 _STATIC: Final = len(HeaderTable.STATIC_TABLE)
+# Bits of a field's first byte: it is an index into the table, a literal that is added to the table, or a change
+# of the table's size. In a string's first byte, the top bit marks Huffman code.
 _INDEXED = 0x80
 _ADDED = 0x40
 _TABLE_SIZE = 0x20
@@ -75,7 +77,8 @@ class BlockDecoder:
             raise HPACKDecodingError("the headers are too long")
         headers = tuple(decoded)
         if len(headers) == end and len(self._cache) < _MAX_CACHED_BLOCKS:
-            # One byte a header means only indexes, so the block decodes alike until the table changes.
+            # A block with as many bytes as headers has only indexes. So it decodes alike until the table
+            # changes.
             self._cache[block] = headers
         return headers
 

@@ -63,8 +63,8 @@ _CONNECTION_WINDOW: Final = 1 << 30
 # After so many bytes, a stream lets the next stream send, and a connection yields to the event loop.
 _BYTES_AT_A_TIME: Final = 1 << 16
 _PING_BODY: Final = b"etcdmain"
-# grpc-go sizes its windows by this ping, and sends the next one with the first data after the answer. Answered
-# at once, it doubles the reads and writes of a call.
+# grpc-go sizes its windows by this ping, and sends the next one with the first data after the answer. It is
+# answered late: answered at once, it doubles the reads and writes of a call.
 _BANDWIDTH_PING: Final = bytes((2, 4, 16, 16, 9, 14, 7, 7))
 _BANDWIDTH_PING_DELAY: Final = 0.05
 
@@ -156,10 +156,13 @@ class Http2Connection(asyncio.Protocol):
         self._headers = HeaderReader()
         # An incomplete header block: its stream ID, the flags of its first frame, and its bytes so far.
         self._block: tuple[int, int, bytes] | None = None
+        # The bytes of data received since the connection's window was last granted again.
         self._consumed = 0
         # The connection's send window, and the one with which a new stream begins.
         self._window = self._stream_window = 65_535
         self._out: list[bytes | bytearray | memoryview] = []
+        # Whether a `_flush` will follow, whether `_pump` has yielded to the event loop, and whether the
+        # transport is full.
         self._flush_due = self._round_due = self._paused = False
         self._ready: deque[Stream] = deque()
         # The streams that wait for a window, in the order in which they began to wait.
@@ -211,6 +214,7 @@ class Http2Connection(asyncio.Protocol):
             _discard(output)
             return
         stream.outputs.append(output)
+        # If something else waits on this stream, the stream is queued or blocked already.
         if len(stream.outputs) == 1 and stream.piece is None:
             if later:
                 self._loop.call_soon(self._resume, stream)
@@ -347,6 +351,7 @@ class Http2Connection(asyncio.Protocol):
                     break
                 body = data[position + 9 : after]
                 position = after
+                # Clear the top bit, which is reserved.
                 stream_id &= _LARGEST_WINDOW
                 if self._block is not None and kind != _CONTINUATION:
                     raise ProtocolError(ErrorCode.PROTOCOL_ERROR, "a header block is interrupted")
@@ -408,6 +413,7 @@ class Http2Connection(asyncio.Protocol):
         headers = self._headers.read(block)
         stream = self.streams.get(stream_id)
         if stream is None:
+            # The stream has ended, unless a client begins a new one with a higher number.
             if self._client or stream_id <= self.last_stream_id:
                 return
             if not stream_id & 1:
@@ -547,7 +553,7 @@ class Http2Connection(asyncio.Protocol):
         if stream.ended and stream.peer_ended:
             self._forget(stream)
         elif stream.peer_ended if self._client else stream.ended:
-            # The answer is complete: what is left of the request is of no use.
+            # The server's side has ended, so the answer is complete. What is left of the request is of no use.
             self.reset(stream, ErrorCode.NO_ERROR)
 
     def _forget(self, stream: Stream, reset_code: int | None = None) -> None:

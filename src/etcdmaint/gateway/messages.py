@@ -1,7 +1,8 @@
 """Finds the stored values in etcd's gRPC messages, and replaces them, for `relay` and `policy`.
 
 A *frame* is a compressed value. `examine` finds the puts of a request, and `conditional` ties a request with
-frames to the policy. `unframed` inflates the frames of an answer.
+frames to the *policy*, the key in etcd that names the resources to compress. `unframed` inflates the frames of
+an answer.
 
 Everything else of an answer stays byte for byte, also fields that later etcd releases add. A message begins
 with its length, and a frame declares what it inflates to. So the length of an answer is known before anything
@@ -110,7 +111,8 @@ def conditional(request: Any, key: bytes, revision: int, lease: int) -> bytes:
         pb.Compare(key=key, target=pb.Compare.MOD, mod_revision=revision),
         pb.Compare(key=key, target=pb.Compare.LEASE, lease=lease),
     )
-    # If this one succeeds, it was the client's own comparisons that failed.
+    # The failure branch tests the policy alone. If that is unchanged, the client's own comparisons have failed,
+    # and its own failure branch is carried out.
     otherwise = pb.TxnRequest(compare=policy, success=request.failure)
     request.compare.extend(policy)
     del request.failure[:]

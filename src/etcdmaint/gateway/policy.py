@@ -218,7 +218,8 @@ class PolicyFollower:
                 self._name, __version__, values.revision, values.probes, values.damaged_at
             )
             await member.put(key, record.render(), lease=lease)
-            # An API server could be made to ask for the probe all the time.
+            # Each probe changes the record, and an API server can be made to send any number. So limit the
+            # writes.
             await asyncio.sleep(_MIN_PAUSE)
             while not values.record_changed.is_set():
                 await member.lease_keep_alive(lease)

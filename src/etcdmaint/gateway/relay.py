@@ -2,7 +2,8 @@
 
 `server` creates one `Relay` for each client. `_Client` is its connection from the client, and `_Member` the one
 to etcd. A request with compressed values is *conditional*: etcd carries it out only if the policy is unchanged.
-Otherwise the relay sends the original request.
+Otherwise the relay sends the original request. The *policy* is the key in etcd that names the resources to
+compress.
 
 Everything else is passed on: streams, metadata, trailers, resets. The member is the client's choice, so no
 failed call is retried, and nothing is cached. If the member cannot be reached, the connection ends, which a
@@ -173,6 +174,8 @@ class _Member(_Side):
                 if each[0] != _ACCEPT_ENCODING
             ]
         )
+        # etcd sees the gateway's certificate, not the client's. A client that may not use its rights gets an
+        # invalid token, so that etcd refuses the call if authentication is on.
         if self._relay.unlisted_name is not None:
             headers = without_rights(headers)
         call.member = self.open(headers)
@@ -184,6 +187,7 @@ class _Member(_Side):
         """Forward an answer's headers or trailers. Explain a refusal that `without_rights` has caused."""
         call = stream.call
         client = self._relay.client
+        # The request is conditional, and may have to be repeated. Until that is known, the client gets nothing.
         if call.revision and not end:
             call.held = headers
             return
@@ -224,7 +228,8 @@ class _Member(_Side):
                 call.revision = 0
                 call.original = b""
                 self._release_headers(call)
-            # The event of a write arrives with its answer, which must not wait until that is inflated.
+            # A write's watch event arrives together with the write's answer. Send the event later, so that the
+            # answer does not wait while the event is inflated.
             is_event = call.method == "Watch"
             client.send(call.client, self._answer(call, reader, message), later=is_event)
         if end:
@@ -279,7 +284,8 @@ class _Member(_Side):
     def on_goaway(self, last_id: int) -> None:
         """Have the client send later calls, and those that the member has not begun, to another member."""
         self._relay.drain()
-        # grpc-go names no stream at first, and the last one later.
+        # grpc-go sends GOAWAY twice: first with the highest possible ID, and then with its last stream. Only
+        # after the second does it take no new call.
         self._leaving = last_id < _ANY_STREAM
         for stream in [each for each in self.streams.values() if each.id > last_id]:
             self._relay.client.reset(stream.call.client, ErrorCode.REFUSED_STREAM)
@@ -287,6 +293,7 @@ class _Member(_Side):
 
     def on_lost(self, why: str) -> None:
         self.got_settings.set()
+        # Close at once if calls were left unanswered, or if the client waits for nothing.
         if self.cut_off or not self._relay.client.streams:
             self._relay.close(f"member: {why}")
         else:

@@ -90,6 +90,7 @@ class Gateway:
         raise_file_limit()
         for number in (signal.SIGTERM, signal.SIGINT):
             loop.add_signal_handler(number, self._stop.set)
+        # Load the certificates now, so that an unusable one ends the start.
         if options.server_tls is not None:
             options.server_tls()
         members = [listener.member for listener in options.listeners]
@@ -217,7 +218,8 @@ async def dial(member: Endpoint) -> socket.socket:
                 sock = cleanup.enter_context(socket.socket(family))
                 sock.setblocking(False)
                 if hasattr(socket, "TCP_USER_TIMEOUT"):
-                    # As kube-apiserver's client does: a host that has lost power sends no reset.
+                    # A host that has lost power sends no reset. So give up on data that is not acknowledged in
+                    # time, as kube-apiserver's client does.
                     sock.setsockopt(
                         socket.IPPROTO_TCP, socket.TCP_USER_TIMEOUT, int(PING_TIMEOUT * 1000)
                     )

@@ -91,6 +91,8 @@ class TlsTransport(asyncio.Transport):
         if self._closed:
             return
         self._unsent.append(memoryview(data))
+        # With earlier data unsent, `_send_rest` is waiting already. Otherwise send now, and wait if some is
+        # left.
         if len(self._unsent) == 1 and not self._send() and not self._closed:
             self._loop.add_writer(self._descriptor, self._send_rest)
             self._protocol.pause_writing()
