@@ -66,6 +66,7 @@ def why_unmatched(selector: Selector) -> str:
     name = ascii(written(selector))
     if not well_formed(selector):
         return f"{name} matches no resource"
+    # A wildcard for all groups matches, and so does an alias such as `events.events.k8s.io`.
     if group == "*" or stored_as(group, resource):
         return ""
     # The group of a custom resource always contains a dot.

@@ -66,6 +66,7 @@ class _CborReader:
                 for _ in range(self._checked_count(number))
             }
         # Only tags remain. Tag 22 marks binary data, which JSON shows as base64. Other tags are skipped.
+        # A next byte below 0x40 begins an integer, for which the tag is skipped too.
         if number == _BASE64_TAG and self._data[self.position : self.position + 1] >= b"\x40":
             return self._base64()
         return self.item(depth + 1)

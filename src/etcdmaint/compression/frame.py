@@ -186,7 +186,7 @@ def decode(value: bytes, slot: AbstractContextManager[object] | None = None) -> 
     except TypeError:
         raise _not_bytes(value) from None
     declared, start = _validate_header(value)
-    # Only a stored frame has no length after the header. Its plaintext needs no inflation.
+    # Only a frame of the algorithm `stored` has no length after the header. Its plaintext needs no inflation.
     if start == HEADER_BYTES:
         return value[start:]
     if slot is None:
@@ -214,7 +214,7 @@ def _validate_header(value: bytes) -> tuple[int, int]:
         raise ChecksumMismatch("the checksum is not that of the bytes")
     if deflated:
         # A fast path for two-byte lengths, 128 to 16,383. At those sizes the general parser would take a
-        # large part of the time.
+        # large part of the time. The low seven bits come first: 0xAC 0x02 is 44 + 128 * 2 = 300.
         if len(body) > 1 and body[0] > 127 and 0 < body[1] < 128:
             return body[0] - 128 + 128 * body[1], HEADER_BYTES + 2
         declared, start = _declared_length(body)
@@ -286,6 +286,7 @@ def _declared_length(body: bytes) -> tuple[int, int]:
         raise MalformedFrame("the declared length is zero")
     if declared > MAX_PLAINTEXT_BYTES:
         raise MalformedFrame(f"declares {declared} bytes, above the ceiling")
+    # A last byte of zero adds nothing to the number, so this is not its shortest form.
     if not body[start - 1]:
         raise MalformedFrame("the declared length is padded")
     return declared, start

@@ -185,6 +185,7 @@ def framed(transformer: Transformer, value: bytes, key: bytes) -> bytes | None:
     if value[:1] == b"\0" or value.startswith(ENCRYPTED_MAGIC):
         return None
     frame = transformer.to_storage(value, key)
+    # The rule does not compress this value, so the transformer has returned it unchanged.
     if frame is value:
         return None
     if decode(frame) != value:

@@ -83,6 +83,7 @@ class Direction(StrEnum):
 
 def adapted(metrics: Metrics | None, config_hash: str | None = None) -> Metrics | None:
     """Wrap an object that has a method for each family, as the first release required; return others as is."""
+    # An object of that kind has the method `operation`, and no `count` except perhaps the protocol's empty one.
     count = getattr(type(metrics), "count", Metrics.count)
     if count is not Metrics.count or not hasattr(metrics, "operation"):
         return metrics

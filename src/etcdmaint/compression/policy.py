@@ -111,6 +111,8 @@ class Policy:
             for selector in covering((group, resource)):
                 if selector in self.selected:
                     return self.selected[selector]
+        # Neither compresses. INERT is for a process without a policy file, which counts no metrics for such
+        # values.
         return UNSELECTED if self.hash else INERT
 
 

@@ -7,6 +7,9 @@ so the first match is always the most specific.
 There are two formats, which differ in the top-level field. The *released* one of Kubernetes 1.38 has
 `compressionResources`. The KEP's *draft* has `resources`: no API server loads it, but custom resources and
 gateways use it. One pass finds all faults of a file.
+
+The *ceiling* is the size of the largest value that is compressed. The *stage* is the feature's maturity: only a
+draft file at the beta stage may have `maxRequestBytes` and `rewrite`.
 """
 
 from __future__ import annotations
@@ -237,6 +240,7 @@ class PolicyReader:
             except InvalidInput as error:
                 self.problems.add(at, error.fault)
             else:
+                # Only the released format allows a fraction of a byte.
                 if size == int(size) or self._entries_field == RELEASED_FIELD:
                     return size
                 self.problems.add(at, "must be a whole number of bytes")

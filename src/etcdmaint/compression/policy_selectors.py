@@ -84,6 +84,7 @@ def released_names(names: Sequence[str]) -> tuple[str, ...]:
         if not _draft_only(name):
             accepted.append(name)
         elif (stored := stored_as(*parse_selector(name))) and selected.isdisjoint(covering(stored)):
+            # It is an alias, and no other name of the entry covers the resource that stores it.
             selected.add(stored)
             accepted.append(written(stored))
     return tuple(accepted)

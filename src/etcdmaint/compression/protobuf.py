@@ -167,6 +167,7 @@ def _guess_value(octets: bytes, depth: int) -> Any:
     if depth < _MAX_DEPTH:
         with contextlib.suppress(ValueError):
             return dump(octets, depth + 1)
+    # Text may have tabs and line ends. A character below the tab (9) marks binary data.
     return text if text and not any(ord(letter) < 9 for letter in text) else {"hex": octets.hex()}
 
 

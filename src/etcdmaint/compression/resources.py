@@ -319,6 +319,8 @@ class ResourceTable(Generic[R]):
         if prefix and key.startswith(prefix):
             if len(self._row_by_folder) >= _MAX_CACHED_FOLDERS:
                 self._row_by_folder.clear()
+            # Use `above` only if it lies within the resource's prefix. Otherwise other resources would share
+            # it.
             self._row_by_folder[above if len(above) + 1 >= len(prefix) else folder] = self.rows[
                 name
             ]
@@ -327,6 +329,7 @@ class ResourceTable(Generic[R]):
     def _name_for_unknown_key(self, key: bytes) -> str:
         """Return the row name for a key that is not of a known resource of this keyspace."""
         owner = self._keyspace.owner(key)
+        # An object of another cluster in this etcd: its row is named by that cluster's prefix and the resource.
         if tenant_resource := owner.resource(key):
             return shown(owner.root) + named(*tenant_resource)
         if not key.startswith(owner.root):

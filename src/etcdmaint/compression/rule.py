@@ -71,6 +71,7 @@ class CompressionRule:
     def __post_init__(self) -> None:
         algorithm = _choice("algorithm", CompressionAlgorithm, self.algorithm)
         object.__setattr__(self, "algorithm", algorithm)
+        # This catches `CompressionRule("Deflate")`, which would silently compress nothing.
         if isinstance(self.entry, str) and not self.compresses:
             raise InvalidInput("entry", "must be an index. Pass the algorithm as `algorithm=`.")
         object.__setattr__(self, "rewrite", _choice("rewrite", Rewrite, self.rewrite))

@@ -245,6 +245,7 @@ def _is_envelope_intact(value: bytes) -> bool:
             end = position + length + 1
             if end + 4 == len(value) and value[end:] == _USUAL_END:
                 return True
+            # The length was read to its last byte, and points past the value: the object is cut off.
             if end > len(value) and byte < 128:
                 return False
         type_meta, raw = protobuf.last(value[len(PROTOBUF_MAGIC) :], 1, 2)
@@ -332,6 +333,7 @@ def _identify_protobuf(value: bytes) -> StoredValue:
         raise ValueError("no type")
     # Every kind that is stored has its ObjectMeta in field 1.
     (meta,) = protobuf.last(raw, 1)
+    # The field numbers of apiVersion and kind in the type, and of namespace, name and uid in the metadata.
     raw_texts = (*protobuf.last(type_meta, 1, 2), *protobuf.last(meta, 3, 1, 5))
     api_version, kind, namespace, name, uid = (
         octets.decode("utf-8", "replace") for octets in raw_texts

@@ -124,6 +124,7 @@ class Transformer:
         framed = encode(plaintext)
         if self._metrics is not None:
             self._metrics.observe(Family.DURATION, time.perf_counter() - start, "compress")
+            # Byte 4 names the algorithm. STORED means that the frame has the plaintext as it is.
             stored = framed[4] == Algorithm.STORED
             self._count(
                 self._metrics,

@@ -208,7 +208,9 @@ class EncryptionChain:
 
         The core group is "".
         """
+        # An alias such as `events.events.k8s.io` has the chain of the resource that stores it.
         group, resource = stored_as(group, resource) or (group, resource)
+        # The API server's internal keys, which are in the core group, are not encrypted even under a wildcard.
         if group or resource.lower() not in NEVER_ENCRYPTED:
             for selector in ((group, resource), (group, "*"), ("*", "*")):
                 if selector in self._chains:

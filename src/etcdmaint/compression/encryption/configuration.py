@@ -177,6 +177,7 @@ class _ConfigurationReader:
         fields = root.mapping(("apiVersion", "kind", "resources"), self.faults)
         declared = fields["apiVersion"].text(self.faults), fields["kind"].text(self.faults)
         if declared not in _KINDS:
+            # Blame the kind if the apiVersion is a known one.
             at = fields["kind" if declared[0] in dict(_KINDS) else "apiVersion"]
             self.faults.add(at, "must be EncryptionConfiguration of apiserver.config.k8s.io/v1")
         items = fields["resources"].items(self.faults)
@@ -305,6 +306,7 @@ def _decode_base64(text: str) -> bytes | None:
     # Go ignores line breaks inside, and accepts neither extra padding nor text after the padding.
     text = text.replace("\n", "").replace("\r", "")
     digits = text.rstrip("=")
+    # The padding must fill up to a multiple of four exactly: 22 digits need two `=`.
     if len(text) - len(digits) != -len(digits) % 4:
         return None
     try:

@@ -8,7 +8,8 @@ older form wraps a data key directly. Such a key is never used to encrypt: its n
 process, so a second writer would repeat them (A23).
 
 Once the plugin's status is a minute old, the next caller asks for it again. A new key ID leads to a new seed,
-and makes values with other key IDs stale. This module must not know the prefix of a value.
+and makes values with other key IDs *stale*: they should be rewritten. So should values of the older form. This
+module must not know the prefix of a value.
 
 Source: apiserver's `storage/value/encrypt/envelope/kmsv2` and `encryptionconfig`. Unlike there, no seed is made
 before the first write, so reading needs no Encrypt call.
@@ -246,7 +247,8 @@ class KmsV2:
         if self._seed is None:
             # Reads need only the key ID, so record it even if no seed can be made.
             self._record_key_id(status.key_id)
-        # Replace the seed before the key ID: a key that cannot wrap a seed must not make values stale.
+        # Replace the seed before the key ID. If the new key cannot wrap a seed, values are still written with
+        # the old one, and must not count as stale.
         if self._seed is None:
             self._seed = self._new_seed(status.key_id) if writing else None
         elif self._seed.wrapped.key_id != status.key_id:
