@@ -5,6 +5,11 @@ The *retention* is the interval at which old revisions (the *history*) are compa
 etcdmaint's service that compacts early, and rescues a full etcd.
 
 No setting is advised where it is known to be on already, and no retention that is longer than the present one.
+
+`facts.pace` has the measured growth: `live_rate` and `history_rate` in bytes a second, and `kept`, the range of
+seconds of history that etcd keeps at its peak. `kept.regular` means that compactions show an interval, and
+`burst` that the writes have recently risen to over three times their mean. `facts.file` is set if a database
+file was read instead of a running etcd, and `facts.measured` are the members that have reported their sizes.
 """
 
 from __future__ import annotations
@@ -126,6 +131,7 @@ def regular_compaction_step(facts: Facts) -> Step:
         return _prevention(
             f"{lead} start the API servers with --etcd-compaction-interval={interval}.{explanation}"
         )
+    # The keys could not be counted, so this may be Kubernetes' etcd all the same.
     if facts.live is None:
         lead = f"Unless kube-apiserver compacts this etcd, or the members {guard}"
     return _prevention(
@@ -165,6 +171,7 @@ def history_steps(facts: Facts, *, is_pressing: bool) -> Iterator[Step]:
 
 def _only_volume_lacks(facts: Facts, history: int) -> bool:
     """Whether a volume ends first, and live data and so much history would have room in the quota."""
+    # A quota that is not known counts as too small under NOSPACE, and otherwise as large enough.
     unknown = 0 if AlarmKind.NOSPACE in facts.alarms else math.inf
     quota = min((comparable_quota(each) for _, each in files_of(facts)), default=unknown)
     in_use = min((each.db_size_in_use or 0 for each in facts.measured), default=0)
@@ -184,6 +191,7 @@ def larger_quota(facts: Facts) -> int:
     # Without the real quota, any size could be below it: the file may have shrunk.
     if not all(each.quota for each in facts.measured):
         return 0
+    # The installer's settings may have a larger quota already, which waits for a restart.
     pending = facts.installer.pending_quota if facts.installer else 0
     return max(raised_quota(files_of(facts), _smallest_quota(facts), _needed_bytes(facts)), pending)
 
@@ -262,6 +270,7 @@ def _setting_quota(facts: Facts, text: str, size: int, role: Role) -> Step:
 
 def _protection(facts: Facts) -> Step:
     """Return the step that turns on quota protection, by the means that fit how this etcd was reached."""
+    # True if it was set up. None if etcd only shows that it has run here once.
     if facts.protected:
         return _prevention(
             "Quota protection was set up for this etcd. Check that it runs: its log says what holds it back.",

@@ -3,6 +3,9 @@
 `defrag` normally transfers leadership before it defragments the leader. A new leader gives every lease its
 whole time again, so keys that would have expired, such as Events, pile up. `sparing_leases` changes the advice
 where the quota has no room for that.
+
+A `Rule` selects the members to defragment, by their sizes or names. The *due* members are those that should
+shrink. `facts.pace` has the growth rates, and `kept`, the seconds of old revisions (*history*) that etcd keeps.
 """
 
 from __future__ import annotations
@@ -44,6 +47,7 @@ def due_rule(due: Collection[MemberReport], freed: int = 0) -> Rule | None:
     def selects(rule: Rule, member: MemberReport) -> bool:
         in_use = member.db_size_in_use or 0
         # Old revisions may share their pages with live ones, and bbolt keeps a page that is a quarter full.
+        # So if 900 of 1,000 MB are freed, up to 400 MB may stay in use.
         in_use = min(in_use, 4 * max(in_use - freed, 0))
         sizes = MemberSizes(member.db_size or 0, in_use, effective_quota(member.quota or 0))
         return evaluate(rule, sizes)[0]
@@ -100,6 +104,8 @@ def sparing_leases(
     if leader is None or step.call is None or len(facts.voters) == 1:
         return [step]
     decision = _transfer_decision(facts, leader, freed)
+    # No `reason` means no objection to a transfer. Otherwise `defrag` would transfer all the same
+    # (`move_leader`), defragment the leader in office (GO), or skip it.
     if not decision.reason:
         return [step]
     if decision.move_leader:
@@ -144,6 +150,7 @@ def _transfer_decision(facts: Facts, leader: MemberReport, freed: int) -> RunChe
     is_fragmented = facts.pace and facts.pace.room <= (sizes.quota or 0) - file and not freed
     coming_history = 0.0
     if (pace := facts.pace) and pace.kept.regular:
+        # With regular compactions, history still grows by this much until its peak.
         coming_history = max(0, pace.history_rate * pace.kept.least - pace.history + freed)
     transfer = TransferInputs(
         # A person does not repeat a transfer as a schedule does.

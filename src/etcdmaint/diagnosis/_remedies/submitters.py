@@ -3,6 +3,9 @@
 The controller writes these objects, but only runs what others submit. So the step names the *submitter*: the
 client, or the object such as a CronWorkflow, that creates the runs. If a few single runs cause the writes, it
 names those *runaways* instead. A *group* is an `Evidence`: objects of one resource.
+
+A submitter that is an object has a `kind`, and a `name` if that is known. A client has a field `manager`, or a
+`user` from a label. It `is_behind_server` if Argo's server has recorded itself instead of its client.
 """
 
 from __future__ import annotations
@@ -33,12 +36,14 @@ def runaways_of(group: Evidence) -> list[str]:
 def many_runs_of(group: Evidence) -> WorkflowRuns | None:
     """Return `runs_of`, or None if a few runs are the cause. To stop their submitter would not end that."""
     kin = group.kin
+    # `kin` is the subgroup with most of the bytes. If one run owns that, this run is the cause.
     has_one_owner = kin and is_workflow_run(kin.owner_group, kin.owner.partition("/")[0])
     return None if has_one_owner or group.objects == 1 or runaways_of(group) else runs_of(group)
 
 
 def are_runs_added(facts: Facts, group: Evidence) -> bool:
     """Whether new runs arrive. A controller writes each several times, so their flood is mostly history too."""
+    # The group is among those that write the most now, and lasting new keys are added.
     grows = group in facts.growing and facts.pace and facts.pace.live_rate > 0
     return bool(grows and many_runs_of(group))
 
@@ -145,6 +150,7 @@ def describe_runaways_to_stop(
     if namespace := namespace_of(group):
         names += f" in namespace {namespace}"
     plural = plural_of(group).partition(".")[0]
+    # The written objects are the runs themselves, and not what they create.
     if plural_of(group) == runs.submitter.resource:
         text = f"Stop {names}, {otherwise}"
     elif is_history:
