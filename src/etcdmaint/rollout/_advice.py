@@ -6,6 +6,16 @@ Before Kubernetes 1.38, the `compression` commands refuse, and only *gateways* c
 servers and etcd. An API server sees no stale value through a gateway, so a StorageVersionMigration writes
 nothing. The operator does not rewrite etcd unattended. It names the `gateway` command that does, and sees the
 result in its next *audit*, a count of the stored values by their form.
+
+A *frame* is a compressed value. A gateway's *marker* is a key in etcd that names a resource which may have
+frames. The fields of `seen` that decide most branches here:
+
+- `file`: the parsed spec and its policy. `stored`: the status that the reconcile began with.
+- `fleet`: all API servers, with the policy `files` that they have loaded, and the resources of which they have
+  seen frames (`framed`).
+- `gateways`: the resources that the gateways' policy selects (`verified`), and those that are `compressed`.
+- `gateway_keys`: the resources with markers (`marked`), and a record of each running gateway.
+- `namespaced`: the operator watches single namespaces, and so may not check the API servers.
 """
 
 from __future__ import annotations
@@ -65,6 +75,7 @@ def is_for_gateways(seen: Observation) -> bool:
     """Whether only the `gateway` commands can bring the stored values into the form of this policy."""
     if seen.file.spec is None:
         return False
+    # A rollback is a policy that compresses nothing any more.
     is_rollback = bool(seen.spec.gateway and not seen.file.policy.compresses)
     return _is_before_1_38(seen) or (is_rollback and not _have_api_servers_begun(seen))
 
@@ -79,6 +90,7 @@ def migrated_by_command(seen: Observation, gateways: Condition | None) -> Condit
         return Condition(None, "GatewaysUnknown", "the keys of the gateways in etcd cannot be read")
     if step := _write_back_advice(seen):
         return Condition(False, REWRITE_NEEDED, step)
+    # This condition exists only if an API server cannot read the frames, or that is not known.
     if seen.readable:
         return seen.readable
     uncompressed = _uncompressed(seen)
@@ -110,6 +122,7 @@ def _with_remedy(seen: Observation, ready: Condition) -> Condition:
         is_the_reason = ready.reason in ("NotThisCluster", ClusterNotFound.reason)
         why = str(seen.etcd.fault or seen.etcd.unproven).removesuffix(HINT)
         return replace(ready, message=f"{why}. {_REFER}") if is_the_reason else ready
+    # The policy compresses, but selects no resource by its name.
     only_wildcards = gateways and not gateways.verified and seen.file.policy.compresses
     if ready.reason == UNREADABLE:
         return replace(ready, message=f"{ready.message}. {_readability_advice(seen)}")
@@ -132,6 +145,7 @@ def _with_remedy(seen: Observation, ready: Condition) -> Condition:
                 message += f". To see whether they fit uncompressed, {_run(seen, 'status')}"
         case "MinCompatibilityTooLow" | "NotLoaded" if _is_before_1_38(seen):
             message = _begin_with_gateways(seen)
+        # etcd has no room for the values that this policy stores uncompressed.
         case "NotLoaded" | "FilesDiffer" if seen.fits and seen.fits.status is False:
             # `compression install` would refuse.
             message = seen.fits.message
@@ -148,6 +162,7 @@ def _with_remedy(seen: Observation, ready: Condition) -> Condition:
 
 def _remaining_step(seen: Observation) -> str:
     """Return what is left to do although Ready is True, or ""."""
+    # API servers have taken over from gateways once all have loaded the policy, or any has compressed.
     taken_over = (seen.converged and seen.converged.status) or _have_api_servers_begun(seen)
     if is_for_gateways(seen) or (seen.spec.gateway and not taken_over):
         upgrade = seen.survives_upgrade
@@ -272,6 +287,7 @@ def _uncompressed(seen: Observation) -> list[str] | None:
         return []
     if audit is None or audit.uncompressed is None:
         return None
+    # The audit began before the last rewrite, or before the gateways got their present policy.
     if (audit.first_revision or 0) < seen.gateways_changed_at:
         return None
     return [name for name in compressed if stored_name(name) in audit.uncompressed]

@@ -3,6 +3,10 @@
 A *rewrite* stores values again, compressed or uncompressed. Each new value takes room before a compaction frees
 the old one. So in a nearly full etcd it writes in *batches*, with a compaction after each. `_batches` carries
 that out, and the commands print the prediction before they ask. `done` is the number of values written so far.
+
+All sizes are bytes. `usage.spare` is by how much the file is below the quota, so `quota - spare` is its size.
+`file_room` is by how much it may still grow. `work.defragmented(done)` is its size after a defragmentation at
+that point, and `work.end_of_batch(usage, first)` the index after the last value that fits into a batch.
 """
 
 from __future__ import annotations
@@ -87,6 +91,7 @@ def forecast_batches(work: Worklist, usage: QuotaUsage, *, defragments: bool) ->
     done = batches = read_bytes = 0
     while done < total and batches < _MAX_SIMULATED_BATCHES:
         end = work.end_of_batch(usage, done)
+        # `end == done`: not even one value fits.
         is_needed = end == done and may_shrink(work, usage, done)
         if defragments and (is_needed or is_worth_defragmenting(work, usage, done)):
             usage = replace(usage, spare=usage.quota - work.defragmented(done))
@@ -100,4 +105,5 @@ def forecast_batches(work: Worklist, usage: QuotaUsage, *, defragments: bool) ->
         batches += 1
         read_bytes += work.bytes_to_scan(done)
         done = end
+    # Scale up if the simulation has stopped early: 100 batches for a quarter of the values make 400.
     return BatchForecast(batches * total // done, read_bytes=read_bytes * total // done)

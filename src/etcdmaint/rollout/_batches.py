@@ -5,6 +5,10 @@ compaction and perhaps a defragmentation, and goes on. A *batch* is the writes b
 sent in *portions*, and etcd is measured before each. The loop is in the base class `Portions`, which calls the
 methods here. A batch that has written nothing, for example because a webhook refuses all objects, needs no
 compaction.
+
+The base class keeps `_written` (the values sent in this batch), `_grown` (the bytes in use that they have
+added), `_history` (the earlier revisions that are not compacted) and `_usage` (the last measurement).
+`_usage.spare` is by how many bytes the file is below the quota.
 """
 
 from __future__ import annotations
@@ -95,6 +99,7 @@ class Batches(Portions[PendingValue]):
             # Refuse at once if not even a compaction that frees everything would help: it cannot shrink the
             # file.
             compacted = replace(self._usage, in_use=0, history=0)
+            # `end_of_batch` is 0 if not even one value fits.
             if not (maker.defragment or work.end_of_batch(compacted, 0)):
                 raise self._no_room()
             if maker.announce:
@@ -140,6 +145,7 @@ class Batches(Portions[PendingValue]):
 
     async def _make_room(self, left: Sequence[PendingValue]) -> bool:
         """End the batch with a compaction. If there is nothing to compact, defragment once, or else raise."""
+        # Values were sent, but none of them was stored.
         if self._written and not self._has_written:
             self._drop_empty_batch()
             # Earlier history, or what other clients have written meanwhile, can still need a compaction.

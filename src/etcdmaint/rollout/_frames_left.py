@@ -5,6 +5,10 @@ last *audit* (a count of the stored values by their form), the markers that gate
 policies that API servers have had. Each function gets `seen`, the observation of one reconcile.
 
 Events never count: they are not rewritten, and expire.
+
+A *selection* maps a resource or a wildcard to whether it was compressed. ANYTHING selects all, and stands for a
+policy that is not known. `fleet.files` has the hashes of the policy files that the API servers have loaded, and
+`fleet.framed` the resources of which they have seen frames.
 """
 
 from __future__ import annotations
@@ -36,6 +40,7 @@ def ever_selected(seen: Observation) -> dict[str, bool] | None:
     if selected is None and seen.spec.migration.enabled:
         # A new object that asks only for a rollback does not know what an earlier one has selected.
         is_rollback = not (policy.compresses or seen.spec.gateway or has_old_server(seen))
+        # `stored.revision` is set once a migration of this object was planned.
         selected = dict(ANYTHING) if is_rollback and not stored.revision else {}
     if seen.fleet and files - {policy.hash}:
         # An API server has another file. That is usually the previous policy, whose selection is remembered.
@@ -83,5 +88,6 @@ def _audited(seen: Observation) -> list[ResourceCount]:
     """Return the rows of Kubernetes resources in the last audit, if that was of this etcd."""
     if seen.audit is None or seen.audit.cluster_id != seen.etcd.cluster_id:
         return []
+    # A name that ends with "/" is a folder of keys of no known resource. OTHERS sums up the unlisted rows.
     rows = (row for row in seen.audit.resources if not row.resource.endswith("/"))
     return [row for row in rows if row.resource not in (EVENTS, OTHERS)]

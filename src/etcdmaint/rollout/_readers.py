@@ -2,7 +2,8 @@
 
 From Kubernetes 1.38 on, each reads such *frames* itself. An older one must read that resource through a
 *gateway*, a proxy in front of etcd. A resource's `Routes` say which API servers do, and which read etcd
-directly.
+directly: `direct` has the addresses of those that *bypass* the gateways. A *probe* is a read through an API
+server that shows whether a gateway sees it.
 """
 
 from __future__ import annotations
@@ -64,6 +65,8 @@ async def probe_routes(
         routes = checker.routes[name]
         if not routes.served:
             continue
+        # A bypass was seen, or the API servers were asked and have not refused the probe. That answer stands
+        # for all remaining resources.
         if routes.direct or (routes.api_servers and not has_refusal(routes.fault)):
             return unasked | dict.fromkeys(names[index:], routes)
         unasked[name] = routes  # Its probe was refused, or not sent.
@@ -91,6 +94,7 @@ def readable_condition(routes: Mapping[str, Routes], old: Collection[str]) -> Co
         message = f"{server} cannot read the compressed {format_list(names)}"
         return Condition(False, UNREADABLE, message)
     for name, each in routes.items():
+        # Some API server was seen neither to use a gateway nor to bypass it.
         has_unknown_route = each.through_gateways + len(each.direct) < max(each.api_servers, 1)
         if each.served and has_unknown_route:
             message = f"etcd holds compressed {name}, and {each.fault}"

@@ -72,6 +72,8 @@ class Worklist:
 
     async def read_other_keys(self, feed: Feed) -> None:
         """Scan the keys outside `spans`, unless that was done. Raises what `feed` raises."""
+        # Pair the end of each span with the start of the next. In etcd's ranges, b"\0" is both the first key
+        # and "no end".
         edges = [b"\0", *(edge for span in self.spans for edge in span), b"\0"]
         others = tuple(
             span for span in zip(edges[::2], edges[1::2], strict=True) if span[0] != span[1]
@@ -101,6 +103,8 @@ class Worklist:
         """
         if not self.knows_store or (done and not self.is_exact):
             return 0
+        # The share of the store that is not rewritten yet shrinks like the whole. For example, with 75 % left
+        # of a store that packs into 400 MB, and 20 MB of new values, the file has 320 MB.
         unwritten = 1 - self.old_bytes(0, done) / max(1, self._stored.bytes)
         return int(unwritten * self._packed_bytes) + self.new_bytes(0, done)
 

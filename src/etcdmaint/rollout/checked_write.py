@@ -4,6 +4,10 @@
 stale object in its new form. A dry run shows what admission changes, and what the conversion to the storage
 version and back loses. It cannot show what a schema removes while the object is read. Only the stored value
 shows that.
+
+A `Definition` is the resource's CRD. `storage` is the version in which objects are written to etcd, `stored`
+has those in which they may still be there, and `served` those that the API offers. `by_webhook` means that a
+webhook converts between them.
 """
 
 from __future__ import annotations

@@ -17,6 +17,9 @@ In _decision/, publishing.py has the rules of steps 1 and 2, and migration.py an
 Nothing here reads or writes. handlers/compression/controller.py calls `decide` with `seen`, the observation of
 one reconcile, and carries out the action. It repeats that until there is none. The actions of a migration are
 in handlers/compression/migration.py. The commands call `whose_turn` to learn whether they have to act.
+
+A *gateway* is a proxy in front of etcd. A *frame* is a compressed value. An *audit* counts the stored values by
+their form. `seen.fleet` is all API servers, which have *converged* once each has loaded the file.
 """
 
 from __future__ import annotations
@@ -89,6 +92,8 @@ def decide(seen: Observation) -> Decision:
     if isinstance(converged, Action):
         return Decision(converged)
     migration, action = roll_out(seen, converged)
+    # Only the `gateway` commands can rewrite these values, so the status reports what is left for them.
+    # `hold_reason` is set if this object may not migrate at all, as in a conflict with another one.
     if migration and migration.phase and is_for_gateways(seen) and not hold_reason(seen):
         migration = _left_to_command(migration, migrated_by_command(seen, gateways))
     if action is None and _is_audit_due(seen, migration):
@@ -120,6 +125,7 @@ def is_under_way(
     actor = whose_turn(status, receipt_of(seen.obj))
     if actor is Turn.WAIT:
         # Frequent reconciles are cheap here: no API server is asked for its metrics until one restarts.
+        # So follow closely while all API servers answer, and some have yet to load the file.
         return converged.status is False and not seen.fleet.fault
     # Counting what is written reads all keys of the resource, so a large one is counted less often.
     return actor in (Turn.OPERATOR, Turn.COMPACTOR) and (status.written or 0) < MANY_OBJECTS
@@ -131,6 +137,7 @@ def outdated_before(seen: Observation, migration: MigrationStatus | None) -> int
         return seen.gateways_changed_at
     # While resources are pending, only a migration that waits for a person outdates the audit. With these two
     # reasons, a command may be taking every resource, which would cause an audit for each.
+    # The two mean that the operator may not, or cannot, create StorageVersionMigrations.
     waits_for_person = migration.reason in NEEDS_A_PERSON - {"NotAllowed", "NotServed"}
     migrated = migration.migrated_revision if waits_for_person or not migration.pending else 0
     return max(seen.gateways_changed_at, migrated or 0)

@@ -3,6 +3,9 @@
 The *fleet* is all API servers of the cluster. It has *converged* when each has the policy's file.
 An API server reads the file once, when it starts, and reports its hash at /metrics. Kubernetes does not compare
 the hashes. API servers with different files undo each other's writes, and one older than 1.38 cannot read them.
+
+A *frame* is a compressed value. A *gateway* is a proxy in front of etcd that compresses for older API servers.
+An API server is *behind* one if it reads through it, which a *probe* shows: a read that the gateway counts.
 """
 
 from __future__ import annotations
@@ -213,6 +216,7 @@ class FleetObserver:
         with suppress(Forbidden):
             known = await known_servers(self._api, needs_pods=False, cached=not now)
         moment = self._clock.monotonic()
+        # These change when an API server restarts, and so may have loaded another file.
         marks = known.restart_marks if known else frozenset()
         if now or self.fleet.fault or marks != self._restart_marks or moment >= self._due:
             self.fleet = await read_fleet(self._api, known)

@@ -2,6 +2,10 @@
 
 kubeadm writes their manifests anew from the ConfigMap kubeadm-config. An API server without the file stores
 each object that it writes uncompressed, so etcd grows. One with a missing file or gateway does not start.
+
+The *file* is the compression policy, which FILE_FLAG names. VERSION_FLAG is --min-compatibility-version.
+`fleet` is the running API servers, and `fleet.files` the files that they have loaded. `settings` is what
+kubeadm-config says, and `settings.fault` why that is not known.
 """
 
 from __future__ import annotations

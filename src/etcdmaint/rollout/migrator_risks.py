@@ -109,6 +109,8 @@ class StoredFieldCheck:
                 return f"the CRD of {name} has changed, and the operator cannot read their stored values"
             return ""
         version = version_of(decoded.document)
+        # `storage` is the version in which the object would be written. What a webhook converts cannot be
+        # checked here.
         if version != definition.storage and definition.by_webhook:
             return f"some {name} are stored in an older version, which a webhook converts"
         versions = {version, definition.storage} & definition.schemas.keys()

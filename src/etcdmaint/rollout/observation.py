@@ -3,6 +3,9 @@
 The controller in handlers/compression builds an `Observation`. Each action that `decide` asks for returns a
 copy with more fields filled. A *frame* is a compressed value, and a *gateway* is a proxy that writes frames for
 API servers before Kubernetes 1.38.
+
+A *migration* writes the stored objects again, one resource after another. The *next resource* is the first that
+is still pending. An *audit* is the operator's regular count of the stored values by their form.
 """
 
 from __future__ import annotations
@@ -63,6 +66,7 @@ class Observation:
     obj: Json
     generation: int = 0
     file: PolicyFile
+    """The parsed spec, whether it is valid, and the policy file that it renders to."""
     now: datetime
     stored: StorageCompressionStatus = field(default_factory=StorageCompressionStatus)
     """The status that the reconcile began with."""
@@ -86,28 +90,36 @@ class Observation:
     wrote_gateway_policy: bool = False
     """Whether this process may have written the gateways' policy. The status may not show that yet."""
     gateways: GatewaysStatus | None = None
+    """`status.gateways`: what the gateways compress, and how many API servers read through them."""
     gateways_converged: Condition | None = None
+    """Whether the gateways apply the policy, and all API servers read through them."""
     gateway_keys: GatewayKeys | None = None
     """The gateways' keys in etcd, from before this reconcile's actions. None if they could not be read."""
 
     may_have_frames: tuple[str, ...] = ()
     """The resources to look into, if an API server may be unable to read frames."""
     with_frames: tuple[str, ...] | None = None
-    """Those of them that hold frames now, except what gateways are given. None until that is checked."""
+    """Those of them that hold frames now, and are not in the gateways' policy. None until that is checked."""
     readable: Condition | None = None
+    """Set only if an API server cannot read the stored frames, or if that is not known."""
 
     fleet: Fleet | None = None
     """All API servers, with their files. None unless they can compress, or a migration is asked for."""
     converged: Condition | None = None
+    """Whether every API server has loaded this policy's file."""
     survives_upgrade: Condition | None = None
+    """Whether the API servers keep their flags for compression at the next `kubeadm upgrade`."""
     fits: Condition | None = None
     """Whether etcd has room for the values that this policy stores uncompressed."""
     fits_expired: bool = False
     """Whether `fits` has to be measured again."""
 
     may_create_migrations: bool = False
+    """Whether this is the one object for which the chart allows StorageVersionMigrations."""
     stuck_seconds: float = 900.0
+    """After how long without a write a StorageVersionMigration counts as stuck."""
     migration_error: EtcdmaintError | None = None
+    """Why an action on the API servers or the migration has failed in this reconcile."""
     confirmed: bool = False
     """Whether the spec was still current, and loaded by all API servers, when they were asked again."""
     revision: int = 0
@@ -118,7 +130,7 @@ class Observation:
     migrations: Mapping[str, Json] | None = None
     """All StorageVersionMigrations by name. None where the kind is not served."""
     size: ResourcePlan | None = None
-    """The size of the next resource, perhaps from an earlier reconcile. After a scan, None means it is done."""
+    """The next resource's size, perhaps from an earlier reconcile. None after a scan: it needs no rewrite."""
     candidates: tuple[ResourcePlan, ...] = ()
     """The small resources that follow the next one, and that a StorageVersionMigration would not change."""
     usage: QuotaUsage | None = None
@@ -127,11 +139,14 @@ class Observation:
     written: tuple[int, int] = (0, 0)
     """How many objects of the next resource are written again, and how many there are."""
     skipped: bool = False
-    """Whether the next resource has frames after its StorageVersionMigration."""
+    """Whether its StorageVersionMigration has skipped objects of the next resource, so that frames are left."""
     compacted: bool = False
+    """Whether etcd is compacted up to the end of the migration's writes."""
     defrag: RunState | None = None
+    """The state of the EtcdDefrag that ends the migration, once that exists."""
 
     audit: AuditStatus | None = None
+    """The last completed audit."""
     audit_failure: EtcdmaintError | None = None
     may_audit: bool = False
     """False while an audit runs, and for a while after one has failed."""
@@ -154,7 +169,11 @@ class Observation:
 
     @property
     def gateways_changed_at(self) -> int:
-        """The revision of a command's last rewrite, or of a later policy by which gateways compress."""
+        """The revision before which an audit is outdated for gateways.
+
+        That is when a command last rewrote values in etcd, or when gateways got the policy by which they
+        compress, whichever is later.
+        """
         policy = self.gateways.policy_revision if self.gateways and self.gateways.compressed else 0
         return max(policy or 0, self.gateway_keys.rewritten if self.gateway_keys else 0)
 

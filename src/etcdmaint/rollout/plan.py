@@ -117,9 +117,12 @@ class MigrationPlan:
         selected: Selected | None = None,
     ) -> None:
         def make(name: str, resource: tuple[str, str] | None) -> ResourcePlan:
+            # A row without a rule is skipped: keys of no known resource, and those that the API server keeps
+            # for itself.
             if resource is None or resource in INTERNAL:
                 return ResourcePlan(name, None)
             rule = policy.rule_for(*resource)
+            # An earlier policy has compressed this resource, and this one does not.
             stopped = not rule.compresses and name != EVENTS and is_selected(selected, name)
             return ResourcePlan(name, rule, decrypt_for(*resource), stopped or name in framed)
 
@@ -181,8 +184,11 @@ class MigrationPlan:
         if row.may_have_frames:
             row.unread += 1
             row.may_grow = True
+            # The most that it can take uncompressed: its envelope, and what DEFLATE can unpack from so many
+            # bytes, up to `largest`. For example, 200 bytes become at most 200 + 200 * 1032.
             bare = min(size, _ENVELOPE) + min(largest, size * _LARGEST_RATIO)
             return max(bare, size + _FRAME_OVERHEAD)
+        # It is no frame, but may be large enough to become one. At worst it does not compress.
         if rule.compresses and size >= largest:
             row.unread += 1
             return size + _FRAME_OVERHEAD

@@ -161,6 +161,7 @@ def load_refusal(
     if refusal := unreleased_field(spec):
         return refusal
     algorithms = [CompressionAlgorithm(entry.algorithm) for entry in spec.resources]
+    # FIRST_READER has, for each algorithm that compresses, the first release that can read its values.
     compressing_index = next((i for i, each in enumerate(algorithms) if each in FIRST_READER), None)
     if compressing_index is None:
         return None

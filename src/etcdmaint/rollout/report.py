@@ -2,6 +2,9 @@
 
 `decision.decide` calls `build_report` with `seen`, the observation of one reconcile. An *audit* is the
 operator's regular count of the stored values by their form.
+
+The *fleet* is all API servers. They compress by a policy file from Kubernetes 1.38 on. Before that, *gateways*
+do: proxies in front of etcd. Either have *converged* once all of them apply the policy.
 """
 
 from __future__ import annotations
@@ -173,10 +176,12 @@ def rollout_conditions(
     if spec is None or converged is None:
         return conditions
     taken_over = converged.status and seen.file.policy.compresses
+    # An API server that compresses and also reads through a gateway (BEHIND_GATEWAY) is always reported.
     if spec.gateway is None or taken_over or converged.reason == BEHIND_GATEWAY:
         conditions[CompressionCondition.CONVERGED] = converged
     complete = migration is not None and migration.phase is MigrationPhase.COMPLETE
-    # While an API server is away, the room is not measured again.
+    # Fits says whether etcd has room for the values that grow. While an API server is away, the room is not
+    # measured again, so an expired True is left out.
     is_outdated = seen.fits_expired and seen.fleet and seen.fleet.fault
     if seen.fits and not complete and not (seen.fits.status and is_outdated):
         conditions[CompressionCondition.FITS] = seen.fits

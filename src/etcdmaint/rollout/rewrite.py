@@ -5,6 +5,9 @@
 
 A value is written only if no client has changed it since it was read. So a rewrite can run while API servers
 do, and be interrupted at any time. For compressed values, etcd also checks that the policy has not changed.
+
+A *batch* is the writes between two compactions, and a *portion* those between two measurements of etcd.
+`progress` has the ranges of keys that are still to be read, and what the command shows meanwhile.
 """
 
 from __future__ import annotations
@@ -101,6 +104,7 @@ class Goal:
         if self.transformers is None:
             if self.chain_for and kv.value.startswith(ENCRYPTED_MAGIC):
                 return unframe_encrypted(kv.value, kv.key, self.chain_for(kv.key))
+            # A frame begins with a zero byte.
             return unframe(kv.value) if kv.value[:1] == b"\0" else None
         transformer = self.transformers.for_key(kv.key)
         if transformer is None or transformer.resource not in self.compress:
@@ -190,6 +194,7 @@ class Rewriter:
         """Measure every member, and wait for one that restarts: it will have to store the same."""
         await self._clock.sleep(COMMIT_SECONDS)
         with suppress(*PASSING):
+            # Wait while etcd is slow, or the lock for maintenance is held, as a scan does.
             await self._scanner.give_way(progress)
         deadline = self._clock.monotonic() + _RESTART_SECONDS
         while True:
@@ -233,6 +238,7 @@ class Rewriter:
                 return await self._read_and_write(
                     voters[self._failures % len(voters)], found, values
                 )
+            # These are the transient errors.
             except* PASSING:
                 failures += 1
                 self._failures += 1

@@ -3,6 +3,9 @@
 A *gateway* is a proxy that compresses values for API servers before Kubernetes 1.38. Such an API server cannot
 read them if it *bypasses* the gateway. To find out, each API server is asked for an object that does not exist.
 Each gateway counts such *probes* in its *record*, a key in etcd.
+
+A resource's `Routes` are the result. They are *proven* if they have no `fault`: every API server uses a
+gateway. `direct` has the addresses of those that bypass, and `doubt` says what the answers cannot rule out.
 """
 
 from __future__ import annotations
@@ -56,6 +59,7 @@ class RouteChecker:
         proven = {name for name, each in self.routes.items() if not each.fault}
         try:
             known = await known_servers(self._api, needs_pods=False, cached=cached)
+            # These change when an API server restarts.
             marks = known.restart_marks
             fresh = cached and now < self._due and marks == self._restart_marks
             if fresh and self.routes.keys() == proven == set(names):
@@ -93,6 +97,8 @@ class RouteChecker:
             checked = await self._check(cluster, name, known)
             if checked.bypassed and name in compressed:
                 checked = await self._check(cluster, name, known)
+            # `dropped` says why kubeadm may change the flags that lead through a gateway. Those of an API
+            # server that already bypasses do not matter.
             doubt = dropped() and dropped(checked.direct)
             routes[name] = replace(
                 checked, fault=checked.fault or doubt, doubt=checked.doubt or doubt

@@ -144,6 +144,7 @@ def judge(
 def _faults(row: ResourceStatistics) -> tuple[str, ...]:
     """Return what the scan alone shows to be wrong with a resource."""
     faults = []
+    # This row sums up all resources beyond those that the scan counts one by one.
     if row.name == OTHERS:
         faults.append("these are of more resources than are told apart")
     if frames := row.of(*FRAMED):

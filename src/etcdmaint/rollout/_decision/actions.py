@@ -2,7 +2,9 @@
 
 A *migration* writes the stored objects again, one resource after another. The operator does that where it is
 safe. Otherwise `etcdmaint compression migrate` does, and then reports back by a *receipt*: an annotation whose
-value says whether it has rewritten the whole resource.
+value says whether it has rewritten the whole resource. The *next resource* is the first in `status.pending`.
+
+A *frame* is a compressed value. *Companions* are small resources that are migrated together with the next one.
 """
 
 from __future__ import annotations
@@ -77,6 +79,7 @@ def whose_turn(status: MigrationStatus, receipt: str | None) -> Turn:
             return Turn.OPERATOR
         case MigrationPhase.COMPACTING:
             return Turn.COMPACTOR
+        # The operator cannot rewrite the next resource, so the command has to.
         case MigrationPhase.BLOCKED | MigrationPhase.FAILED if status.pending:
             return Turn.OPERATOR if is_handed_back(status, receipt) else Turn.COMMAND
         case MigrationPhase.BLOCKED | MigrationPhase.FAILED:

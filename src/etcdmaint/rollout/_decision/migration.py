@@ -4,6 +4,10 @@ A *migration* writes the stored objects again, so that they follow the compressi
 resources need that, has `resource.migrate` take one after another, waits for a compaction, and has etcd
 defragmented. `decide` calls `roll_out` with `seen`, the observation of one reconcile. Each function returns the
 migration's new status, and the action that the operator has to take first, or None.
+
+`seen.done` has the actions that this reconcile has carried out, and `seen.fleet` the API servers. `hold_reason`
+says why this object may not migrate, such as a conflict with another one. `status.revision` is etcd's revision
+at the plan, so None means that there is no plan yet. An *audit* is a count of the stored values by their form.
 """
 
 from __future__ import annotations
@@ -77,8 +81,11 @@ def roll_out(
         # Kubernetes retries a StorageVersionMigration for ever. Under another policy, it could write more
         # than there was room for.
         return status, Action.DELETE_STALE_MIGRATIONS
+    # Measure again whether etcd has room for the values that this policy stores uncompressed, but only while
+    # the policy file of every API server is known.
     if seen.fits_expired and not seen.fleet.fault:
         return status, Action.CHECK_FITS
+    # Where gateways compress, only their commands can rewrite the values.
     if status and spec.migration.enabled and converged.status and not is_for_gateways(seen):
         return next_step(seen, status)
     return status, None
@@ -125,6 +132,7 @@ def next_step(seen: Observation, status: MigrationStatus) -> Step:
     if whose_turn(status, receipt_of(seen.obj)) is Turn.ENDED:
         return status, None
     if status.has_ended:
+        # It has ended with objects left, and the command has asked for another attempt.
         return _restart(status, "the migration starts again")
     if pause := pause_of(seen.obj, seen.etcd.target):
         return enter_phase(status, MigrationPhase.WAITING, "Paused", pause)
@@ -137,6 +145,7 @@ def next_step(seen: Observation, status: MigrationStatus) -> Step:
 
 def _plan(seen: Observation, status: MigrationStatus) -> Step:
     """List the resources to migrate, and store etcd's revision. What is written after it follows the policy."""
+    # The observation may be minutes old. First check that all API servers still have the current spec's file.
     if not seen.confirmed:
         return confirm(seen, status)
     if Action.PLAN not in seen.done:
@@ -149,6 +158,7 @@ def _plan(seen: Observation, status: MigrationStatus) -> Step:
     fields: dict[str, Any] = {"revision": seen.revision, "pending": tuple(pending)}
     # What earlier policies have compressed is pending now, so only this policy's selection is remembered.
     fields["selected"] = selected_by(seen.file.policy)
+    # `unread` values are encrypted, so the operator cannot verify that they end up uncompressed.
     encrypted = (row.name for row in seen.plan if row.unread and is_left_to_rewrite(seen, row.name))
     fields["unverified"] = tuple(sorted(encrypted)) or None
     if not pending:

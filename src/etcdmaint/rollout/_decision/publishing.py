@@ -3,6 +3,10 @@
 API servers get it as a file in a ConfigMap, and gateways as a key in etcd. They have *converged* when all apply
 it. `decide` calls these functions with `seen`, the observation of one reconcile. Each returns either the action
 that the operator has to take first, or the resulting condition.
+
+`seen.done` has the actions that this reconcile has carried out. `seen.stored` is the status that it began with,
+and `seen.fleet` the API servers. `etcd.unproven` says why the object's etcd may not be that of the operator's
+own API server, or is "".
 """
 
 from __future__ import annotations
@@ -104,6 +108,7 @@ def _find_conflict(seen: Observation) -> Condition | None:
                 f"{ref} is for the same etcd cluster and takes precedence: all API servers in front of "
                 "one etcd need one file"
             )
+            # Its clusterRef has the kind EtcdCluster, and has led to the EtcdConnection of that name.
             if seen.etcd.by_fallback:
                 message += ". An object without clusterRef.kind: EtcdConnection comes last"
             return Condition(False, "Conflict", message)
@@ -132,6 +137,7 @@ def steer_gateways(seen: Observation) -> Action | Condition | None:
     spec = seen.file.spec
     valid = seen.file.valid
     etcd = seen.etcd
+    # etcd may store a policy for the gateways: this process has written one, or the status shows one.
     has_policy = seen.wrote_gateway_policy or seen.gateways is not None
     if spec is None or not valid.status:
         consequence = "Gateways keep the last valid policy, and API servers are not checked"
@@ -152,6 +158,7 @@ def steer_gateways(seen: Observation) -> Action | Condition | None:
 
 def hold_reason(seen: Observation) -> Condition | None:
     """Return why this object may neither ask the API servers for their files nor migrate, or None."""
+    # A condition stands in place of the API server's release if that is not known.
     if isinstance(seen.server, Condition):
         return seen.server
     return _find_conflict(seen) or (unreleased_field(seen.file.spec) if seen.file.spec else None)

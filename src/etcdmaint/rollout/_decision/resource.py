@@ -6,6 +6,10 @@ migrate`. *Companions* are small resources whose StorageVersionMigrations start 
 
 `migration.next_step` calls `migrate` with `seen`, the observation of one reconcile. Each function returns the
 migration's new status, and the action that the operator has to take first, or None.
+
+Each action in `seen.done` has left its result in `seen`. SCAN_RESOURCE sets `size`: what the resource would
+write, or None if no value of it needs a rewrite. MEASURE_ROOM sets `usage`, and FIND_RISK sets `risk`: why the
+objects could change. A *deferred* resource has been moved to the end of `status.pending`.
 """
 
 from __future__ import annotations
@@ -45,6 +49,7 @@ def migrate(seen: Observation, status: MigrationStatus) -> Step:
     """Return the next step for the first pending resource."""
     resource = status.pending[0]
     receipt = receipt_of(seen.obj)
+    # The command has reported in an annotation, the receipt, that it has rewritten all or part of the resource.
     if is_handed_back(status, receipt):
         return _finish_resource(seen, status, whole=receipt == status.receipt)
     name = child_name(seen.obj, status, resource)
@@ -102,6 +107,7 @@ def _begin(seen: Observation, status: MigrationStatus, name: str) -> Step:
     if seen.size and _lacks_room(seen):
         reason = "NoRoom"
         why = f"etcd has no room to write all {resource} at once"
+        # Encrypted values could not be read, so the size is only an upper bound.
         if seen.size.unread:
             reason = "SizeUnknown"
             why = f"{resource} are encrypted, and etcd may have no room to write all at once"
@@ -116,6 +122,7 @@ def _begin(seen: Observation, status: MigrationStatus, name: str) -> Step:
         return status, Action.FIND_RISK
     if status.pending[1:] and Action.FIND_COMPANIONS not in seen.done:
         return status, Action.FIND_COMPANIONS
+    # The observation may be minutes old. First check that all API servers still have the current spec's file.
     if not seen.confirmed:
         return confirm(seen, status)
     if Action.START_MIGRATION not in seen.done:
@@ -142,6 +149,7 @@ def _follow(seen: Observation, status: MigrationStatus, name: str, migration: Js
         return status, Action.COUNT_WRITTEN
     written, values = seen.written
     message = f"StorageVersionMigration {name}: {written} of {values} {resource} are written"
+    # Restart the wait for progress if there is progress, or if the stored time is missing or in the future.
     latest_plausible = seen.now + timedelta(seconds=CLOCK_SKEW_SECONDS)
     if (
         status.written_at is None
@@ -214,6 +222,7 @@ def _lacks_room(seen: Observation) -> bool:
     """
     size = seen.size
     usage = seen.usage
+    # `size.then` is what the resource takes in etcd's file after the migration.
     return bool(size and usage and not has_room(usage, size.then.bytes, size.values))
 
 
