@@ -63,6 +63,7 @@ async def with_obstacles(connection: ConnectionOptions, facts: Facts) -> Facts:
     again if the answers change the plan, which then compacts before it defragments.
     """
     facts = await _check_new_calls(connection, facts)
+    # `copy_is_too_large`: `defrag` would skip a member, for a lack of time or of room on its disk.
     return await _check_new_calls(connection, facts) if facts.copy_is_too_large else facts
 
 
@@ -71,12 +72,14 @@ async def _check_new_calls(connection: ConnectionOptions, facts: Facts) -> Facts
 
     A check that times out, or that the Kubernetes API fails, adds a sentence to `facts.unknown` instead.
     """
-    if facts.silent and facts.majority is False:  # The plan begins with the only remedy.
+    # Voters do not answer (`silent`), and there is no majority. The plan then begins with the only remedy.
+    if facts.silent and facts.majority is False:
         return facts
     calls = {
         step.call: None for finding in findings_of(facts) for step in finding.steps if step.call
     }
-    if facts.ticket_held:  # The plan already says to wait for that client.
+    # Another client holds the lock that a rescue takes under NOSPACE. The plan already says to wait for it.
+    if facts.ticket_held:
         calls = {call: None for call in calls if call.verb is not Verb.RESCUE}
     obstacles = dict(facts.obstacles)
     too_large: set[AdvisedCall] = set()
@@ -92,7 +95,7 @@ async def _check_new_calls(connection: ConnectionOptions, facts: Facts) -> Facts
         call_connection = copy.copy(connection)
         call_connection.target = replace(connection.target, access=access)
         question = f"Whether `{call.verb}` can begin"
-        # What another cluster's API server says is no obstacle.
+        # `is_guest`: the kubeconfig leads to another cluster than this etcd's, so do not ask its API server.
         checked_call = replace(call, brake=None, resource="") if facts.route.is_guest else call
         try:
             async with asyncio.timeout(
@@ -159,7 +162,8 @@ async def _check_defrag(connection: ConnectionOptions, call: AdvisedCall) -> str
 
     Raises _CopyTooLarge if a member lacks disk space or time, and the run's error if it is refused.
     """
-    # The rule counts on pages that are not free yet, so it may select no member now. Check them all.
+    # The rule selects members by their free pages. If the plan compacts first, those are not free yet, and it
+    # may select none now. So check them all.
     if call.after_compaction and not (call.rule and call.rule.members):
         call = replace(call, rule=Rule(all=True))
     deps = TerminalRun(connection, {}, quiet=True).dependencies(_request(call, dry_run=True))

@@ -92,7 +92,7 @@ async def _read(connection: ConnectionOptions) -> dict[str, Any]:
         "revision": history.revision,
         "liveKeys": live.count,
         "historyRevisions": history.kept,
-        # Assumes that all revisions have the same size.
+        # Assumes that all revisions have the same size: 300 old ones next to 100 live keys take three quarters.
         "historyBytesEstimate": in_use * history.kept // max(1, history.kept + live.count),
         "dbSizeInUse": in_use,
     }

@@ -1,7 +1,8 @@
 """`etcdmaint brake`: denies new objects of a resource for a while, and lists and lifts such brakes.
 
 A *brake* is an EtcdBrake object, which the chart's admission policy enforces. The command needs only the
-Kubernetes API.
+Kubernetes API. A brake's *scope* is its resource and its *narrowing*: a namespace, a user and a field manager,
+each optional.
 """
 
 from __future__ import annotations
@@ -169,6 +170,7 @@ def _offer_deletion(api: KubeApi, brakes: list[Brake], policy: BrakePolicy | Non
     """Print a note on how to delete the brakes that have ended, if any are left over."""
     from etcdmaint.kube._ended_brakes import deletion_advice, leftover_brakes
 
+    # These leave out the brakes that the operator has set, and deletes itself.
     if policy and (ended := leftover_brakes(brakes, policy, api.server_now())):
         console.print_note(deletion_advice(len(ended)))
 
@@ -222,6 +224,7 @@ async def _set(
     except KubeError as error:
         if "database space exceeded" not in str(error):
             raise
+        # The rescue needs a narrowing. If there is none, `advised` has the placeholder USER.
         flags = shlex.join(
             [
                 f"--brake={scope.resource}",
@@ -255,6 +258,7 @@ async def _set(
         f"EtcdBrake {new.name} denies new {scope} until {new.ends}.",
         f"To lift it earlier: {lift_command}",
     ]
+    # `lacks_user`: the scope is so wide that it also denies clients that do not flood etcd.
     if scope.lacks_user and not scope.manager:
         messages.append(
             f"This denies every client that creates {scope.resource} there. --user narrows a brake."

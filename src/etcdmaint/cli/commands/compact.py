@@ -1,6 +1,7 @@
 """`etcdmaint compact`: compacts history once, or shows when other clients do.
 
-A *round* is one election of a compactor, by a write to the key compact_rev_key, and its compaction.
+A *round* is one election of a compactor, by a write to the key compact_rev_key, and its compaction. `head` is
+etcd's newest revision.
 """
 
 from __future__ import annotations
@@ -149,6 +150,7 @@ async def _follow(connection: ConnectionOptions, style: str, pause: float = 1.0)
                 async with client.watch(KEY, start_revision=head + 1) as changes:
                     async for batch in changes:
                         for event in batch.events:
+                            # Version 0 marks a deletion.
                             kv = event.kv if event.kv.version else None
                             rounds.on_change(kv, batch.header.revision)
             except (EtcdError, ClusterNotHealthy) as error:

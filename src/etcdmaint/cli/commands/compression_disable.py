@@ -1,4 +1,12 @@
-"""`etcdmaint compression disable`: stores resources uncompressed again, and verifies that."""
+"""`etcdmaint compression disable`: stores resources uncompressed again, and verifies that.
+
+The *policy* says which resources are compressed. Each API server loads it from a `file`, which is rendered from
+the StorageCompressionConfiguration. The *fleet* is the cluster's API servers. *Gateways* are proxies that
+compress for older API servers.
+
+`history` is the seconds that a compaction keeps. `accept_growth` goes on although the uncompressed values may
+not fit. `accept_changes` also rewrites objects whose content the write would change.
+"""
 
 from __future__ import annotations
 
@@ -56,11 +64,13 @@ def disable(
 
     async def work() -> int:
         async with control_plane(connection, options) as plane:
+            # This raises unless all API servers are up, can compress, and store their objects in this etcd.
             fleet = await plane.proven_fleet()
             # Without an object, it is not known what else the API servers compress.
             existing = await (plane.objects.require() if resources else plane.objects.find())
             spec = {**(existing or {}).get("spec", {}), "migration": {"enabled": True}}
-            # A manifest may keep spec.gateway after API servers have taken over.
+            # A manifest may keep spec.gateway after API servers have taken over. So refuse only if none of
+            # them has loaded a policy file.
             if spec.pop("gateway", {}).get("compress") and not fleet.files:
                 raise click.ClickException(
                     "gateways compress in this cluster: use `etcdmaint gateway disable`"

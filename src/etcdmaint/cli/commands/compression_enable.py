@@ -1,4 +1,12 @@
-"""`etcdmaint compression enable`: has the API servers compress resources, and migrates what is stored."""
+"""`etcdmaint compression enable`: has the API servers compress resources, and migrates what is stored.
+
+The *policy* says which resources are compressed. Each API server loads it from a *policy file*, which is
+rendered from the StorageCompressionConfiguration. The *fleet* is the cluster's API servers.
+
+`history` is the seconds that a compaction keeps. `accept_growth` goes on although values that become
+uncompressed may not fit. `accept_changes` also rewrites objects whose content the write would change, such as
+by dropping a field that their CRD has lost.
+"""
 
 from __future__ import annotations
 
@@ -61,6 +69,7 @@ def enable(
 
     async def work() -> int:
         async with control_plane(connection, options) as plane:
+            # This raises unless all API servers are up, can compress, and store their objects in this etcd.
             fleet = await plane.proven_fleet()
             existing = await plane.objects.find()
             if existing is None and any(each.loaded and each.loaded.hash for each in fleet.servers):
@@ -77,22 +86,25 @@ def enable(
                 if min_size or not file_of(spec).policy.rule_for(*resource).compresses:
                     entries = spec.get("resources") or ()
                     spec["resources"] = with_entry(entries, name, "Deflate", min_size)
-            file = file_of(spec)
+            policy_file = file_of(spec)
             await plane.show_effect(
-                existing or {}, file.policy, fleet, force=accept_growth, history=history
+                existing or {}, policy_file.policy, fleet, force=accept_growth, history=history
             )
-            for warning in file.policy.warnings:
+            for warning in policy_file.policy.warnings:
                 console.print_note(f"warning: {warning}")
-            if any(needs_version_flag(file, each) for each in fleet.servers):
+            # An API server loads the policy only if its minimum compatibility version is high enough. Raising
+            # that rules out a rollback to 1.37.
+            if any(needs_version_flag(policy_file, each) for each in fleet.servers):
                 console.print_line(f"The API servers need another flag. {NO_ROLLBACK}")
-            warn_of_restarts(file, fleet)
+            warn_of_restarts(policy_file, fleet)
             question = f"Compress {names}, rewrite the stored objects, and defragment etcd?"
             if not options.yes and not console.confirm(question):
                 return ExitCode.DONE
-            before = await file_size(connection)
+            db_size_before = await file_size(connection)
             obj = await plane.objects.replace_spec(existing, spec)
-            await print_host_steps(plane.api, file, fleet)
+            await print_host_steps(plane.api, policy_file, fleet)
             await Follower(plane, obj, history, accept_changes=accept_changes).follow()
+            # Gateways, the proxies that compress for older API servers, have nothing left to do.
             if "gateway" in spec:
                 del spec["gateway"]
                 await plane.objects.replace_spec(obj, spec)
@@ -100,9 +112,11 @@ def enable(
                     "The API servers have taken over from the gateways. Remove a gateway when neither "
                     "--etcd-servers nor --etcd-servers-overrides names it."
                 )
-        after = await file_size(connection)
+        db_size_after = await file_size(connection)
         console.print_line(f"The API servers compress {names}.")
-        console.print_line(f"etcd's file: {format_size(before)} before, {format_size(after)} now")
+        console.print_line(
+            f"etcd's file: {format_size(db_size_before)} before, {format_size(db_size_after)} now"
+        )
         return ExitCode.DONE
 
     return run(work())

@@ -1,4 +1,9 @@
-"""`etcdmaint compression status`: shows the policy, the file of each API server, and the migration."""
+"""`etcdmaint compression status`: shows the policy, the file of each API server, and the migration.
+
+The *policy* says which resources are compressed, and each API server loads it from a file. The *fleet*, all API
+servers, has *converged* when each has loaded the current one. The *migration* then rewrites the stored objects.
+*Gateways* are proxies that compress for API servers that are `too_old` to do it themselves.
+"""
 
 from __future__ import annotations
 
@@ -97,8 +102,10 @@ async def _read(connection: ConnectionOptions) -> CompressionResult:
         spec = obj.get("spec", {})
         reported = StorageCompressionStatus.of(obj)
         policy = file_of(spec).policy
+        # Whether `kubeadm upgrade` would keep the API servers' flags; None if that does not apply.
         upgrade = await survives_upgrade(api, fleet, policy)
     convergence = converged(fleet, policy)
+    # A status is True, False, or None for unknown.
     problems = [] if convergence.status else [convergence.message]
     if convergence.status is False and not obj:
         problems = ["no StorageCompressionConfiguration describes the file of the API servers"]

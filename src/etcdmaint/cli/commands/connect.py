@@ -5,6 +5,9 @@ renews them. Printing the objects needs no Kubernetes client: `kubectl apply` ca
 
 It has four modes: `_connect` by default, `_renew` with --renew, `_begin_job` and `_apply` for the Helm chart's
 Job (--values), and `connect_statefulset` with --statefulset.
+
+`connection.place` is the *host profile*: what an installer such as kubeadm has configured on this host. Its
+`others` are separate etcds for single resources. `connection.pods` is set with --statefulset.
 """
 
 from __future__ import annotations
@@ -171,6 +174,7 @@ def connect(
         )
     remember_source_flags("connect", connection.way)
     host_profile = connection.place
+    # `denied`: this process may not read one of the profile's files.
     if host_profile and host_profile.denied and (advice := advice_in_pod(host_profile.profile)):
         console.print_note(f"warning: this Pod may not read the host's configuration. {advice}")
     values = None
@@ -332,6 +336,7 @@ async def _store(connection: ConnectionOptions, cluster: ClusterClient, plans: l
                     if each["kind"] == CONNECTION_KIND:
                         _print_notes(after, plan.facts, new=new)
                         warn_of_other_quota(after, plan.quota)
+                        # It was wanted, but `store` does not add it to an existing connection.
                         if "quotaProtection" in each["spec"].keys() - after["spec"].keys():
                             console.print_note(f"{after['metadata']['name']}: {_UNPROTECTED}")
             except Forbidden as error:
@@ -395,6 +400,7 @@ async def _apply(connection: ConnectionOptions, values: ChartValues, given: Json
     for before, after in written:
         if after["kind"] == CONNECTION_KIND and (plan := by_name.get(after["metadata"]["name"])):
             old, new = (each.get("spec", {}).get("quotaProtection") for each in (before, after))
+            # These values have just turned it on.
             if old != new == QUOTA_PROTECTION:
                 console.print_note(_PROTECTED.format("set connect.mode=off"))
             _print_notes(after, plan.facts, new=not before, by_values=True)

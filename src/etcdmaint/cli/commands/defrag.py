@@ -1,4 +1,7 @@
-"""`etcdmaint defrag`: runs the same defragmentation as the operator, without Kubernetes."""
+"""`etcdmaint defrag`: runs the same defragmentation as the operator, without Kubernetes.
+
+A *run* is one pass over the members, and `Sweep` carries it out.
+"""
 
 from __future__ import annotations
 
@@ -110,6 +113,7 @@ def defrag(
         return (await sweep.run()).state.notes
 
     with new_runner() as runner:
+        # There is a risk only if a member that --accept-down names is down.
         if risk := run(options.risk(connection), runner, doing="checking the cluster"):
             asks = not (options.yes or dry_run)
             for warning in run(warnings(), runner, doing="checking the cluster") if asks else ():

@@ -1,4 +1,12 @@
-"""`etcdmaint diagnose`: says what is wrong with an etcd, who causes it, and what to do."""
+"""`etcdmaint diagnose`: says what is wrong with an etcd, who causes it, and what to do.
+
+It gathers *facts*, all that can be measured, and concludes *findings* with the commands that help. The facts
+also carry the flags that those commands need.
+
+`connection.place` is the *host profile*, what an installer such as kubeadm has configured on this host.
+`connection.object_name` is the EtcdConnection of --connection, and `connection.pods` is set with --statefulset.
+The *identity* says whether the kubeconfig leads to the cluster that stores its objects in this etcd (OWN).
+"""
 
 from __future__ import annotations
 
@@ -141,6 +149,7 @@ class _DiagnoseCommand:
             raise
         facts = self._with_options(facts)
         diagnosis = conclude(facts, self._seconds())
+        # If the running members have shown too little, read the file of this host's member too.
         if not facts.file and does_not_stay_up(self.connection, facts, has_exited=bool(exited)):
             why = "members come and go" if exited else "too few members answer"
             await self._show_with_file(diagnosis, facts, why)
@@ -167,6 +176,7 @@ class _DiagnoseCommand:
             facts = await examine_cluster(connection, self.scope, deep=deep, exited=exited)
             # --max-turn is for --deep. No advised command has it, so their dry runs must not have it either.
             connection.target = replace(connection.target, max_turn=given.max_turn)
+            # Dry runs show whether each advised command could begin now.
             return await with_obstacles(connection, facts)
 
     async def _show_failure(self, error: EtcdError | ClusterNotHealthy) -> None:
@@ -182,6 +192,7 @@ class _DiagnoseCommand:
         if finding := await self._find_crash_loop(error):
             self._show(replace(diagnosis, state=finding.state, findings=(finding,)), no_facts)
             raise click.ClickException("no member could be asked") from error
+        # An endpoint that refuses a certificate or a password is up, so there is no need to read a file.
         if not none_answers(error):
             self._show(diagnosis, no_facts)
             return
@@ -344,6 +355,7 @@ async def examine_cluster(
             if is_last or not await examination.is_overtaken(facts):
                 break
             console.print_note("etcd was full, and a rescue has just ended: looking again")
+        # Add whether every API server can read the compressed values.
         facts = await with_readers(connection, etcd.cluster, scope.keyspace, facts)
     if status:
         facts = with_reported(facts, status, SystemClock().now())
@@ -382,10 +394,12 @@ def _with_flags(facts: Facts, connection: ConnectionOptions, scope: Scope) -> Fa
     # objects cannot take the prefix from the EtcdConnection.
     may_be_guest = connection.object_name and identity is not ClusterIdentity.OWN
     is_unusual = may_be_guest and root != Keyspace().root
+    # Advised commands need --storage-prefix unless they would assume this prefix anyway.
     if is_unusual or root != Keyspace(target.kubernetes_prefix.encode()).root:
         facts = replace(facts, storage_prefix=root.decode("utf-8", "surrogateescape"))
     flags = shlex.split(connection.flags)
     api_flags = tuple(each for each in flags if each.startswith(_API_FLAG_PREFIXES))
+    # `otherwise` is the host profile's kubeconfig. Without the flag, a command would prefer $KUBECONFIG.
     if api.otherwise and not api_flags and os.environ.get("KUBECONFIG"):
         api_flags = (f"--kubeconfig={api.otherwise}",)  # This one was compared with etcd.
     if connection.object_name is None and connection.pods is None:

@@ -1,6 +1,8 @@
 """`etcdmaint gateway disable`: stops compressing resources, and writes their values back uncompressed.
 
-It can be interrupted at any time, and run again.
+A *gateway* is a proxy between an API server and etcd that compresses values. The operator copies the *policy*,
+which says what gateways compress, from the StorageCompressionConfiguration into etcd. A *frame* is a compressed
+value. The command can be interrupted at any time, and run again.
 """
 
 from __future__ import annotations
@@ -86,6 +88,7 @@ async def _disable(
             await check_etcd(connection, etcd.cluster, api, scope.keyspace)
             # Without an object, there may be no operator to defragment.
             has_object = await GatewayObject(api, connection.object_name).find() is not None
+        # Raise if the API servers have taken over from the gateways, and compress by themselves.
         await refuse_after_the_move(connection.kubernetes, f"disable {' '.join(names)}")
         count = await count_frames(scope, etcd)
         frames = count.frames
@@ -103,6 +106,8 @@ async def _disable(
             f"a member of etcd would then use {usage.share(growth):.0%} of its quota: first raise "
             "--quota-backend-bytes, or delete objects"
         )
+    # `growth` counts the values' own bytes. `file_growth` estimates the pages of etcd's file, which can be
+    # twice as much.
     if usage and not can_hold(usage, count.file_growth):
         console.print_note(
             f"warning: a member may then use {usage.share(count.file_growth):.0%} of its quota, so this "
@@ -149,6 +154,7 @@ async def _disable(
 
 def _are_disabled(names: list[str], status: StorageCompressionStatus) -> bool:
     """Whether gateways leave these resources alone. Raises ClickException if waiting cannot help."""
+    # `verified` has every resource in the gateways' policy, also the compressed ones.
     if status.gateways is None or set(names).isdisjoint(status.gateways.verified):
         return True
     if (condition := condition_of(status)).get("reason") == "InvalidSpec":
@@ -169,6 +175,7 @@ async def _conclude(connection: ConnectionOptions, names: list[str], everything:
     async with reading_cluster(connection, everything, serializable=False) as etcd:
         keys = await read_keys(etcd.cluster, everything.keyspace.root.decode())
         policy, _ = await gateway_policy(everything, etcd.cluster)
+        # While gateways compress other resources, they are needed anyway. So scan only the disabled ones.
         scope = (
             replace(everything, resources=tuple(map(keys.prefix_of, names)))
             if policy.compress
@@ -184,6 +191,7 @@ async def _conclude(connection: ConnectionOptions, names: list[str], everything:
     why_keep = f"gateways compress {format_list(policy.compress)}" if policy.compress else ""
     if not why_keep and count.frames:
         why_keep = f"{count.frames} other values are compressed"
+    # `unopened` values are encrypted. Only an API server can have compressed those.
     checked = " by a gateway" if count.unopened else ""
     if count.unopened:
         console.print_line(

@@ -1,4 +1,9 @@
-"""`etcdmaint gateway enable`: has gateways verify or compress resources."""
+"""`etcdmaint gateway enable`: has gateways verify or compress resources.
+
+A *gateway* is a proxy between an API server and etcd that compresses values. Its *policy* comes from the
+StorageCompressionConfiguration, through the operator. To *verify* a value is to compress, decompress and
+compare it, and to store it uncompressed. A *frame* is a compressed value.
+"""
 
 from __future__ import annotations
 
@@ -102,6 +107,7 @@ async def _enable(
                 # Gateways would never converge, for any resource.
                 raise click.ClickException(f"the API server serves no {named(*resource)}")
         gateway_object = GatewayObject(api, connection.object_name)
+        # Raise if the API servers have taken over from the gateways, and compress by themselves.
         await refuse_after_the_move(connection.kubernetes, f"enable {' '.join(names)}")
         before = await gateway_object.find()
         for name in names:
@@ -222,5 +228,6 @@ def _are_enabled(names: list[str], status: StorageCompressionStatus) -> bool:
         applied = all(
             each.policy_revision == reported.policy_revision for each in reported.gateways
         )
+        # `proven`: all API servers read these resources through a gateway.
         return applied and {*reported.proven, *reported.compressed}.issuperset(names)
     return is_converged(status)

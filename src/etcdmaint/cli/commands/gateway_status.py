@@ -1,4 +1,9 @@
-"""`etcdmaint gateway status`: shows what the operator reports of gateways, and what is compressed."""
+"""`etcdmaint gateway status`: shows what the operator reports of gateways, and what is compressed.
+
+A *gateway* is a proxy between an API server and etcd that compresses values, as a *policy* in etcd says.
+Gateways have *converged* when they do what it says. A *frame* is a compressed value. A resource is *marked* in
+etcd if it may have frames.
+"""
 
 from __future__ import annotations
 
@@ -113,6 +118,7 @@ class GatewaysResult(console.CommandResult):
             console.print_table(("GATEWAY", "VERSION", "POLICY"), rows)
             console.print_line()
         if reported.verified:
+            # Gateways test the compression of every resource in their policy, and store only some compressed.
             verified = [name for name in reported.verified if name not in reported.compressed]
             console.print_list("Compressed when written", reported.compressed)
             console.print_list("Verified only", verified)
@@ -267,6 +273,7 @@ async def _read_stored(
         compressing=keys.policy.compress,
         stopped=[name for name in keys.stopped if name in count.resources],
     )
+    # The default stands for an unknown quota.
     if usage != QuotaUsage():
         growth = max(count.file_growth, 0)
         fits = can_hold(usage, growth)

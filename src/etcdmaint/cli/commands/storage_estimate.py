@@ -1,4 +1,11 @@
-"""`etcdmaint storage estimate`: estimates what compression saves, and whether etcd has room to enable it."""
+"""`etcdmaint storage estimate`: estimates what compression saves, and whether etcd has room to enable it.
+
+A value is *framed* if it is stored compressed, and *bare* if not. A policy's *minSize* is the size from which
+values are compressed. Enabling compression rewrites the stored values, so etcd's file first grows. If they do
+not fit at once, they are written in *batches*, with compactions between them.
+
+`Fill` has the sizes of the fullest member: `used` is its file, and `in_use` the part of it that is not free.
+"""
 
 from __future__ import annotations
 
@@ -217,7 +224,7 @@ def estimate(
             sizes=estimator.sizes,
         )
         # A command rewrites in batches: always with a gateway, and otherwise if StorageVersionMigrations
-        # would not fit the quota.
+        # would not fit the quota. The batches can be forecast only if every key was read (`knows_store`).
         if worklist.knows_store and (gateway or not file.fits):
             file = _in_batches(file, worklist, history)
         resources = [
@@ -296,6 +303,7 @@ def _in_batches(file: FileForecast, work: Worklist, history: int) -> FileForecas
         return file
     usage = QuotaUsage(file.fill.in_use, quota, quota - file.fill.used, history=history)
     forecast = forecast_batches(work, usage, defragments=True)
+    # `left` counts the values that find no room, even in batches.
     batches = None if forecast.left else forecast.batches
     return replace(file, batches=batches, effort=forecast.effort(HISTORY_SECONDS))
 
@@ -355,4 +363,5 @@ async def _fill(etcd: Reading, given: int | None, otherwise: int | None) -> Fill
     if not quotas:
         raise ClusterNotHealthy("NoStatus", "no member reports the size of its file")
     quota = given or min((each for each in quotas if each), default=None)
+    # The quota is also known if a member reports that it has none: its entry is None.
     return Fill(used, in_use, quota, quota is not None or None in quotas)

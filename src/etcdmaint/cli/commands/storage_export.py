@@ -180,7 +180,8 @@ def export(
             "--include", "Secrets are written only to private files: add --output-dir"
         )
     if scope.chain is not None:
-        # Unlike a scan, an export decrypts only what it selects.
+        # Each KMS v1 value takes a call to the plugin, so a scan skips them. An export decrypts only what it
+        # selects.
         scope.chain.reads_kms_v1 = True
     plaintext = Decoder(scope.keyspace, scope.chain, show_secrets=False).plaintext
     exported = Export(selection, scope.keyspace, plaintext)

@@ -225,6 +225,7 @@ async def _history(reader: KeyReader, key: bytes, decoder: Decoder, style: str |
             continue
         decoded = decoder.decode(kv.value, key)
         item = replace(_item(kv, shown(key)), object=decoded.object)
+        # Another application's value may begin with a zero byte, as a compressed one does.
         if only_looks_framed(decoder.keyspace, key, kv.value):
             item = replace(item, form=Content.OPAQUE.value)
         items.append(item)

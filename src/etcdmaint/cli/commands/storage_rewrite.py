@@ -1,4 +1,7 @@
-"""`etcdmaint storage rewrite`: writes stored values again, compressed or uncompressed."""
+"""`etcdmaint storage rewrite`: writes stored values again, compressed (*framed*) or uncompressed (*bare*).
+
+*Gateways* are proxies between the API servers and etcd that compress values, as a policy in etcd says.
+"""
 
 from __future__ import annotations
 

@@ -2,6 +2,9 @@
 
 It shows every fault with its line, by the rules that the library loads the file with. It never repeats text of
 an encryption configuration, which contains keys.
+
+`oldest` is the value of --min-compatibility-version. The *draft* is the format that the KEP, Kubernetes' design
+proposal, had before the release. `reader.draft` is a field of that format, if the file has one.
 """
 
 from __future__ import annotations

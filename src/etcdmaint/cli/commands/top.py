@@ -174,6 +174,8 @@ def report_of(activity: Activity, member: str, sort: str, by: str) -> WritersRep
     """Turn counts into rates, and into estimates of the whole where only a part was seen."""
     from etcdmaint.storage.activity import common_name
 
+    # `activity.scale` turns a count into a rate: 100 writes in 10 s, with half of all writes seen, are 20 a
+    # second.
     def row(group: Group, count: Writes, keys: Collection[bytes]) -> WriterRow:
         return WriterRow(
             round(count.writes * activity.scale, 1),

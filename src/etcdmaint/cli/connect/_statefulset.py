@@ -121,6 +121,7 @@ def _spec(connection: ConnectionOptions, pods: EtcdInPods, members: Sequence[Mem
             spec["auth"]["allowPlaintextPassword"] = True
     if size := target.volume_size:
         spec["volumeSize"] = str(size) if size % 2**30 else f"{size >> 30}Gi"
+    # One member's defragmentation must end before the liveness probe fails.
     if limit := pods.probe_limit:
         spec["maxTurn"] = format_duration(limit)
     if listeners := target.access.metrics_listeners:
@@ -221,6 +222,7 @@ async def _other_defragmenters(api: KubeApi, statefulset: StatefulSet) -> list[s
     """Return a warning for each sidecar and active CronJob with "defrag" in its name, image or command."""
     pod = statefulset.pods[0].obj
     warnings = []
+    # An init container with a restartPolicy keeps running, as a sidecar.
     sidecars = [
         container
         for container in pod["spec"].get("initContainers") or ()

@@ -1,4 +1,9 @@
-"""Finds what `connect` must record because the operator cannot find it out later, and what stays unknown."""
+"""Finds what `connect` must record because the operator cannot find it out later, and what stays unknown.
+
+`connection.place` is the *host profile*: what an installer such as kubeadm has configured on this host.
+`maxTurn` limits one member's defragmentation. The *renew deadline* is the time after which the controller
+manager exits if it cannot renew its Lease.
+"""
 
 from __future__ import annotations
 
@@ -138,6 +143,7 @@ async def _record_metrics(
     profile = INSTALLERS[host_profile.profile] if host_profile else None
     setting = profile.metrics_setting if profile else METRICS_SETTING
     remedy = f": {setting}"
+    # `one_process`: etcd runs in the process of Kubernetes' controllers, and exits with them.
     if profile and profile.one_process:
         remedy = (
             f". {_EXITS_BEHIND_SNAPSHOT} To prevent that, {setting}, restart one server at a time"
@@ -157,6 +163,7 @@ def _record_limits(connection: ConnectionOptions, facts: ConnectionFacts) -> Non
     """Record maxTurn and the controllers' renew deadline, if the operator cannot read them from Pods."""
     host_profile = connection.place
     probes = connection.host_probes
+    # An empty `Probes` means that nothing is known.
     if probes == Probes() or host_profile is None:
         facts.unknown["maxTurn"] = (
             "no liveness probe was found on this host. The operator looks for one in the Pods that it "
@@ -164,9 +171,12 @@ def _record_limits(connection: ConnectionOptions, facts: ConnectionFacts) -> Non
         )
         return
     profile = INSTALLERS[host_profile.profile]
+    # `labels_pods`: the control plane runs in Pods with kubeadm's labels, where the operator finds these limits
+    # itself. `budget` is the seconds after which the probe fails.
     if not profile.labels_pods and probes.shortest and probes.shortest.budget < math.inf:
         facts.spec["maxTurn"] = format_duration(probes.shortest.budget)
     deadline = probes.renew_deadline or RENEW_DEADLINE
+    # `api_server`: one runs on this host, and is blocked together with the member.
     if probes.api_server and deadline < math.inf and not profile.labels_pods:
         stated = {"renewDeadline": format_duration(max(1.0, deadline))}
         facts.spec["controlPlane"] = {

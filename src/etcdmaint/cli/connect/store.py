@@ -63,6 +63,7 @@ async def store(api: KubeApi, wanted: Json, *, given: Collection[str] = ()) -> t
         return before, False
     if before and resource is ETCD_CONNECTIONS:
         spec = {name: value for name, value in wanted["spec"].items() if name not in _ONLY_NEW}
+        # Leave out `enforce`, which changes what the operator does too.
         if "controlPlane" in spec:
             spec["controlPlane"] = {"renewDeadline": spec["controlPlane"]["renewDeadline"]}
         preserved = {

@@ -1,4 +1,9 @@
-"""Builds the result of `diagnose` from the facts, and prints its plan, its unknowns and its checks."""
+"""Builds the result of `diagnose` from the facts, and prints its plan, its unknowns and its checks.
+
+The *facts* are all that was measured, and a *finding* is one conclusion from them, with its evidence and steps.
+The *plan* orders the steps in `parts`, which are always shown, and `details`, which need -o wide. Without that,
+`plan.also` sums the details up.
+"""
 
 from __future__ import annotations
 
@@ -59,6 +64,7 @@ class Diagnosis(console.CommandResult):
         """Print the findings with their steps. A command stands alone on its line, so it can be copied."""
         plan = self.plan
         parts = (*plan.parts, *plan.details) if wide else plan.parts
+        # The bar of the file goes below the first finding that is about space.
         with_bar = next((each for each in parts if each.finding and each.finding.of_space), None)
         for part in parts:
             if part.finding and part is not parts[0]:
@@ -146,6 +152,7 @@ def _print_finding(part: PlanPart, *, wide: bool) -> None:
     console.print_line(f"{part.label}: {finding.summary}")
     if finding.cause:
         console.print_line(f"Cause: {finding.cause}")
+    # `place` is the evidence's location, as RESOURCE/NAMESPACE/NAME.
     is_named = finding.evidence and f" {finding.evidence[0].place}" in finding.cause
     if (wide or not is_named) and not _only_lists_contents(finding):
         for each in finding.evidence:

@@ -116,10 +116,12 @@ def report_written(export: Export, revision: int) -> None:
     locations = export.locations
     counts = Counter(named(location.group, location.resource) for location in locations)
     console.print_note(f"exported from revision {revision}: {_counted(counts)}")
-    if runs := export.starting_again:
-        again = _counted(Counter(named(location.group, location.resource) for location in runs))
+    if restarting := export.starting_again:
+        again = _counted(
+            Counter(named(location.group, location.resource) for location in restarting)
+        )
         names = format_list(
-            f"{location.namespace}/{location.name}".lstrip("/") for location in runs
+            f"{location.namespace}/{location.name}".lstrip("/") for location in restarting
         )
         console.print_note(
             f"warning: {again} lose their status, and may run again when applied: {names}"
@@ -140,6 +142,7 @@ def report_written(export: Export, revision: int) -> None:
             f"{name} was being deleted, so some of its objects may be missing: use "
             f"--before-deletion={shlex.quote(name)}, or an older snapshot"
         )
+    # Whether a CRD is exported together with objects of its own resource.
     if any(
         (location.group, location.resource) == DEFINITIONS and location.name in counts
         for location in locations

@@ -1,4 +1,9 @@
-"""Shows how a defragmentation run has ended: its members, what to do next, and the exit code."""
+"""Shows how a defragmentation run has ended: its members, what to do next, and the exit code.
+
+A *run* is one pass over the members, and its *rule* has the thresholds above which a member is defragmented. Of
+its endings, DEFERRED means that the cluster was not ready, HELD that another client has the lock or is
+defragmenting, UNSAFE that this release of etcd may lose data, and ALARM_LEFT that NOSPACE is still armed.
+"""
 
 from __future__ import annotations
 
@@ -114,6 +119,7 @@ class DefragResult(CommandResult):
             )
             print_line()
         if state.phase is Phase.COMPLETE:
+            # The message ends with the notes. Cut them off, to print only those that are new.
             summary = state.message.removesuffix("".join(f". {note}" for note in state.notes))
             notes = [n for n in state.notes if n not in known and n not in summary]
             summary += reclaim_clause(state)
@@ -195,9 +201,11 @@ def _describe_trouble(result: RunResult, *, waited: bool) -> str:
     if ending is Ending.DEFERRED and state.reason in {*UNREACHABLE, DEFRAGMENTING}:
         advice = f"{advice}; {next_step(state.reason)}"
     elif state.reason in DIFFERENCES or (state.reason in _LASTING and ending is Ending.DEFERRED):
+        # The members' data or clusters differ, or the fault lasts. So do not advise --wait.
         advice = next_step(state.reason)
     elif state.reason == PermissionDenied.reason:
         advice = f"or {another_user_advice()}"  # The message begins with the role.
+    # This changes both only if a member's certificate lacks its address.
     text, advice = for_wrong_name(text, advice)
     return f"{text.rstrip('.')}; {advice}" if advice else text
 

@@ -1,4 +1,10 @@
-"""Shows the plan of a rescue, how it ended, and what to do next."""
+"""Shows the plan of a rescue, how it ended, and what to do next.
+
+A *rescue* makes a full etcd accept writes again: it drops history, defragments, and disarms the NOSPACE alarm.
+It may take several *runs* (`sweeps`), passes of defragmentation over the members. A run has a row for each
+member, and *notes*: sentences, each with a reason, by which `noted` finds them. A *brake* denies new objects of
+one resource for a time. *Headroom* is the quota's last tenth.
+"""
 
 from __future__ import annotations
 
@@ -90,25 +96,29 @@ class RescueResult(CommandResult):
             print_line(f"History was dropped up to revision {self.compacted_revision}.")
         for number, run_result in enumerate(self.runs, start=1):
             state = run_result.run.state
-            skipped = all(row.reason in _NOT_DUE for row in state.rows)
-            if state.defragmented or (number == len(self.runs) and not skipped):
-                # A later run has the last word on the alarm.
-                shown_notes = [
+            none_was_due = all(row.reason in _NOT_DUE for row in state.rows)
+            # Print each run that has defragmented a member. Also print the last, if it shows why it has not.
+            if state.defragmented or (number == len(self.runs) and not none_was_due):
+                # Skip the plan's warnings. Also skip why an earlier run kept the alarm: a later one may disarm
+                # it.
+                notes_to_skip = [
                     *self.known,
                     *(state.noted(*ALARM_KEPT) if number < len(self.runs) else ()),
                 ]
                 if is_brief:
                     # The rescue's own message says these.
-                    shown_notes += [note for note in state.notes if note in self.message]
-                    shown_notes += (
+                    notes_to_skip += [note for note in state.notes if note in self.message]
+                    notes_to_skip += (
                         state.noted("AlarmDisarmed") if self.exit_code == ExitCode.DONE else ()
                     )
-                # The progress has shown each member that was defragmented.
-                if table := not is_brief or any(row.reason for row in state.rows):
+                # The progress has shown each member that was defragmented. So a terminal gets the table only
+                # if a row has a reason, such as why its member was skipped.
+                if with_table := not is_brief or any(row.reason for row in state.rows):
                     print_line()
-                run_result.tell_except(shown_notes, wide=wide, table=table)
+                run_result.tell_except(notes_to_skip, wide=wide, table=with_table)
         if self.largest_resources:
             print_line()
+            # Redacted names can look the same, and then get a number.
             rows = told_apart(self.largest_resources)
             columns = ("resource", "values", "bytes")
             if self._is_estimated:
@@ -148,9 +158,10 @@ def refused(
             step = f"no member that answers has a leader: {remedy}. If members exit, run {_diagnose(flags)}"
         elif not any("alarm:" in text for each in statuses for text in each.errors):
             step = f"no alarm is armed, so there is nothing to rescue. Run {_diagnose(flags)}"
+    # This changes both only if a member's certificate lacks its address.
     why, step = for_wrong_name(str(refusal), step)
     advice = f"nothing was touched; {step}" if step else "nothing was touched"
-    # Another program may pass on the whole message of a run.
+    # A run's message may end with "nothing was touched". Cut that off, because the advice says it.
     why = stored_text.cause_of_refusal(why)
     return RescueResult(CODES[refusal.ending], refusal.reason, f"not now: {why}", advice)
 
@@ -173,12 +184,13 @@ def result_of(
     if rescued.ending is Ending.DONE:
         advice = ""
     elif rescued.ending is Ending.ALARM_LEFT:
-        other = _other_cause_advice(rescued)
+        other_cause = _other_cause_advice(rescued)
+        # A row is `known` if it is a Kubernetes resource. Without any rows, assume that etcd stores some.
         kubernetes = not largest or any(each.known for each in largest)
-        advice = other or _live_data_advice(
+        advice = other_cause or _live_data_advice(
             rescued, profile, with_brake=with_brake, kubernetes=kubernetes
         )
-        blames_live_data = not other
+        blames_live_data = not other_cause
     elif rescued.ending is Ending.UNSAFE:
         advice = _unsafe_advice(rescued.unsafe_versions)
     code = CODES[rescued.ending]
@@ -252,6 +264,7 @@ def _other_cause_advice(rescued: Rescued) -> str:
     """Say what to do if something other than live data keeps NOSPACE armed; else ""."""
     from etcdmaint.defrag._presence import CUT_OFF_REMEDY
 
+    # A member that this command cannot reach arms NOSPACE again.
     if rescued.cut_off:
         return f"{CUT_OFF_REMEDY.lower()}, then run this again"
     full = _full_files(rescued)
@@ -264,6 +277,7 @@ def _other_cause_advice(rescued: Rescued) -> str:
         return "correct that and run this again; `etcdmaint diagnose` checks the cluster"
     if not full:
         return ""
+    # All files would have room if every member had the largest plausible quota among them.
     if shared_has_room(files := _files(rescued)):
         flag = f"--quota-backend-bytes={shared_quota(files)}"
         return f"the quotas differ: give every member {flag}, then run this again"
@@ -284,6 +298,7 @@ def _live_data_advice(rescued: Rescued, profile: str, *, with_brake: bool, kuber
         f"live data fills the quota: raise --quota-backend-bytes{larger}, or delete what is not needed, "
         "then run this again. `etcdmaint diagnose` has the steps"
     )
+    # A sentence on what may keep a changed flag from taking effect. The advice has no final period.
     if where := where_flags_are(INSTALLER_BY_PROFILE.get(profile)):
         advice += f". {where[:-1]}"
     if (unused_quota := min((quota - size for size, quota in full), default=0)) > 0:
@@ -302,6 +317,8 @@ def show_plan(
     `keep` is the wait before history is dropped, in seconds. NOSPACE is disarmed once every file is below this
     `share` of its quota.
     """
+    # `full` names the members with NOSPACE. Without any, only a rescue's last step is left: to announce the
+    # compaction to the other compactors.
     if not findings.full:
         print_line("NOSPACE is not armed: this etcd takes writes.")
         print_line(
@@ -365,6 +382,8 @@ def show_plan(
     for number, step in enumerate(steps, start=1):
         print_line(f"{number}. {step}")
     warnings = list(findings.warnings)
+    # A full etcd cannot store the lock. Keys that were written in advance, *tickets*, replace it, and here
+    # there are too few.
     if not findings.lockable:
         warnings.append(
             "While etcd is full, this command cannot keep others from defragmenting it. Make sure that no "

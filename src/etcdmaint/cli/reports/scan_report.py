@@ -1,4 +1,9 @@
-"""Builds the result of `storage scan`, and prints it: as tables for people, or as JSON or YAML."""
+"""Builds the result of `storage scan`, and prints it: as tables for people, or as JSON or YAML.
+
+A value's *form* is how it is stored: its format or compression, and its encryption. A row of the statistics is
+`located` if its keys belong to a Kubernetes resource; the report calls that `known`. A report without a
+`cluster_id` is of a file, and not of a running member.
+"""
 
 from __future__ import annotations
 
@@ -190,13 +195,16 @@ class ScanReport(console.CommandResult):
             columns.append("STALE")
         rows = []
         for row in told_apart(self.resources):
-            lead = row.resource
-            last = f"{row.stale}{'?' if row.undecided else ''}"
+            name_cell = row.resource
+            stale_cell = f"{row.stale}{'?' if row.undecided else ''}"
             for each in sorted(row.forms, key=lambda form: -form.bytes):
                 form = str(Form(each.content, each.provider, each.key_name))
                 share = f"{100 * each.bytes / max(self.bytes, 1):.1f}%"
-                rows.append([lead, form, str(each.values), format_size(each.bytes), share, last])
-                lead = last = ""
+                rows.append(
+                    [name_cell, form, str(each.values), format_size(each.bytes), share, stale_cell]
+                )
+                # Only a resource's first form shows these.
+                name_cell = stale_cell = ""
         rows.append(["all", "", str(self.values), format_size(self.bytes), "", ""])
         rows = [row[: len(columns)] for row in rows]
         console.print_table(columns, rows, numbers=frozenset(columns[2:]))
@@ -237,6 +245,7 @@ class ScanReport(console.CommandResult):
         if self.cluster_id is None:
             # Of a file, `in_use` counts only the pages of keys.
             in_use += sum(self.beside_keys.values())
+        # The bytes in use that neither live data nor leases and the like account for are UNEXPLAINED.
         parts = divide(in_use, {"live keys and values": live, **self.beside_keys})
         parts["other"] = parts.pop(UNEXPLAINED)
         listed = describe(parts | {FREE: max(size - in_use, 0)})
@@ -259,6 +268,7 @@ class ScanReport(console.CommandResult):
         for row in self.resources:
             for each in row.forms:
                 form = Form(each.content, each.provider, each.key_name)
+                # `kms_calls` is None unless --encryption-config was given.
                 fault = fault_of(form, is_object=row.known, with_keys=self.kms_calls is not None)
                 numbers[fault] += each.values
                 if fault in (Fault.NO_KEY, Fault.WRONG_KEY):
@@ -295,6 +305,8 @@ class Scanned:
             live = {Group(row.name): row.total for row in self.statistics}
         old = self.past.groups.counts if self.past else {}
         before = self.since or {}
+        # Release 0.1.0 grouped other applications' keys by top-level folder. Regroup ours, so that the two
+        # compare.
         if isinstance(before, TopLevelScan):
             live = before.regroup(live)
             old = before.regroup(old)
@@ -318,6 +330,7 @@ class Scanned:
                     else live_count.bytes - before.get(group, 0),
                 )
             )
+        # To bound memory, the smallest groups may have been merged into `others`.
         if self.groups.others.values:
             others = self.groups.others
             rows.append(ScannedGroup(OTHERS, "", "", others.values, others.bytes))
@@ -350,6 +363,8 @@ async def build_report(
     key_bytes = sum(row.key_bytes for row in statistics)
     of_file = origin.cluster_id is None
     beside_keys = {}
+    # After a scan of all keys, count leases and the like too. A running etcd lists all its leases in one
+    # answer, so it is asked only if over a tenth of the bytes in use is not live data.
     if not scope.resources and (
         of_file or may_hold_leases(origin.db_size_in_use or 0, total.bytes + key_bytes)
     ):
@@ -404,6 +419,7 @@ def _redacted(key: bytes, keyspace: Keyspace) -> str:
 
 def _cut(name: str) -> str:
     """Redact the name of a row that is no known resource, because it may be a whole key."""
+    # The first folder, such as /app/ of /app/users/42.
     folder = name[: name.find("/", 1) + 1]
     if folder not in ("", name, "/registry/"):
         return folder + "…"
@@ -461,6 +477,7 @@ def _describe_history(history: RevisionHistory) -> str:
 def _exit_code(statistics: StorageStatistics, *, with_keys: bool) -> int:
     """Return the lowest exit code of what was found. Without keys, an encrypted value is no fault."""
     contents = {form.content for row in statistics for form in row.forms}
+    # A key of Kubernetes must have an object, so there an unrecognized or empty value is damage.
     has_damaged_object = any(
         row.located and row.of(Content.OPAQUE, Content.EMPTY) for row in statistics
     )

@@ -116,6 +116,8 @@ def _is_range_response(data: bytes) -> bool:
     """Whether the data begins with a ResponseHeader: cluster, member, revision and term."""
     try:
         header = protobuf.spans(data[2 : 2 + data[1]])
+        # 0x0A begins field 1, the header, and the next byte is its length. Its fields 1 to 4 are varints (type
+        # 0).
         return data[0] == 0x0A and [each[:2] for each in header] == [(n, 0) for n in (1, 2, 3, 4)]
     except (ValueError, IndexError):
         return False
@@ -131,6 +133,7 @@ def _simple(data: bytes, key: bytes, decoder: Decoder, name: str) -> Pairs | Non
     is_key = printed_key == key or decoder.keyspace.resource(printed_key)
     if not (is_key or value.startswith(_STORED if data.startswith(b"/") else _BINARY)):
         return None
+    # `line[2]` is a carriage return after the key. Only JSON survives such line ends.
     if line[2] and not value.startswith(b"{"):
         raise InvalidInput(
             name,
@@ -160,4 +163,5 @@ def _is_whole(value: bytes, key: bytes, decoder: Decoder) -> bool:
     decoded = decoder.decode(value, key)
     if decoded.exit_code == ExitCode.CORRUPT:
         return False
+    # It is an object, or fails for another reason such as a missing key, or its outer layer could be removed.
     return bool(decoded.object or decoded.exit_code or len(decoded.layers) > 1)

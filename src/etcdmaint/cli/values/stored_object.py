@@ -97,6 +97,7 @@ class Decoder:
         Raises FrameError and EncryptionError.
         """
         yield value
+        # Another application's value may begin with a zero byte, as a frame does.
         if key and only_looks_framed(self.keyspace, key, value):
             return
         if value.startswith(ENCRYPTED_MAGIC):
@@ -175,7 +176,7 @@ class Decoder:
 def _decoder(**values: Any) -> Decoder:
     decoder = Decoder(**values)
     if decoder.chain is not None:
-        # Unlike a scan, these commands decrypt few values.
+        # Each KMS v1 value takes a call to the plugin, so a scan skips them. These commands decrypt only a few.
         decoder.chain.reads_kms_v1 = True
     return decoder
 
