@@ -59,6 +59,7 @@ def distant_leader_findings(facts: Facts) -> Iterator[Finding]:
         "A new leader gives every lease its whole time again. So check first that the quota has "
         "room for twice the keys that expire, such as Events."
     )
+    # The checks that the distance itself makes fail do not count.
     urgent = any(
         each.has_failed and each.urgent and each.name not in _OF_DISTANCE for each in facts.checks
     )

@@ -3,6 +3,9 @@
 No page is used again while a snapshot is read. So every write takes new pages, a compaction takes more, and a
 defragmentation blocks the member until the snapshot ends. `space.py` reports that, and the modules that advise
 a compaction ask `members_with_snapshot` first.
+
+`facts.growth_of` gives the bytes that a member's `file` and its pages `in_use` have gained during the
+diagnosis, and the seconds until it is full at that rate. Its `snapshot` is None if /metrics cannot show one.
 """
 
 from __future__ import annotations
@@ -26,6 +29,7 @@ def leanest_member(facts: Facts, member: MemberReport) -> MemberReport | None:
     etcd counts freed pages as in use until a later commit, and for as long as a snapshot is read. So the other
     member must need under 75 %. If a snapshot is known to be read from `member`, under 95 % suffices.
     """
+    # Members whose data differ cannot be compared. Nor can one that lags behind the leader (below).
     if facts.differences or AlarmKind.CORRUPT in facts.alarms:
         return None
     share = 0.95 if facts.growth_of(member).snapshot else 0.75

@@ -6,6 +6,11 @@ on space all read its answers, so they cannot disagree.
 The file is divided into *parts*: live data, old revisions (*history*), free pages, leases, and so on. Three
 shares of the quota matter. Above 80 % a file is *nearly full*, a remedy aims at 70 % (`TARGET_USAGE`), and
 NOSPACE is disarmed only below 90 % (`HEADROOM_LIMIT`).
+
+A size that comes from a sample is a range: `least`, `likely` and `most`. `facts.largest` are the largest
+*groups* of objects, and `facts.growing` those that write the most now. `facts.other` has the bytes of leases,
+users and roles. `facts.pace` has the growth rates: its `full_in(seconds)` is the time until etcd is full if
+that much history is kept, and `kept` is the range of what is kept now.
 """
 
 from __future__ import annotations
@@ -129,6 +134,7 @@ class SpaceAnalysis:
     def has_smaller_quota(self) -> bool:
         """Whether this member is limited by a smaller quota than the others', in which all would have room."""
         files = files_of(self.facts)
+        # Its quota is not the limit if the file has room, and a volume is full first.
         is_limit = self.is_nearly_full or not volume.limiting_volumes(self.facts)
         is_smaller = 0 < comparable_quota(self.member.quota) < comparable_quota(shared_quota(files))
         return is_limit and is_smaller and shared_has_room(files)
@@ -196,6 +202,8 @@ class SpaceAnalysis:
         Deleted keys are estimated from the latest revisions, and earlier ones may have been far larger.
         """
         facts = self.facts
+        # `never_compacted` is the number of revisions then. Even at the largest size of a request, too few
+        # could not explain these bytes.
         are_enough_revisions = facts.never_compacted * REQUEST_LIMIT > self.parts[UNEXPLAINED]
         return self.is_counted and bool(facts.old) and are_enough_revisions and not facts.file
 
@@ -225,6 +233,9 @@ class SpaceAnalysis:
         """The largest group of objects, if there is certainly too much live data; else None."""
         if self.armed:
             # A rescue that finds no history to drop leaves etcd as full as it is.
+            # It helps if history takes a twentieth of the quota, or if quota protection is on hold (`held`):
+            # that leaves NOSPACE armed because of the raft log. Live data may then take 90 %, and otherwise 80
+            # %.
             rescue_helps = self.facts.held or 20 * self.history > self.quota
             too_much = self.exceeds(
                 self.live.least, HEADROOM_LIMIT if rescue_helps else NEARLY_FULL
@@ -330,5 +341,6 @@ class SpaceAnalysis:
         """Whether there is much history, but a regular compaction keeps it from growing."""
         pace = self.facts.pace
         steady = pace and pace.kept.regular and pace.history_rate and self.seconds_left == math.inf
+        # `file_growth` is not empty if a file grows so fast that it is full within these ten minutes.
         grows = self.armed or self.member.usage >= 1 or self.facts.file_growth(HISTORY_SECONDS)
         return bool(steady and self.has_much_history and not (grows or self.facts.flood_reported))

@@ -3,6 +3,9 @@
 A member whose volume is full exits. A compaction and a defragmentation both need room on the volume before they
 free any, so the steps that make room have to come first. `conclusions.py` and `space.py` pass their findings
 through here for that. *Leftovers* are the files of a defragmentation that has not finished.
+
+A `Disk` is a member's volume. If it is not `measured`, it is estimated from the size that was given for it.
+`facts.directory_disk` is the volume of a data directory that was read as a file.
 """
 
 from __future__ import annotations
@@ -59,6 +62,7 @@ def _ending_first(facts: Facts) -> _Volumes:
     return [
         (member, disk)
         for member, disk in _known_volumes(facts)
+        # `limit` is the file's size at which the volume is full, if that comes before this quota.
         if member.quota and disk.limit(quota)
     ]
 
@@ -154,6 +158,7 @@ def with_room_first(facts: Facts, finding: Finding) -> Finding:
     if any(disk.leftovers and _min_copy_bytes(facts, disk) > disk.free for _, disk in volumes):
         stop = (each for each in group_steps(steps) if each.lead.effect is Effect.STOPS_WRITER)
         steps = (*flatten_steps(stop), _AGAIN)
+    # If the largest possible copy does not fit, the commands that copy have to wait for room.
     elif any(map(_needs_disk, steps)) and any(
         _max_copy_bytes(facts, disk) > disk.free for _, disk in _known_volumes(facts)
     ):
@@ -219,6 +224,7 @@ def on_full_directory(facts: Facts, finding: Finding) -> Finding:
 
 def _directory_is_full(facts: Facts) -> bool:
     disk = facts.directory_disk
+    # With a write-ahead log on it, the volume needs room for one more file of that log; otherwise for 2 MiB.
     return disk is not None and disk.free < (SEGMENT if disk.wal else OVERRUN)
 
 

@@ -89,6 +89,7 @@ class DeletionHistory:
     def have_left(self, old: KeyValue) -> bool:
         """Return whether a deletion has left this revision, in a folder that was not refilled."""
         prefix = self._prefix_of(old.key)
+        # Either the exact counts show it, or the sample has over half as many new keys as deleted ones.
         is_replaced = (
             prefix in self._refilled or 2 * self._new_keys[prefix] > self._deleted_keys[prefix] > 0
         )

@@ -7,6 +7,10 @@ seconds of watched writes, `pace_of` builds a `Pace`, which predicts when etcd i
 etcd does not report its *retention*, the seconds of history that are kept. Its /metrics show how often it was
 compacted, and when last, but not by whom. So the retention is estimated as a range, and only what fills etcd at
 both ends of that range gets a deadline.
+
+A *round* is one scheduled compaction. kube-apiservers *elect* who makes it by writing the revision into the key
+compact_rev_key. So `report.history.key_version` counts their rounds, and `key_revision` is the latest one's
+revision. An `Activity` (`now`) is the watched writes, and its `scale` turns a count into a rate a second.
 """
 
 from __future__ import annotations
@@ -196,11 +200,13 @@ def pace_of(report: ClusterSummary, now: Activity, signs: GrowthSigns) -> Pace |
     retention = replace(retention, least=0.0) if signs.may_be_protected else retention
     if not retention.regular and uptime <= _USUAL_HISTORY:
         surge = 1.0  # The mean of a member that has just started is not its usual load.
+    # The history equals over ten minutes of the present writes, so they are no short burst.
     has_lasted = history_seconds > _USUAL_HISTORY
     is_at_most_hourly = uptime > 0.9 * HOUR * (signs.before.compactions or 0)
     if retention.regular and has_lasted and is_at_most_hourly:
         # What is kept for hours was written at the usual rate.
         retention = replace(retention, most=max(retention.most, history_seconds * surge))
+    # Nothing was ever dropped, so the writes cannot have left more history than there is.
     if not (report.history and report.history.compacted_revision):
         put_bytes = min(put_bytes, signs.old)
     return Pace(
@@ -289,6 +295,7 @@ def _irregular_retention(
         # After over an hour without a compaction, none is expected.
         return RetentionEstimate(math.inf, math.inf, description)
     if never or last_compaction:
+        # An API server's next round is not overdue yet: within 15 minutes, or 7.5 if none was elected so far.
         may_still_compact = (
             signs.kubernetes
             and since
@@ -373,6 +380,7 @@ def _regular_retention(
             # The file has been through a whole round at this rate. The watch would show a shorter one.
             max_interval = min(max_interval, max(since_compaction + free_seconds, survived))
         # A burst makes history look young.
+        # History that was written at a tenth of the present rate is ten times as old as it seems.
         history_age = history_seconds * max(surge * has_lasted, 1)
         # One or two compactions that have left little history may have been a person's.
         repeats = count > 2 or survived > _USUAL_HISTORY

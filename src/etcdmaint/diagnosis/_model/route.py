@@ -5,6 +5,12 @@ A pasted command could otherwise reach whatever cluster is the terminal's defaul
 the EtcdConnection or etcd's Pods.
 
 Each method takes a command's words, and quotes them, because they can come from stored objects.
+
+`identity` says where the user's kubeconfig leads: to this etcd's OWN cluster, to ANOTHER, or that is UNKNOWN.
+`connection` and `statefulset` are set if the user has named etcd by --connection or --statefulset. `flags` lead
+to etcd, and `api_flags` are --kubeconfig and --context. `run_flags` describe the members, such as their quota.
+`key_flags` is --encryption-config, and `pinning_flags` name the default kubeconfig and context, if those have
+led to this etcd.
 """
 
 from __future__ import annotations
