@@ -59,6 +59,7 @@ class CredentialCheck:
             )
             return Condition(False, TLSFailed.reason, why)
         if now >= self._due and spare >= self._timeout:
+            # Give the dialler the present members, as the protector does before a rescue.
             self._dialler.remember(cluster, target, answering)
             self._fault = await self._connect(target)
             self._due = self._clock.monotonic() + (_RETRY if self._fault else _INTERVAL)

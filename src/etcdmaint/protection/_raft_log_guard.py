@@ -6,6 +6,10 @@ write until NOSPACE. If one cannot, protection is *on hold*, and lets etcd fill.
 
 This file reads the sizes of the logs from /metrics, and `health/_next_fill.py` decides. These sizes (the
 *counts*) and the hold are stored in etcd, for other replicas and for this one's successor.
+
+Under NOSPACE no put is possible, so a hold is recorded by deleting most *tickets*, the keys that serve as the
+lock then. `tickets.left_to_a_person` says that this was done. `ANY_OVERLOAD` stands for the unknown reason of a
+hold that is recorded, but that our own readings do not explain.
 """
 
 from __future__ import annotations
@@ -103,13 +107,14 @@ class RaftLogGuard:
         """While etcd accepts writes: end an outdated hold, and read the members' logs if that is due.
 
         `written` is the running total of bytes written. A reading is due after 64 MB or 5,000 raft entries,
-        which dates each raft snapshot closely enough. A quiet cluster is read when the lease of the stored
-        counts is renewed.
+        because /metrics shows only that a raft snapshot came between two readings, and not what was logged
+        after it. A quiet cluster is read when the lease of the stored counts is renewed.
         """
         now = self._clock.monotonic()
         if self._is_left_full or now - self._checked_at >= _HOLD_MAX_AGE:
             self._hold = None
             self._is_left_full = False
+        # The newest raft index among the voters that have answered (`voices`).
         index = max((each.raft_index for _, each in self._sampler.observation.voices()), default=0)
         has_grown = (
             abs(written - self._written) >= SEGMENT
@@ -147,25 +152,30 @@ class RaftLogGuard:
 
         `live` are functions that return the size of the live data, each more exact than the one before. The
         next is called only to confirm a hold. `is_repeated_outage`: this outage follows closely on another.
-        `takes_over`: the time of a ticket that is held has run out.
+        `takes_over`: if the lock is still held, its holder has made no progress for so long that it counts
+        as gone.
         """
         tickets = Tickets()
         with suppress(PermissionDenied):
             tickets = await read_tickets(member, timeout=timeout)
-        # The hold is in force already. Only keep the stored counts alive.
+        # The hold is in force already: etcd records it, or has no tickets that we can read to record it with.
+        # Only keep the stored counts alive.
         if self._is_left_full and (tickets.left_to_a_person or not tickets.count):
             if self._clock.monotonic() >= self._renew_at:
                 await self._read(cluster, target)
             return self.hold
         limit = HEADROOM_LIMIT * self._quota
+        # Either suggests that the writer is still running, and would go on after a rescue.
         goes_on = is_repeated_outage or self._hold is not None
         sizes = self._sampler.sizes.values()
-        is_taken = tickets.held and not takes_over
-        is_under_way = is_taken or is_half_done(sizes, tickets)
-        # No hold begins during a rescue: a member below its quota logs even the writes that it refuses.
+        is_locked = tickets.held and not takes_over
+        is_under_way = is_locked or is_half_done(sizes, tickets)
+        # No hold begins while a rescue has the lock, or has defragmented some members (`is_half_done`). A
+        # member below its quota logs even the writes that it refuses, so a hold would not protect it.
         if is_under_way and not tickets.left_to_a_person:
             return None
         overload = None
+        # Some file is above 90 % of the quota. Assume the worst fill first: the live data is not measured yet.
         if count_full(sizes):
             await self._read(cluster, target, lets_in=True)
             overload = self._overload(target, NextFill.after_rescue(self._quota, goes_on=goes_on))
@@ -199,6 +209,7 @@ class RaftLogGuard:
         observation = with_counts(
             replace(self._sampler.observation, metrics=readings), target.access.raft_logs
         )
+        # `believed` drops a stated volume size that is smaller than etcd's file, and so must be wrong.
         volumes = self._sampler.believed(target)
         return first_overload(volumes, observation, self._quota, fill)
 
@@ -219,6 +230,7 @@ class RaftLogGuard:
             self._due[member_id] = now + (_INTERVAL if metrics else _RETRY)
             if metrics:
                 self._readings[member_id] = now, metrics
+        # `let_in` is that count, and is None until it has begun.
         for member_id in counters.keys() & self._sampler.sizes.keys() if lets_in else ():
             status = self._sampler.observation.status(member_id)
             if (

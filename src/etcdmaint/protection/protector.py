@@ -4,6 +4,10 @@
 Otherwise it prepares for one, and compacts ahead of the regular compactor if the quota is near. Protection is
 *on hold* when it does neither, because a member lacks the disk or memory for the writer's raft log. *Tickets*
 are keys that are written in advance, and serve as the lock while etcd refuses writes.
+
+`_fuse` is the `RaftLogGuard`, which decides on a hold. `sampler.believed(target)` is the user's settings
+without a quota or volume size that the samples contradict. A *brake* makes the API server deny new objects of
+the writer that has filled etcd.
 """
 
 from __future__ import annotations
@@ -255,6 +259,8 @@ class Protector:
                 )
             else:
                 self._recorder.event(Severity.WARNING, incident.type, describe(incident))
+        # `Protection()` allows no action. During an outage, the news has just been logged in place of the
+        # condition.
         if not (news and self._is_full) and allowed != Protection():
             self._report(old_condition)
         return pause
@@ -290,6 +296,7 @@ class Protector:
                 f"The rescue waits for member {member.name}, which may still be defragmenting."
             )
             self.condition = Condition(False, state.reason, why)
+        # The run no longer reports that another etcd answers at a member's address.
         elif state.begun and self.condition.reason in _OTHER_ETCD_ANSWERS:
             self.condition = _RESCUING
 
@@ -339,6 +346,7 @@ class Protector:
             self.condition = Condition(False, error.reason, str(error))
         if self._full_since:
             return _ALERT_PAUSE
+        # An early compaction in several steps is unfinished, and the quota is near.
         if self._prevention.is_behind:
             return _BETWEEN_STEPS
         # The alarm may have come while a compaction was waited for.
@@ -388,8 +396,10 @@ class Protector:
         if allowed.rescue:
             await self._healer.check_rights(member)
             obstacle = await self._healer.prepare(member, member_id, sizes)
+            # Another process has rescued etcd, and has neither released its ticket nor reported that.
             if action := self._healer.unreported():
                 self._record_unreported_rescue(action)
+        # The rescue is off, but a member's raft log could cause a hold.
         elif self._fuse.watched(target):
             # A hold needs tickets too. Early compaction goes on for a user who may not write them.
             with suppress(PermissionDenied):
@@ -537,6 +547,7 @@ class Protector:
         self._activity.pause()
         # The rescue is waiting: for another client, or for its back-off.
         if outcome is None:
+            # Another client has taken the lock for its own rescue, so our "Not rescued" is out of date.
             if self._healer.is_overtaken:
                 self.incidents = self._refusal.withdraw(self.incidents, self._full_since)
             return _ALERT_PAUSE

@@ -2,6 +2,9 @@
 
 Every member reports the alarms of all, and all grow alike. So most samples ask only the fullest member.
 A quota or volume size that the user has stated is ignored if the samples contradict it.
+
+`desired` has the members that the operator of the cluster expects, each perhaps with a stated quota. `voices`
+yields the voters that have answered.
 """
 
 from __future__ import annotations
@@ -119,6 +122,7 @@ class Sampler:
         stated = format_size(quota)
         file = max(each.db_size for each in self.sizes.values())
         if AlarmKind.NOSPACE in self.alarms:
+            # Every member has answered, and no file is above 90 % of the stated quota.
             if file <= HEADROOM_LIMIT * quota and len(self.sizes) == len(self.observation.members):
                 return f"etcd was full at {format_size(file)}, below the stated quota of {stated}"
         elif earlier.db_size > quota and status.header.revision > earlier.header.revision:
@@ -132,6 +136,7 @@ class Sampler:
         self._samples += 1
         fullest = self.sizes.get(self._fullest)
         needs_quota = bool(self.alarms) or (fullest is not None and fullest.quota == UNKNOWN_QUOTA)
+        # `_silent_since` has the voters that do not answer, or have no leader.
         ask_all = needs_quota or (not urgent if self._silent_since else everyone)
         if fullest and self._samples % _ALL_EVERY and not ask_all:
             with contextlib.suppress(EtcdError):

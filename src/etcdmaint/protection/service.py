@@ -112,6 +112,7 @@ class ProtectionService:
             # A member that was away is dialled again only by a refresh.
             is_member_missing = len(self.protector.sampler.sizes) < len(cluster.members)
             interval = _RETRY if is_member_missing else _REFRESH
+            # `urgent`: etcd is minutes from its quota, and a refresh must not delay the next sample.
             due = now - self._refreshed_at >= interval and not self.protector.urgent
             if due or not self.protector.sampler.sizes:
                 await cluster.refresh()
@@ -122,6 +123,8 @@ class ProtectionService:
             self.protector.unreachable(Condition(False, error.reason, str(error)))
             return _RETRY
         if self._interval:
+            # Take part in the election of the regular compactor, which checks the room in the quota and on the
+            # disk first.
             self._participant = self._participant or Participant(cluster, self._interval)
             self._participant.cluster = cluster
             self._participant.has_room = partial(

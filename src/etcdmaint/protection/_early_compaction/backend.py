@@ -1,6 +1,10 @@
 """Reads from /metrics what Status does not show: compactions, snapshots and the bytes written.
 
 `Prevention` uses that to time its compactions. Where /metrics cannot be read, it has only its own measurements.
+
+A *snapshot* here is a backup, or a copy of the file on its way to another member. While one is read, a
+compaction frees no page. Some etcd releases do not count every call in /metrics (`misses_calls`), and so can
+hide one. A *step* is one of several small compactions in a row.
 """
 
 from __future__ import annotations
@@ -153,6 +157,7 @@ class Backends:
             if metrics.puts != before.puts:
                 self._written_after = max(self._written_after, previous_at)
             self._copying[member_id] -= 1
+            # A compaction is running, or the count of compactions has changed since the last reading.
             if metrics.is_compacting or before.compactions not in (None, metrics.compactions):
                 self._copying[member_id] = 2  # etcd counts a compaction before its last commit
 

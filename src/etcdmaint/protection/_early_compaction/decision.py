@@ -3,6 +3,12 @@
 A compaction copies the live values of each page that it changes, and these copies must fit into the quota. So
 it may reach its goal in several *steps*. A *bulk deletion* is one revision that has deleted many keys, which no
 step can divide.
+
+`Growth` has the measurements:
+- `is_due`: etcd is above 80 % of its quota by the end of a compaction that begins now.
+- `is_near`: it may be full before the regular compactor's next round.
+- `is_pressing`: there is also no time for a compaction that frees too little, and another one after it.
+- `time_left`, `lead`: the seconds until etcd is full, and from a decision until the freed pages can be used.
 """
 
 from __future__ import annotations
@@ -84,6 +90,7 @@ def decide(growth: Growth, seen: CompactionInputs) -> CompactionStep | SkipReaso
     # Wait for the snapshot to end, as long as there is time for two compactions.
     if seen.snapshot_wait > 2 * growth.lead:
         return SkipReason.SNAPSHOT
+    # The very next revision is a bulk deletion that did not fit last time. Its size is not known here.
     if seen.compacted == seen.bulk_after and not may_pass_bulk_deletion(growth, seen, 1, ANY_BULK):
         return SkipReason.NO_ROOM
     size = step_size(growth, seen, growth.free, goal.revision - seen.compacted)
@@ -92,6 +99,7 @@ def decide(growth: Growth, seen: CompactionInputs) -> CompactionStep | SkipReaso
 
 def may_pass_bulk_deletion(growth: Growth, seen: CompactionInputs, size: int, bulk: int) -> bool:
     """Whether to take a step of `size` revisions although one of them has deleted `bulk` more keys."""
+    # The deletion is the next revision, and enough history to be worth a compaction has piled up behind it.
     blocks = size == 1 and growth.has_grown_since(seen.compacted)
     if (blocks or growth.is_near(seen.retention)) and not seen.gains_little:
         return True  # The deletion has to be passed, and waiting only takes its room.
@@ -118,6 +126,7 @@ def step_size(
         return wanted  # No step keeps up with the writes, so the whole is the safer choice.
     return (
         safe_size
+        # Risk the larger step only if the safe one falls behind, and a snapshot is ruled out or time presses.
         if safe_size >= needed_size or not (seen.snapshots_seen or pressing)
         else plain_size
     )
@@ -132,6 +141,8 @@ def _is_others_turn(growth: Growth, seen: CompactionInputs) -> bool:
     """Whether another client is about to compact, or the regular compactor is to have its round."""
     if seen.announced > seen.compacted:
         return growth.age_of(seen.key_revision) < _ANNOUNCED_AHEAD
+    # No compactor has ever written the election's key, or our own steps have not reached their goal.
     if not seen.key_version or seen.is_stepping:
         return False
+    # Each write of the key costs the regular compactor a round. So while there is time, let it win one first.
     return growth.leaves_the_round(seen.retention, seen.key_revision)

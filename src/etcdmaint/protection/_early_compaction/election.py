@@ -90,6 +90,7 @@ class EarlyCompactor:
         now = self._clock.monotonic()
         if self._refusal is not None and now < self._retry_at:
             raise self._refusal.with_traceback(None)
+        # A thorough comparison counts each member's keys, which delays writes. So it is not made every time.
         thorough = now - self._compared_at > RECOUNT_AFTER
         try:
             await require_same_data(cluster, timeout=COMPARISON, skip=silent, thorough=thorough)
@@ -113,6 +114,7 @@ async def run_early_round(
     key, head = await read_key(member, timeout=timeout)
     if revision > head or key_version != (key.version if key else 0):
         return False
+    # `advertised` is the revision to which the last winner has announced its compaction.
     if (advertised(key, head) or 0) >= revision:
         # The key must not go back. The winner that wrote it may have died before it compacted.
         with contextlib.suppress(RevisionCompacted):

@@ -5,6 +5,10 @@
 A compaction walks the old live keys first, so it frees its pages at its end, and the next one cannot begin
 before. History therefore peaks at the rate of growth times the history kept and the time of two compactions.
 It is shortened as late as that allows, so that the regular compaction comes first where it can.
+
+The *regular compactor* is the one that compacts at an interval, usually kube-apiserver. `NEARLY_FULL` is 80 %
+of the quota, and `HEADROOM_LIMIT` 90 %. The *used* bytes are those in use, plus free pages that the writes
+cannot use.
 """
 
 from __future__ import annotations
@@ -250,10 +254,14 @@ class Growth:
         room_for_history = self._quota - self._used + self.written - written_at_compacted
         # New objects that lie between the history are copied when it goes. So waiting for it costs more room.
         copied_share = min(self.new_share, 1 - self.new_share)
+        # Not critical if the writes of the normal retention and of two compactions fit, together with their
+        # copies.
         if retention.keep + 2 * self.lead <= seconds_that_fit(
             HEADROOM_LIMIT * room_for_history, (1 + 2 * copied_share) * self.rate
         ):
             return False
+        # The most that is used: at the end of this compaction, with its copies, or at the end of the next one,
+        # less the history that the cut frees.
         peak = self._used_after(1) + copied_share * (self.written - written_at_compacted)
         if cut is not None:
             peak = max(
@@ -299,6 +307,7 @@ class Growth:
         """
         next_sample = next((each for each in self._samples if each.at > cut.at), cut)
         wait = next_sample.at + keep - self._at
+        # The later cut must free more than is written during the wait and half a compaction.
         is_worth_waiting = next_sample.written - cut.written > self.rate * (
             wait + self.compaction_seconds / 2
         )

@@ -5,6 +5,11 @@ module observes and acts, and `decision` decides. Sampling goes on while a compa
 
 A compaction needs room in the quota itself, because it copies the live values of each page that it changes. So
 a large one is taken in *steps*. While a snapshot is read from a member, that member frees no pages.
+
+The *followed* member is the fullest voter. `growth.is_due` says that etcd is above 80 % of its quota by the end
+of a compaction that begins now, and `growth.lead` is the seconds from a decision until the freed pages can be
+used. `_fuse` is the `RaftLogGuard`, which forbids a compaction (a *hold*) if the writes that it admits could
+make the raft log exhaust a member's disk or memory.
 """
 
 from __future__ import annotations
@@ -320,6 +325,8 @@ class Prevention:
         if not (sizes and sizes.quota) or self._sampler.alarms:
             return True
         room = CompactionRoom(free=sizes.quota - sizes.db_size_in_use, in_use=sizes.db_size_in_use)
+        # `is_all`: the whole compaction fits. Ask with the worst assumptions first, and read more only if it
+        # does not.
         if decide_room(room).is_all:
             return True
         member = cluster.client(self._followed)
@@ -405,6 +412,7 @@ class Prevention:
 
     def _added_by_compaction(self, sizes: MemberSizes) -> float:
         """Return by how much the bytes in use have outgrown the writes since our last compaction began."""
+        # For example, 50 MB more in use after 80 MB of writes gives -30 MB: the compaction has freed pages.
         return sizes.db_size_in_use - self.growth.written - self._baseline
 
     async def _wait_until_finished(

@@ -3,6 +3,10 @@
 Stored objects do not name their user. So the first brake on a guessed one, the *test brake*, is short and ends
 by itself. A flood can also stop by chance, so the user counts as its writer only if the flood stops under that
 brake and comes back after it. The operator updates a `BrakeTest`, and `decision` acts on its result.
+
+A *window* is the time in which the flood would show if it went on: at least 10 s, and long enough for two of
+its largest objects. A *scope* is what a brake denies: a resource, narrowed to a namespace, a field manager or a
+user.
 """
 
 from __future__ import annotations

@@ -6,6 +6,10 @@ so a guessed one first gets a short *test brake*.
 
 The leading operator calls `decide` for each resource that floods or is braked, and a rescue calls it under
 NOSPACE. A brake refuses writes, so a wrong one is an outage. Whatever is uncertain is left to a person.
+
+As shares of the quota, `RESERVE` is the 5 % that are left to other clients, `PROOF` the 2 % of growth that
+prove a flood, and `HEADROOM_LIMIT` the 90 % above which no rescue helps. A scope `lacks_user` if it is so wide
+that, without a user, it would deny clients that do not flood etcd.
 """
 
 from __future__ import annotations
@@ -122,8 +126,11 @@ def decide(seen: BrakeInputs) -> BrakeDecision:
             return BrakeDecision(BrakeAction.WITHDRAW, why, scope)
     for scope, stored in seen.ending.items():
         # A new sample may be a little lower than the one that caused the brake.
+        # So renew from 83 % of the quota on, if the scope still stores at least 2 %.
         if stored >= PROOF * seen.quota and seen.taken + PROOF >= _USUAL:
             return BrakeDecision(BrakeAction.RENEW, scope=scope)
+    # A brake cannot stop keys that are no Kubernetes objects, or a scope that is always exempt, as kube-system
+    # is.
     if seen.flood is None or not seen.flood.source.is_object or seen.flood.source.scope.is_exempt:
         return BrakeDecision(BrakeAction.WAIT)
     return (
@@ -143,6 +150,7 @@ def _decide_for_flood(inputs: BrakeInputs, flood: Flood) -> BrakeDecision:
     # rescue would work after it had added as much again.
     is_cause = inputs.live.likely + inputs.fragmented + added >= HEADROOM_LIMIT * inputs.quota
     due = inputs.is_growing and is_cause and inputs.taken >= brake_from
+    # Under NOSPACE, blame the flood only if its objects take at least 5 % of the quota.
     if inputs.is_full and not (due and added >= RESERVE * inputs.quota):
         return BrakeDecision(BrakeAction.WAIT, "History or other objects have filled etcd.")
     if (
@@ -155,6 +163,7 @@ def _decide_for_flood(inputs: BrakeInputs, flood: Flood) -> BrakeDecision:
         return BrakeDecision(
             BrakeAction.WAIT, f"{_NO_BRAKE}a wrong guess of the user would show too late."
         )
+    # A writer that has moved on from another namespace is braked in all of them, and that may need a user too.
     needs_user = narrow.lacks_user or (_has_moved(narrow, inputs) and _anywhere(narrow).lacks_user)
     # Look for the user ahead of time, 10 % of the quota before the brake is due.
     is_near = inputs.is_growing and inputs.taken + 2 * RESERVE >= brake_from
@@ -175,11 +184,14 @@ def _brake_narrowest_scope(inputs: BrakeInputs, flood: Flood, narrow: BrakeScope
     for scope in _scopes(inputs, narrow):
         covering = {scope, _anywhere(scope)} & {each.scope for each in inputs.brakes}
         result = inputs.test_results.get(scope)
+        # This scope is braked already, so try the next.
         if covering and not inputs.is_full:
             why = f"The brake on {covering.pop()} does not stop them."
         elif result is BrakeTestResult.STOPPED:
+            # The flood has stopped under the test brake. Only its return proves the user to be the writer.
             return BrakeDecision(BrakeAction.WAIT, _TESTING)
         elif scope.user and result is None and has_room_to_test:
+            # A guessed user that was not tested yet.
             return BrakeDecision(BrakeAction.TRY, _TESTING, scope)
         else:
             return BrakeDecision(BrakeAction.SET, _ROOM_LEFT, scope)

@@ -150,6 +150,8 @@ def source_of(resource: str, changes: Sequence[Change], *, is_object: bool = Tru
     """
     writer = _dominant_name(((each.writer, each.size) for each in changes), 1 / 3)
     writer_changes = [each for each in changes if writer in ("", each.writer)]
+    # With a writer, the brake needs no guessed user. For a resource that every client writes, it needs one
+    # anyway.
     share = 2 / 3 if writer or resource in WRITTEN_BY_EVERYONE else 1 / 3
     namespace = _dominant_name(((each.namespace, each.size) for each in writer_changes), share)
     source_changes = [each for each in writer_changes if namespace in ("", each.namespace)]
@@ -282,11 +284,14 @@ class Inflow:
     def rate(self, at: float) -> float:
         """Return the bytes a second by which it is proven to grow, or 0 if it has stopped or is slow."""
         proof = PROOF * self._quota
+        # The counts since which it has grown by at least 2 % of the quota. The rate is taken from the latest of
+        # them.
         earlier = [count for count in self._counts if self._counted - count[1] >= proof]
         if not earlier or not self._recent:
             return 0.0
         began, grown = earlier[-1]
         rate = (self._stepped - grown) / max(self._stepped_at - began, 0.001)
+        # At this rate, filling the whole quota takes over four days.
         if rate * _SLOWEST_SECONDS < self._quota:
             return 0.0
         # It has stopped if no step came within the time of three, and at least a minute.

@@ -3,6 +3,10 @@
 The operator and `etcdmaint protect` call `FloodWatch.step` repeatedly. From 40 % of the quota on, it reads the
 latest revisions whenever the bytes in use have grown by another 1 %. It counts a resource only when those show
 that it grows, and it samples all live data only once that is proven.
+
+An `Inflow` tracks one resource. Its `grown` is the bytes that the resource has gained, and its `rate` is 0
+until two counts prove that growth. `STEP` is 1 % of the quota. A `ByteRange` is an estimate: `least`, `likely`
+and `most`.
 """
 
 from __future__ import annotations
@@ -65,6 +69,7 @@ def changes_by_prefix(
     """Sort creations and deletions by the prefix of their resource. Updates are left out."""
     grouper = Grouper(keyspace, By.WRITER, lambda _group, _resource: None)
     changes: dict[bytes, ResourceChanges] = {}
+    # A key's version is 1 when it is created, and 0 in the record of its deletion.
     for entry in (each for each in entries if each.version <= 1):
         resource = keyspace.resource(entry.key)
         prefix = keyspace.prefix(*resource) if resource else subtree(entry.key)
@@ -215,6 +220,7 @@ class FloodWatch:
         self._file = size.db_size
         in_use = size.db_size_in_use
         identity = cluster.cluster_id, keyspace.root, quota
+        # Start anew for another etcd, prefix or quota, or when the bytes in use have fallen below 40 % again.
         if identity != self._store or (in_use < _WATCH_FROM * quota and self._in_use):
             self._store = identity
             self._reset()
@@ -232,6 +238,8 @@ class FloodWatch:
                     now = self._clock.monotonic()
                     if now >= self._rest_until and inflow.needs_count(now):
                         await self._count(member, inflow)
+            # The lowest that was in use during this flood, not counting its growth. `live` caps its estimate by
+            # that.
             earlier = self._in_use_without_growth if self._growing() else math.inf
             self._in_use_without_growth = min(earlier, in_use - self._grown)
             if in_use >= _REPORT_FROM * quota and self._growing():

@@ -3,6 +3,10 @@
 *Tickets* are keys that are written while etcd has room, and serve as the lock under NOSPACE, when etcd accepts
 only deletions. Any number of healers may protect one cluster: the tickets let one work at a time. None keeps a
 record. The sizes, the alarm and a ticket that is still held show a successor what remains to do.
+
+A member is *cut off* if it runs out of this client's reach, so that it is not defragmented, and its full file
+arms NOSPACE again. A *hold* is when protection leaves etcd full on purpose. It is recorded by deleting most
+tickets, so refilling them ends it.
 """
 
 from __future__ import annotations
@@ -148,6 +152,7 @@ class Healer:
         clock = self._deps.clock
         timing = self._deps.timing
         self._presence.note_writes()
+        # The outage is over, so the back-off ends. With a cut-off member, NOSPACE may soon come back.
         if not self._presence.cut_off:
             self._failures = 0
             self._retry_at = -math.inf
@@ -155,7 +160,8 @@ class Healer:
             return None
         self._live = LiveData(clock, self._timeout)
         self._dropped_history_note = ""
-        # A member that was left out arms NOSPACE again when it is back.
+        # Forget the members' past once none has come or gone for a long time. But not while NOSPACE was
+        # disarmed without one (`disarmed_without`): it arms the alarm again when it is back.
         unchanged = clock.monotonic() - self._presence.changed_at
         if unchanged > _LONGEST_BACKOFF and not self._presence.disarmed_without:
             self._presence = Presence(clock, timing.absence_limit)
@@ -190,6 +196,7 @@ class Healer:
         tickets = await self._tickets.read(member)
         if tickets.lowest != number:
             self._unreported = None
+        # The holder's time has not run out yet.
         elif self._tickets.holder(tickets):
             unreported.overdue = held_for >= 2 * self._timeout
         else:
@@ -206,6 +213,7 @@ class Healer:
         tickets_at_compaction = await read_tickets(
             member, timeout=self._timeout, revision=compacted
         )
+        # The lock was held at the revision to which history is compacted, so a rescue chose that revision.
         if compacted and tickets_at_compaction.held:
             await history.publish(member, compacted)
             return f"{RESCUED}: dropped history up to revision {compacted}, disarmed NOSPACE."
@@ -252,6 +260,7 @@ class Healer:
         tickets = await self._tickets.read(member)
         holder = self._tickets.holder(tickets)
         taken = self._tickets.taken
+        # A ticket that we have `abandoned`, that is, left to expire, looks like another client's.
         self.is_overtaken = bool(holder) and tickets.lowest != self._tickets.abandoned
         if not (holder or self._tickets.suffice(tickets)):
             return _NO_TICKETS
@@ -261,6 +270,7 @@ class Healer:
             self.say(f"waiting: the cluster is held by {shown(other.holder) if other else holder}")
             return None
         outcome = await self._attempt(member, sizes, tickets, find_obstacle, brake, find_remaining)
+        # `taken` counts how often we have taken the lock. So this attempt took none, and has not rescued etcd.
         if self._tickets.taken == taken and not (outcome and outcome.status):
             # The checks ran without a ticket. What they have met may be the rescue of another client.
             self.is_overtaken = (await self._tickets.read(member)).lowest != tickets.lowest
@@ -277,6 +287,7 @@ class Healer:
     ) -> Condition | None:
         """Start a rescue, unless live data is too large, the back-off lasts, or there is an obstacle."""
         deps = self._deps
+        # The share of the quota that a file may keep. A brake stops the writer, so it can allow more than 90 %.
         share = brake.limit if brake else HEADROOM_LIMIT
         if size := await self._live.too_large(member, sizes, tickets, share):
             obstacle = too_large(size, sizes.quota or 0, leases=self._live.leases)
@@ -371,6 +382,7 @@ class Healer:
             self._live = LiveData(deps.clock, self._timeout)
             self._dropped_history_note = ""
             return Condition(True, RESCUED, _describe_rescue(rescued))
+        # No failure to report: NOSPACE is gone without us, another client is at work, or this process stops.
         if rescued.ending in (Ending.DONE, Ending.HELD, Ending.STOPPED):
             return None
         if rescued.ending is Ending.UNSAFE and rescued.compacted:

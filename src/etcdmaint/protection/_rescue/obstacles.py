@@ -5,6 +5,9 @@
 - `remaining`, after the compaction: an obstacle prevents the defragmentation.
 
 Each judges the members as they would be after a compaction. A *turn* is one member's defragmentation.
+
+A turn's *budget* is the time that liveness probes or `maxTurn` allow it. Protection is *on hold* while the raft
+log guard (`fuse`) lets etcd fill, because more writes could exhaust a member's disk or memory.
 """
 
 from __future__ import annotations
@@ -196,6 +199,7 @@ class Obstacles:
         observation = self._sampler.observation
         if AlarmKind.CORRUPT in self._sampler.alarms:
             return Condition(False, NotProtected.CORRUPT, "the CORRUPT alarm is armed")
+        # A voter that has answered (`voices`) runs a release that can lose data in a defragmentation.
         if unsafe := refused_releases(status.version for _, status in observation.voices()):
             why = f"it will not defragment {next(iter(unsafe.values()))}"
             return Condition(False, UnsafeEtcdVersion.reason, why)
@@ -204,6 +208,7 @@ class Obstacles:
                 why = f"etcd does not defragment the learner {member}. Remove it, or let it replace a voter"
                 return Condition(False, NotProtected.LEARNER, why)
             desired = desired_member(target, member.id, member.name)
+            # The operator that manages the cluster may delete such a member when it becomes unready.
             if desired is not None and desired.restarts >= RESTARTS_LIMIT:
                 why = f"the container of member {member} has restarted {desired.restarts} times"
                 return Condition(False, NotProtected.RESTARTS, why)
@@ -263,6 +268,7 @@ class Obstacles:
             return Condition(False, NoDiskSpace.reason, f"member {member}: {lacking}")
         field = target.fields.max_turn
         probes = limits.probes
+        # Under NOSPACE, only the earlier restarts count that a liveness probe or a stated limit explains.
         turns = [
             each for each in limits.turns if counts_when_full(each, probes, target.controllers)
         ]
@@ -298,6 +304,7 @@ class Obstacles:
         async def read(member: Member) -> _Limits:
             limits = _Limits(turns, Probes())
             in_use = self._sampler.sizes[member.id].db_size_in_use
+            # `RESERVE` is the safety factor on a predicted duration.
             if RESERVE * predict(member.id, in_use, (), turns).seconds > _SHORTEST_PROBE:
                 probes = await self._deps.environment.probes(target, cluster, member)
                 limits = replace(limits, probes=probes)

@@ -8,6 +8,10 @@ and it does so by itself while members come and go.
 A *run* (`Sweep`) is one pass over the members, which defragments them and then tries to disarm NOSPACE. A
 rescue may need several. *Tickets* are keys that were written in advance, and serve as the lock while etcd
 refuses writes. A *brake* stops the client that has filled etcd from creating more objects.
+
+A liveness probe can restart the members of a full etcd at any time. `Presence` remembers which have answered,
+gone or come back. Once history is compacted, `RescueCompaction` (`_cut`) remembers to which `revision`, and
+which members are `done`.
 """
 
 from __future__ import annotations
@@ -86,7 +90,8 @@ class Findings:
     - `live_keys`: the keys, which keep their newest revision; 0 if not counted.
     - `untold`: the other compactors do not know of `compacted`, the last step of an earlier rescue.
     - `unsafe_versions`: the members' releases that may not be defragmented.
-    - `lockable`: there are enough tickets. `left_to_a_person`: quota protection is on hold.
+    - `lockable`: there are enough tickets. `left_to_a_person`: quota protection leaves etcd full on
+      purpose, because more writes could make a member's raft log exhaust its disk or memory.
     - `warnings`: what the defragmentations would note, if the rescue `warns`.
     """
 
@@ -153,7 +158,8 @@ class Rescue:
     warns: bool = False
     """Whether `look` takes another dry run, for the warnings that a person needs before the question."""
     brake: LateBrake | None = None
-    """It is set as soon as NOSPACE is disarmed, which then needs less room."""
+    """It is set as soon as NOSPACE is disarmed. As it stops the writer, etcd needs less free space then: files
+    may take `brake.limit` of the quota, which can be more than the usual 90 %."""
     check: Callable[[ClusterClient, MemberClient, int], Awaitable[None]] | None = None
     """It gets the compacted revision or 0, and raises RunOver if defragmenting the members cannot help."""
     on_wait: Callable[[], None] = lambda: None
@@ -294,8 +300,12 @@ class Rescue:
                 is_lasting = (
                     isinstance(failure, RunOver) and failure.ending not in _TRANSIENT_ENDINGS
                 )
+                # `behind_backup`: a member has never answered and streams a backup, which can block it for
+                # ever.
                 is_lasting |= failure.reason == PAUSED or bool(presence.behind_backup)
                 full = any("NOSPACE" in "".join(each.errors) for each in presence.seen.values())
+                # Give up if waiting cannot help, or another attempt would take a member down. Also if there is
+                # no outage to end: no member reports NOSPACE, and this rescue has not disarmed it.
                 if is_lasting or self.harms or not (full or _disarmed(self._runs)):
                     raise
                 with suppress(EtcdError):
@@ -326,7 +336,10 @@ class Rescue:
 
     @property
     def harms(self) -> bool:
-        """Whether a member has failed in a way that another attempt would repeat, and that takes it down."""
+        """Whether a member has failed in a way that another attempt would repeat, and that takes it down.
+
+        That is if its defragmentation (its *turn*) is what restarts it, or has filled its disk.
+        """
         return any(
             (row.reason == "MemberRestarted" and self._presence.is_harmed_by_turn(row.member_id))
             or (row.reason == NoDiskSpace.reason and row.outcome is Outcome.FAILED)
@@ -357,14 +370,17 @@ class Rescue:
                 message = "checking whether NOSPACE can be disarmed now"
                 await self._run_and_record(message, defragment=False, disarm_below=share)
         if await self._is_full(connection) and await self._drop_history(connection, keep):
+            # A member runs an etcd release that can lose data in a defragmentation.
             if self._unsafe:
                 defects = "; ".join(self._unsafe.values())
                 message = f"history is compacted, but no member is defragmented: {defects}"
                 raise RunOver(Ending.UNSAFE, UnsafeEtcdVersion.reason, message)
             await self._defragment(connection)
+        # A member runs out of this client's reach, and its full file arms NOSPACE again.
         if cut_off := _last_notes(self._runs, "MemberCutOff"):
             return self._ended(Ending.ALARM_LEFT, "AlarmArmed", ". ".join(cut_off))
         if still_full := await self._members_with_nospace(connection):
+            # The last run skipped a member that needed a defragmentation, as for lack of disk space.
             if self._runs and only_skipped(last := self._runs[-1].state):
                 return self._ended(Ending.FAILED, last.reason, last.message)
             notes = self._runs[-1].state.alarm_notes if self._runs else ""
@@ -430,7 +446,11 @@ class Rescue:
         return self.brake.limit if self.brake else HEADROOM_LIMIT
 
     async def _has_history(self, connection: ClusterConnection) -> bool:
-        """Whether a compaction could still make room. Without a brake, that decides nothing."""
+        """Whether a compaction could still make room.
+
+        The caller chooses by that between the usual limit and the brake's. Without a brake both are the same,
+        so etcd is not asked.
+        """
         if self.brake is None:
             return True
         client = connection.client()
