@@ -39,6 +39,7 @@ def counts_as_defragmenting(error: EtcdmaintError, lock: RunLock) -> bool:
     if row is None or row.started_at is None or not isinstance(cause, EtcdError):
         return False
     age = abs(lock.deps.clock.now() - row.started_at).total_seconds()
+    # `may_be_blocked`: the error is one that a defragmenting member causes too.
     return may_be_blocked(cause) and age < lock.view.timeouts.get(row.member_id, 0.0)
 
 
@@ -66,6 +67,7 @@ def _had_metrics(member_id: int, lock: RunLock) -> bool:
     the run keeps its slot and the limit on concurrent runs holds.
     """
     mark = lock.evidence
+    # Before each Defragment, the run writes the member into the lock, with `defrag_count` from its /metrics.
     is_marked = mark is not None and mark.member == member_id and mark.defrag_count is not None
     return is_marked or member_id in lock.view.target.access.readable_pages
 
@@ -77,6 +79,7 @@ def reports_absence(error: EtcdmaintError, lock: RunLock) -> bool:
     """
     deps = lock.deps
     is_absent = error.reason in _NO_ANSWER and not counts_as_defragmenting(error, lock)
+    # `unattended` is true for an EtcdDefrag.
     return is_absent and lock.record.state.begun and deps.request.unattended and not deps.is_rescue
 
 

@@ -29,6 +29,7 @@ async def predict_obstacles(
     """
     record = context.record
     is_rescue = context.deps.is_rescue
+    # The run only checks the alarms, or belongs to a rescue that quota protection has started.
     if not context.deps.request.defragment or context.lock.tickets.automatic:
         return  # No person reads these. An automatic rescue has its own obstacles.
 
@@ -41,6 +42,7 @@ async def predict_obstacles(
     client = context.lock.client()
     try:
         await require_root(client, context.deps.timing.rpc_timeout)
+        # Quota protection leaves etcd full on purpose, because more writes could harm a member.
         if hold := await find_hold(context.lock, context.seen):
             add_obstacle(hold.reason, "The run could not begin now", str(hold))
         elif not is_rescue:  # Its plan shows the lock.

@@ -74,6 +74,7 @@ class Presence:
     def is_harmed_by_turn(self, member_id: int) -> bool:
         """Return whether defragmenting restarts this member: a time limit explains it, or it happened twice."""
         restart = self.restarts.get(member_id)
+        # A restart is `doubtful` if no time limit was near, so that it may have had another cause.
         return restart is not None and (restart.repeated or not restart.doubtful)
 
     @property

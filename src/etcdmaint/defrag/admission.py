@@ -11,6 +11,9 @@ its etcd until it ends or *makes way*, that is, releases the lock for a while. I
 works: in a long wait it gives the slot up, and needs one again before its next member. A member that does not
 answer and has no /metrics may still be defragmenting. Its run keeps the slot, except against a run for a full
 etcd.
+
+A member is *in flight* while it may have been asked to defragment and its outcome is unknown. `record.at_stake`
+says that one is, in memory or in the saved record. A *turn* is one member's defragmentation.
 """
 
 from __future__ import annotations
@@ -297,8 +300,10 @@ class Admission:
         if self._has_made_way and not ticket.running:
             return  # It has nothing to give up, and comes back through the queue.
         ticket.crowded &= isinstance(error, Queued | _NoPlace)
+        # The slot stays. A BoundedWait ends by itself, as for a compaction, and is part of the work. A fault
+        # of the Kubernetes API delays all runs alike.
         if isinstance(error, BoundedWait | KubeError):
-            return  # The first is part of the work. The second delays all runs alike.
+            return
         ticket.at_work = counts_as_defragmenting(error, self._lock)
         # A resumed run gives its slot up at once, because it must not need one to take its lock over.
         is_long = not self.granted or waited >= self._deps.timing.gate_interval
@@ -327,6 +332,7 @@ class Admission:
     async def _blocks_rescue(self) -> bool:
         """Return whether the run holds the lock of a full etcd, and cannot go on itself."""
         # A run that passes the health check and has a slot would take the lock again at once.
+        # `view.refused` says that the latest health check has not passed.
         if not (self._lock.held and (self._view.refused or self._ticket.crowded)):
             return False
         if observation := self._view.observed:
@@ -381,7 +387,8 @@ class Admission:
                 # The failed write may have arrived. Keep the lock: the next step repeats the write.
                 raise
             self._ticket.running = stays_first
-            # After a restart, the run whose member the lock names may stand behind this one.
+            # `behind_sibling`: another run of this operator has the lock. After a restart, that run may stand
+            # behind this one in the queue, and must be let past.
             overtaken = begun and self._lock.behind_sibling and not isinstance(error, Queued)
             # A run that waits for the lock keeps its position. One that waits for its cluster lets others pass.
             self._ticket.deferred = not stays_first and (
@@ -400,6 +407,7 @@ class Admission:
 
     def yield_to_rescue(self) -> None:
         """Raise Queued while a run that has not begun would slow the rescue of another etcd."""
+        # A run whose own etcd is full does not wait.
         if not self._ticket.full and self._deps.yields_to_rescue():
             raise Queued("the operator is short of CPU, and first rescues another etcd")
 

@@ -5,6 +5,10 @@ quota. CORRUPT is never disarmed. `Steps` calls `settle_alarms`, and a dry run a
 
 A member is *left out* if it is down and the run has gone on without it. It is *cut off* if it runs after all,
 out of this client's reach, and its full file raises the alarm again.
+
+`deps.presence` exists only in the rescue of a full etcd, which may take several runs. It remembers the members
+that come and go. A *hold* is when quota protection leaves etcd full on purpose, because more writes could
+exhaust a member's disk or memory.
 """
 
 from __future__ import annotations
@@ -213,6 +217,7 @@ async def _settle(lock: RunLock) -> bool:
             Blocker.HOLD, "NOSPACE stays armed: more writes could harm a member"
         )
         return True
+    # Raises MembersDiffer: writes must not resume on members whose data differs.
     await view.compare(observed)
     all_disarmed = await _disarm(lock, client, counted, armed)
     without_quota = [m.id for m in observed.voters if quotas.get(m.id) == UNKNOWN_QUOTA]

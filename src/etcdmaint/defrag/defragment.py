@@ -4,6 +4,10 @@
 queues a second defragmentation. So everything is checked before it is sent. Without an answer, the member
 stays *in flight* in the run's record. This process or its successor then calls `resolve`, which waits until
 the member is idle, and works out the outcome from metrics and sizes (D33, D36).
+
+`deps.presence` exists only in the rescue of a full etcd, and tracks the members that come and go.
+`request.accept_down` names the members that a person allows to be down. A restart is *presumed* if it was not
+seen, but cannot be ruled out.
 """
 
 from __future__ import annotations
@@ -213,6 +217,7 @@ class Defragmenter:
             return False
         observation = await self._view.observe()
         down = [member for member in observation.down if member.id == row.member_id]
+        # `expected`: it has gone only a short time ago, and may be restarting.
         if not down or (presence and presence.expected(row.member_id)):
             return False
         # It may only be cut off from this host, and still be defragmenting. Its peers know.
@@ -297,7 +302,8 @@ class Defragmenter:
         finished_turn = FinishedTurn(
             row, self._busy_seconds, is_answered=call is not None and call.failure is None
         )
-        # With such a reason, the request may never have reached the member.
+        # After a timeout or a lost connection (`OUTCOME_UNKNOWN`), the request may never have reached the
+        # member.
         was_blocked = was_in_flight and row.reason not in OUTCOME_UNKNOWN
         if was_blocked:
             self._report.report_at_once(finished_turn)

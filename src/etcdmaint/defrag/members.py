@@ -3,6 +3,9 @@
 The functions are pure: an observation of the cluster goes in, and a member's row or ID comes out. A run asks
 again before each member, because leadership moves and sizes change meanwhile. A member is *due* if the rule in
 `rule.py` selects it. (D18, D21, D23, D24, D30, D31, D39)
+
+A *turn* is one member's defragmentation. It blocks the member, and a blocked leader renews no lease: one that
+is short is then *at risk* of expiring.
 """
 
 from __future__ import annotations
@@ -72,6 +75,7 @@ def judge_member(
         message = "the run names other members"
     elif not due:
         reason = "BelowThreshold"
+    # A member can become unready while it is defragmented.
     elif desired is not None and desired.restarts >= RESTARTS_LIMIT:
         reason = "RestartCountTooHigh"
         message = (

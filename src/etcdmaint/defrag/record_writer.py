@@ -116,6 +116,7 @@ class RecordWriter:
         state = self.durable
         if state.phase.terminal:
             if state.phase is Phase.COMPLETE:
+                # Only a dry run has `obstacles`: what would stop the real run.
                 severity = Severity.WARNING if state.obstacles else Severity.NORMAL
                 # A rescue checks by dry runs. Their summary would read as if it changed nothing.
                 if not (state.dry_run and self._deps.is_rescue):
@@ -123,12 +124,14 @@ class RecordWriter:
             else:
                 message = f"{state.reason}: {state.message}"
                 self._deps.recorder.event(Severity.WARNING, "DefragFailed", message)
+            # Only for an EtcdDefrag (`unattended`). A command and a rescue give their own advice.
             if self.alarm_left and self._deps.request.unattended:
                 message = alarm_warning(self.alarm_left, self._deps.request.cluster_ref)
                 self._deps.recorder.event(Severity.WARNING, SpaceExceeded.reason, message)
             self._deps.instrumentation.run_finished(state.phase, state.reason)
         elif state.begun and not before.begun:
             self._deps.recorder.event(Severity.NORMAL, "Running", state.message)
+        # A member has begun to warm its page cache. That is part of the work, so it is no warning.
         elif state.reason == READING_FILE != before.reason:
             self._deps.recorder.event(Severity.NORMAL, READING_FILE, state.message)
         elif state.waiting and state.reason != before.reason:

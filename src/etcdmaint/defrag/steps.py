@@ -5,6 +5,10 @@ crash, a timeout and a lost answer are the same case: the next step finds a memb
 been asked to defragment), waits until that member is idle, and works out its outcome.
 
 `Sweep` calls `Steps.step` in a loop. A step that cannot go on raises an error, and `Sweep` waits and retries.
+
+A *turn* is one member's defragmentation, and a member is *due* if it needs and can take one.
+`admission.granted` says that the run has passed the queue, the health check and the step of locking.
+`deps.presence` exists only in the rescue of a full etcd.
 """
 
 from __future__ import annotations
@@ -143,6 +147,7 @@ class Steps:
         """Act on a member's checks: wait, move leadership away, warm its page cache, or defragment it."""
         candidate = self._candidate
         row = self._candidate.row
+        # The writes during the turn might fill etcd. That can last long, so release the lock while waiting.
         if isinstance(result.error, NoRoom):
             await self._admission.make_way(result.error)
         if not result.enforce():
@@ -190,6 +195,7 @@ class Steps:
 
     async def _finish(self) -> None:
         """End an admitted run: disarm NOSPACE if that is safe (D40), release the lock, and save the result."""
+        # Under NOSPACE, the run may lack the lock key, which keeps other clients away.
         if not self._lock.locked and self.over is None:
             # Another client may have defragmented a member during the last turn (D64).
             with contextlib.suppress(EtcdError, ClusterNotHealthy):

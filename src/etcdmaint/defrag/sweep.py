@@ -171,6 +171,7 @@ class Sweep:
         # An uninstall deletes the operator's rights while it stops, and they do not come back.
         if self._deps.stop.is_set() and error.reason == "Forbidden":
             return True
+        # `blocks_rescue`: this run holds the lock of a full etcd, so its wait would prolong the outage.
         return waited >= self._deps.timing.settle_limit or await self._lock.blocks_rescue()
 
     def _reason_to_give_up(self, error: EtcdmaintError, waited: float) -> RunOver | None:
@@ -189,6 +190,7 @@ class Sweep:
             message = f"the deadline is over, still waiting: {error.reason}: {error}"
             reason = "OutcomeUnknown" if state.in_flight else "DeadlineExceeded"
             return RunOver(Ending.FAILED, reason, message)
+        # Only the deadline limits these. A BoundedWait, as for a compaction, ends by itself.
         if request.patience is None or state.in_flight or isinstance(error, BoundedWait):
             return None
         if error.reason == PAUSED and self._deps.is_rescue and self._lock.held:

@@ -1,6 +1,10 @@
 """The checks of the whole cluster, which a run passes before it begins and before each member.
 
 `checklist.py` has their order. Each returns GO, or a verdict that makes the run wait or fail.
+
+`context.seen` has the members' answers. `request.unattended` is true for an EtcdDefrag, as opposed to a
+command, and `request.of_policy` if an EtcdDefragPolicy has created it. A member is *due* if the run's rule
+selects it.
 """
 
 from __future__ import annotations
@@ -117,6 +121,7 @@ def no_other_defragmenter(context: CheckContext) -> RunCheckResult:
 
 async def caught_up(context: CheckContext) -> RunCheckResult:
     """After each defragmentation, wait until every voter has kept up in several checks in a row (D14)."""
+    # A member was defragmented since the voters were last seen to have caught up.
     if context.settled < context.record.state.defragmented:
         try:
             await context.view.settled()
@@ -138,6 +143,7 @@ def room_for_run(context: CheckContext) -> RunCheckResult:
         context.seen.voters if request.of_policy or context.deps.waits_for_writes() else ()
     ):
         row = MemberRow(name=context.seen.name(voter.id), member_id=voter.id)
+        # The row stays Pending if the member is due.
         if judge_member(request.rule, target, context.seen, row, now).outcome is Outcome.PENDING:
             result = quota.check_writes(context.view.load.inputs(target, voter.id, 0.0))
             if result.verdict is Verdict.WAIT:

@@ -3,6 +3,10 @@
 A member answers no request during its *turn*, that is, its defragmentation. The turn's *budget* is the time
 that liveness probes or `maxTurn` allow. An unknown budget stops nothing: the run's result then names the
 setting. `checklist.py` calls `within_time_limit`, and `_duration/turn_limit.py` has the arithmetic.
+
+`turns.own` are the turns of this run, and `turns.full` says that NOSPACE is armed. `target.controllers` is what
+the user has stated of the Kubernetes controllers' leader election. `probes.api_server` says that an API server
+runs on the member's node, and is blocked with it.
 """
 
 from __future__ import annotations
@@ -40,6 +44,7 @@ async def within_time_limit(candidate: Candidate) -> RunCheckResult:
     _note_unchecked(candidate, budget)
     restart = turn_limit.restart_of(member_id, history)
     presence = candidate.deps.presence
+    # A single restart that no time limit explains (`doubtful`) stops counting after some hours.
     retry_at = turn_limit.doubt_ends(restart) if restart else None
     if presence and presence.is_harmed_by_turn(member_id):
         # It has restarted in this rescue. As `doubtful`, it is tried again only if its data has shrunk.
@@ -111,6 +116,7 @@ async def _warn_of_controllers(
     name = candidate.row.name
     stated = candidate.view.target.controllers
     if candidate.expected < (deadline := turn_limit.deadline_of(probes, stated)):
+        # The prediction rests on a default rate, because no turn has measured this disk yet.
         if prediction.assumed and candidate.deps.request.dry_run:
             await _note_assumed_rate(candidate, deadline, known=bool(stated or probes.api_server))
         return

@@ -2,6 +2,10 @@
 
 `checklist.py` has their order. A member is *due* while no check has skipped it, and its *turn* is its
 defragmentation. The checks of the moment gather their inputs here, and `quota.py` decides.
+
+A *policy's run* (`of_policy`) was created by an EtcdDefragPolicy, and waits or skips a member where a *person's
+run* only warns. `inputs.full` says that NOSPACE is armed. `deps.presence` exists only in the rescue of a full
+etcd. `candidate.seen` has the members' answers in the last health check.
 """
 
 from __future__ import annotations
@@ -74,6 +78,7 @@ def room_beside_leftover(candidate: Candidate) -> RunCheckResult:
     """
     volume_size = candidate.view.target.volume_size
     status = candidate.seen.status(candidate.row.member_id)
+    # A full etcd cannot store a restart, so a rescue remembers its own.
     unstored = candidate.deps.presence.restarts.values() if candidate.deps.presence else ()
     restart = restart_of(candidate.row.member_id, (*candidate.earlier_turns, *unstored))
     version = status and parse_version(status.version)
@@ -84,6 +89,7 @@ def room_beside_leftover(candidate: Candidate) -> RunCheckResult:
     leftover = (
         f"its last restart may have left a file db.tmp.* of {size}. Delete that and the key {key}"
     )
+    # The restart was not seen, but could not be ruled out.
     if restart.presumed:
         leftover = f"its last defragmentation gave no answer, and may have left a copy of {size} ({RUNBOOK})"
     smaller = replace(candidate.view.target, volume_size=max(1, volume_size - restart.size))
@@ -180,6 +186,7 @@ async def leadership_may_move(candidate: Candidate) -> RunCheckResult:
     """
     if not candidate.inputs.due or candidate.row.role is not Role.LEADER:
         return GO
+    # `backups.fresh` is the reading that `no_uncounted_backup` has just taken, if any. A dry run takes none.
     metrics = (
         candidate.seen.metrics.get(candidate.row.member_id)
         if candidate.inputs.dry_run
@@ -244,7 +251,8 @@ async def _decide_transfer(
     ):
         leases = (await _observe_transfer(candidate, inputs, no_backup=no_backup)).leases
         why_stays = why_stays if leases and leases.outlast(inputs.expected) else ""
-    # The plan of a rescue is made before history is dropped, so the room is not known yet.
+    # No transfer if the leader stays, or its transfer has an outcome already. Nor in a dry run on a full etcd:
+    # the plan of a rescue is made before history is dropped, so the room is not known yet.
     if (
         why_stays
         or candidate.seen.leader in candidate.leadership.outcomes

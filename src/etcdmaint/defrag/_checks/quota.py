@@ -6,6 +6,13 @@ Events then pile up for another TTL. *Room* is the bytes that can be written aft
 those in use.
 
 The functions are pure. A run's checks and `Admission` call them, and so does `diagnose` for its advice.
+
+Of the `MemberInputs`:
+- `of_policy`: an EtcdDefragPolicy has created the run. Any other is *a person's*.
+- `full`: NOSPACE is armed. `burst`: early compaction is absorbing a burst of writes.
+- `uncompacted`: the seconds that the turn and the next compaction may take, in which the writes pile up.
+- `files`: how each voter's file grows. `spare` is its distance to the quota, `full_in` the seconds until it is
+  there, and `fragmented` the free bytes that the writes cannot use.
 """
 
 from __future__ import annotations
@@ -139,6 +146,7 @@ def _waiting_is_worse(inputs: MemberInputs, seconds: float) -> bool:
     if inputs.full:
         enough = inputs.sizes.db_size_in_use <= NEARLY_FULL * (inputs.sizes.quota or 0)
         return inputs.due and enough
+    # `RESERVE` is the safety factor on a predicted duration.
     turn_seconds = RESERVE * inputs.expected
     return inputs.write_rate * turn_seconds <= _room(inputs) and any(
         each.fragmented > each.spare and each.full_in < seconds + len(inputs.files) * turn_seconds
@@ -160,6 +168,8 @@ def check_leader(inputs: MemberInputs, transfer: TransferInputs) -> RunCheckResu
     if leases and transfer.watched >= _WATCH_FILE and not inputs.full:
         # The write rate is now measured well enough to cap the estimated growth of the expiring keys.
         leases = replace(leases, fastest=_KEY_GROWTH_FACTOR * inputs.write_rate)
+    # Two things speak against a transfer: the keys that pile up after it do not fit, or, for a policy, the keys
+    # that the last transfer has delayed are still there (`are_prolonged`).
     if leases and quota and not leases.fit(in_use, quota):
         why = leases.describe_cost(in_use, quota)
         expire_in = float(leases.delay)
@@ -176,6 +186,7 @@ def check_leader(inputs: MemberInputs, transfer: TransferInputs) -> RunCheckResu
         expire_in = max(0, leases.seconds_until_prolonged_expire - (leases.moved_ago or 0))
     else:
         return RunCheckResult(Verdict.GO, move_leader=True)
+    # A blocked leader renews no lease. It may stay only if no client would lose one during its turn.
     if leases.outlast(transfer.blocked):
         if transfer.may_stay:
             return RunCheckResult(Verdict.GO, EXPIRING_KEYS, f"leadership stays: {why}")
@@ -214,6 +225,7 @@ def _skipping_fills_sooner(
     if inputs.full:
         # NOSPACE is not disarmed while this file is above 90 % of the quota.
         return file_size > HEADROOM_LIMIT * quota
-    # What makes the file grow goes on after a transfer too, which gains only the free pages.
+    # What makes the file grow goes on after a transfer too, which gains only the free pages. So move if the
+    # file would be full while the keys are delayed, and those that pile up until then fit into these pages.
     full_in = transfer.file_full_in
     return full_in < leases.delay and full_in * leases.inflow < inputs.sizes.reclaimable

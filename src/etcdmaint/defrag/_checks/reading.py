@@ -102,7 +102,8 @@ class CacheWarmup:
     def _is_reading(self, member_id: int) -> bool | None:
         """Return whether any client's read runs on the member, or None if its /metrics do not show that."""
         metrics = self._candidate.seen.metrics.get(member_id)
-        # Such a release gives None for no reads. It has shown this one, so None now means that it has ended.
+        # A release that does not count every call (`misses_calls`) gives None for no reads. It has shown this
+        # one, so None now means that it has ended. `hashes` is the number of Hash calls in progress.
         if metrics and metrics.misses_calls and self._seen_in_metrics:
             return bool(metrics.hashes)
         return None if metrics is None or metrics.hashes is None else metrics.hashes > 0

@@ -3,6 +3,9 @@
 Before each health check, the run reads the endpoints, the credentials and the pause annotation again, so that a
 change counts at once. It reconnects if the endpoints or credentials have changed (D51). All parts of a run
 share one `ClusterView`. A *turn* is the defragmentation of one member.
+
+The *target* is those settings, as `environment.look` reads them. A member is left out as *down* if it does not
+answer and a person has accepted that (`accept_down`), or if a rescue has seen it stop (`presence.left_out`).
 """
 
 from __future__ import annotations

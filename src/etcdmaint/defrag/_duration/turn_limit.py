@@ -9,6 +9,10 @@ Otherwise it is *unexplained* (`doubtful` in the code), and may have had nothing
 
 The functions are pure. `_member/turns.py` stores the history that they take, and `_checks/duration.py` asks
 them.
+
+`probes.found` is None if the member's liveness probes are unknown, and empty if it has none.
+`probes.api_server` says that an API server runs on its node. `controllers` is what the user has stated of the
+Kubernetes controllers, which exit if they cannot renew their Lease within `renew_deadline` seconds.
 """
 
 from __future__ import annotations

@@ -6,6 +6,9 @@ member is *in flight*, that is, may be defragmenting: the next holder would bloc
 
 Before each Defragment, the run *marks* the member in the lock, with its metrics. After a crash, a successor
 finds out from that mark whether the call ran.
+
+The lock names a *holder* (an operator with all its replicas, or a command's process), an *epoch* (one process
+of that holder), and the run's `uid`. A *successor* is a later process that resumes the same run.
 """
 
 from __future__ import annotations
@@ -149,6 +152,7 @@ class RunLock:
             if not await self._delete(client, current.mod_revision):
                 raise _just_taken(LockHeld)
             current = None
+        # Raises LockHeld while another client holds a ticket, which is a lock too.
         tickets = await self.tickets.free(client, break_lock=break_lock)
         revision = current.mod_revision if current else 0
         # A new lock names the member in flight, without metrics. Otherwise a successor would conclude that it
@@ -207,6 +211,8 @@ class RunLock:
 
     def _refuse_last_tickets(self, tickets: Tickets) -> None:
         """With too few tickets: raise LockHeld, unless this run may go on without a lock."""
+        # An `automatic` rescue never goes without a lock. An EtcdDefrag (`unattended`) does only if etcd has no
+        # tickets at all. A person's command always may.
         if self.tickets.automatic or (self.tickets.unattended and tickets.count):
             raise LockHeld("etcd is full, and its last tickets are left for `etcdmaint rescue`")
 

@@ -212,6 +212,7 @@ class TicketLock:
         """Return how many tickets this client may spend. Its moves must neither record a hold nor erase one."""
         if self.unattended:
             return found.count - HOLD_MARK - RESERVE
+        # During a hold, the last ticket must stay, because an etcd without any records no hold.
         return found.count - (1 if found.left_to_a_person else HOLD_MARK)
 
     async def read(self, client: MemberClient) -> Tickets:

@@ -137,6 +137,8 @@ class Leadership:
         """
         now = self._deps.clock.monotonic()
         timing = self._deps.timing
+        # Write it if the transfer delays any keys, the run has the lock key (a full etcd allows none), and our
+        # last such write is at least half of its TTL old.
         if (
             self._leases
             and self._leases.seconds_until_prolonged_expire

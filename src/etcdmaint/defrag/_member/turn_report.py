@@ -3,6 +3,10 @@
 The member answers nothing during its *turn*. That can pass four deadlines: the controllers' leader election,
 the nodes' patience with their API server, a liveness probe, and `maxTurn`. `Defragmenter` calls
 `report_at_once` before it saves the outcome, and `complete` afterwards.
+
+`target.controllers` is what the user has stated of the Kubernetes controllers' leader election.
+`probes.api_server` says that an API server runs on the member's node. Either shows that controllers depend on
+this etcd (`is_known`).
 """
 
 from __future__ import annotations

@@ -149,6 +149,8 @@ class Turns:
             return [t for t in kept if counts_when_full(t, probes, self._view.target.controllers)]
         limit = self._restart_limit(probes)
         now = self._deps.clock.now()
+        # A single unexplained restart is dropped if its time rules the limit out as its cause (`holds_back` is
+        # false), or after 12 hours (`is_forgiven`).
         return [turn for turn in kept if holds_back(turn, limit) and not is_forgiven(turn, now)]
 
     async def prepare(self, member_id: int, *, full: bool) -> Probes:

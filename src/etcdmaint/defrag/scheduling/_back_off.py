@@ -2,6 +2,8 @@
 
 `status.failures` counts those runs, and the wait doubles with each: 5, 10, 20 minutes, up to 6 hours. After
 *empty* runs, which found no member to defragment, the wait applies only to the thresholds in `spec.when`.
+
+An empty run has the reason `NOTHING_TO_DO`. A `Withheld` is a reason why no run is created, with its end.
 """
 
 from __future__ import annotations

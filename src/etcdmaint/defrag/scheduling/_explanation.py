@@ -2,6 +2,11 @@
 
 Several reasons can apply at once (`_withheld.py` words them), and each change of the message is a write to
 etcd. So a reason that the stored message names is kept while it still applies. `policy.decide` calls this.
+
+Three reasons are special. `NO_SLOT`: the operator is at --max-concurrent-runs. `LITTLE_TO_RECLAIM`: a member is
+above a threshold, but a run would skip it for `minReclaim`. `UNDECIDED`: the next measurement decides, which is
+not worth a write. The *back-off* is the wait after failed runs. A *member's wait* keeps one member from
+triggering a run, as just after its defragmentation.
 """
 
 from __future__ import annotations

@@ -7,6 +7,10 @@ The *cause* of a run is a tick of the schedule, the NOSPACE alarm, or a threshol
 - *empty* runs, which a threshold triggered but which found every voter below its thresholds.
 
 The status has no field for the kind of streak, so the reason of the last run carries it.
+
+A run *skips the leader* if moving leadership would keep so many leased keys from expiring that etcd could fill
+(`EXPIRING_KEYS`). `status.skippedLeader` keeps its sizes then, and it triggers no run for a while unless they
+change much. `status.unsuccessfulTicks` counts the ticks since a run was last Complete.
 """
 
 from __future__ import annotations
@@ -81,6 +85,7 @@ class _Results:
         self._skipped_leader = None if edited else status.skipped_leader
         self._streak = 0 if edited else status.failures or 0
         last_reason = status.last_run.reason if status.last_run else None
+        # `RECHECKING` is the reason of an unfinished run that follows an empty one.
         self._is_empty_streak = last_reason in (NOTHING_TO_DO, RECHECKING)
 
     def add_attempt(self, attempt: Attempt) -> None:
@@ -92,10 +97,12 @@ class _Results:
             self._last_run = LastRun(
                 name=run.name, cause=run.cause, phase=Phase.PENDING, reason=reason
             )
-            # A skipped leader triggers again at a new low of bytes in use. Note this low, so it counts once.
+            # A skipped leader triggers a run early if its bytes in use fall well below the stored figure.
+            # Store the present low, or the same fall would trigger another run after this one.
             if self._skipped_leader and samples:
                 self._skipped_leader = with_lowest_in_use(self._skipped_leader, samples[-1].members)
         elif attempt.result is PolicyResult.STAMP_FAILED:
+            # The EtcdDefrag could not be created. That counts as a failed run.
             self._last_run = LastRun(
                 name=run.name,
                 cause=run.cause,
@@ -141,7 +148,9 @@ class _Results:
         self._is_empty_streak = was_empty
         if was_empty or was_futile or run.phase is Phase.FAILED:
             self._streak += 1
-        # `check_alarm` judges a run for NOSPACE. A dry run proves nothing.
+        # A success ends the streak, with two exceptions. `check_alarm` judges a run for NOSPACE. And a dry run
+        # proves nothing, whether it was scheduled or its cause is unknown. One for a threshold has counted
+        # as empty or futile above.
         elif cause is not Cause.NO_SPACE and not (cause in (None, Cause.SCHEDULE) and run.dry):
             self._streak = 0
 

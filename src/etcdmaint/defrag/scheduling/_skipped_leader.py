@@ -28,11 +28,13 @@ def skipped_leader(
 
     `before` is the value after the previous run.
     """
+    # `EXPIRING_KEYS` is the reason of such a skip.
     row = next((each for each in run.members if each.reason == EXPIRING_KEYS), None)
     if row is None or row.member_id is None:
         return None
     wait = max(_SHORTEST_WAIT, row.keys_expire_at - now) if row.keys_expire_at else _LONGEST_WAIT
     in_use = row.db_size_in_use_before or 0
+    # The same leader was skipped again. Wait at least twice as long as last time: 10 minutes after 5.
     if before is not None and before.member_id == row.member_id:
         waited = abs(now - before.skipped_at)
         wait = max(wait, 2 * min(waited, _wait_of(before)))

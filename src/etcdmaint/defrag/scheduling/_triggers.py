@@ -3,6 +3,9 @@
 NOSPACE triggers at once. A *threshold*, for quota usage or for fragmentation, triggers when the same member
 exceeds it in two measurements in a row. That threshold is then added to the run's rule. `policy.decide` calls
 `trigger`. A `Withheld` is a reason why no run is created.
+
+A *sample* is one measurement of the cluster, and `situation.samples` has the last two. `UNDECIDED` means that
+the next one decides. `situation.busy` says that the cluster has an unfinished run, of this policy or not.
 """
 
 from __future__ import annotations
@@ -37,6 +40,7 @@ def trigger(situation: Situation, status: EtcdDefragPolicyStatus) -> Cause | Wit
         return withheld.UNHEALTHY if is_lasting else withheld.UNDECIDED
     unfinished = situation.busy or any(not run.phase.terminal for run in situation.runs)
     last_end = status.last_run.completed_at if status.last_run else None
+    # Sizes from before the last run, any defragmentation or the end of a pause are outdated.
     samples = [
         sample
         for sample in situation.samples
@@ -175,6 +179,8 @@ def _would_disarm(situation: Situation) -> bool:
     for member in members:
         sizes = _sizes(member)
         due = member.role is not Role.LEARNER and evaluate(rule, sizes)[0]
+        # 90 % of the quota. If that is unknown, the largest file stands in for it, and half of that is the
+        # limit.
         limit = HEADROOM_LIMIT * sizes.quota if sizes.quota else Fraction(full_size, 2)
         if (sizes.db_size_in_use if due else sizes.db_size) > limit:
             return False

@@ -4,6 +4,11 @@ A policy creates *runs* (EtcdDefrag objects), as a CronJob creates Jobs: at a *t
 condition in `spec.when` is met. `handlers/policy.py` calls the pure function `decide` whenever an input has
 changed, and carries the decision out. A decision asks for at most one run, under a name that follows from its
 time. So a run that was just created, and one that a killed process created, are the same case.
+
+The inputs are a `Situation`. Its `refusal` says why this operator must not act on the policy, `room` that
+--max-concurrent-runs lets a run begin now, and `busy` that the cluster has an unfinished run. Its `attempt` is
+the outcome of creating the run that the last decision asked for. `STAMP_FAILED` is the result if that could not
+be created.
 """
 
 from __future__ import annotations
@@ -107,6 +112,7 @@ def decide(it: Situation) -> Decision:
     )
     due = ticks.due(status, from_now=resumed) if ticks is not None else None
     status = status.model_copy(update={"next_schedule_time": due})
+    # With an attempt to report, the choice is not open, so this decision creates no further run.
     choice = _Choice(told=it.attempt)
     if choice.is_open and ticks is not None and due is not None and due <= it.now:
         choice = _at_tick(it, status, ticks, due)
@@ -251,6 +257,7 @@ def _first_dry_run(situation: Situation, status: EtcdDefragPolicyStatus) -> _Cho
     # An earlier policy of this name may have left its runs.
     name = prefix + sha256(f"{metadata.uid}/{situation.generation}".encode()).hexdigest()[:6]
     last_run = status.last_run
+    # This spec has had its first dry run, or the policy has created a regular run.
     if last_run is not None and (last_run.name == name or not last_run.name.startswith(prefix)):
         return None
     if not situation.connection_healthy or situation.cluster_fault:
@@ -284,6 +291,7 @@ def _build_decision(
     fault = not active.status and active.reason != SUSPENDED
     due = status.next_schedule_time
     seconds = LONGEST_PAUSE if due is None else (due - situation.now).total_seconds()
+    # The policy allows no real run now, so those that have not begun are deleted.
     stopped = situation.refusal is None and (situation.policy.suspended or situation.policy.dry_run)
     waiting = (
         run for run in situation.runs if run.phase in (Phase.NEW, Phase.PENDING) and not run.dry
