@@ -6,6 +6,9 @@ check Compaction and `diagnose` all use this module. The *head* is the store's n
 /metrics have the compacted revision, also after a restart. Without them, we read at a revision that was last
 seen to exist: etcd refuses the read if a compaction has passed it. etcd counts that as a failed request, so
 after a refusal we continue from the head. No compaction then causes two refusals.
+
+The *evidence* is a `CompactionEvidence`. Its `kept` is a revision, whereas `kept` in the functions that judge
+is a number of revisions.
 """
 
 from __future__ import annotations
@@ -179,6 +182,8 @@ def judge_by_metrics(
     passed to `judge_history`.
     """
     watched_seconds = now - evidence.since
+    # Count the idle time from the last compaction that we noticed. Without any known time, count it from our
+    # first poll, once that is long enough ago to matter.
     if evidence.advanced or (not last and watched_seconds > STALLED_SECONDS):
         last = max(last, evidence.since)
     kept = max(head - evidence.revision, 0)
@@ -189,6 +194,8 @@ def judge_by_metrics(
         keys=keys,
         gap=gap,
     )
+    # Only one failure is softened below: etcd was compacted once, and nothing was written since
+    # `evidence.since`.
     if not (check.has_failed and evidence.revision and head == evidence.head):
         return check
     # The head has not moved, and etcd's own compactor does not compact while nothing is written.

@@ -3,6 +3,9 @@
 A volume size that the user has stated comes first, and its free space is then an estimate. Without one, a
 command on the member's host measures the disk. The *log* is etcd's write-ahead log (WAL), which consists of
 files called *segments*. All sizes are in bytes.
+
+etcd removes old segments only after a raft snapshot, and leaves `STEADY_SEGMENTS` of them. A *steady* log
+is no longer than that, and a longer one *piles up*. `NEARLY_FULL` is 80 %.
 """
 
 from __future__ import annotations
@@ -87,6 +90,7 @@ class Disk:
     @property
     def largest_file(self) -> int:
         """The size of the file at which the volume is full, if the log grows with it."""
+        # The smallest growth of file and log alike that leaves no free space.
         room = bisect_left(range(self.free), True, key=lambda n: self.free_after(n, n) <= 0)
         return self.status.db_size + room
 

@@ -4,6 +4,8 @@
 since the member's start are judged, unless the recent ones span at least four minutes. Limits come from etcd's
 FAQ (a 99th percentile of 10 ms for fsync, 25 ms for a commit), from its default heartbeat, and from the alerts
 in its contrib/mixin.
+
+`member.seconds` is the time between the two scrapes, and 0 if there is only one.
 """
 
 from __future__ import annotations

@@ -108,12 +108,15 @@ class LeaseSampler:
             end = self._clock.monotonic() + seconds_left
             if keys == [TRANSFER_KEY]:
                 self._moved_at = end - ttl
+            # A TTL of 0 means that the lease has gone. `unlisted`: it has too many keys for one answer.
             elif ttl and unlisted:
                 self._sampled[lease_id] = _SampledLease(Lease(ttl=ttl, age=0, unlisted=True), end)
+            # Those two are etcdmaint's own keys.
             elif ttl and keys not in ([LOCK_KEY], [LOG_KEY]):
                 count = len(keys)
                 keys = keys[:: math.ceil(len(keys) / values_per_lease) or 1]
                 leased_keys = await self._read_keys(leader, keys)
+                # For example, a lease with 100 keys of 2 kB on average that represents 5 leases counts as 1 MB.
                 size = (
                     weights[lease_id]
                     * count
@@ -156,6 +159,7 @@ class LeaseSampler:
             ):
                 self._renewed[lease_id] = extended_by
 
+        # kube-apiserver never renews a lease, so its own need no second read.
         unknown = (i for i, each in self._sampled.items() if not each.lease.of_kubernetes)
         await _for_each([i for i in unknown if i not in self._renewed], read, self._timeout)
         return self._build_sample()

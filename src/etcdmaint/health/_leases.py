@@ -71,6 +71,7 @@ class Lease:
     def created_before(self, revision: int) -> float:
         """Return the part of `size` whose keys are older than this revision."""
         older = sum(key.size for key in self.keys if key.created < revision)
+        # Without older keys it is 0, which also avoids dividing by an empty sum.
         return older and self.size * (older / sum(key.size for key in self.keys))
 
 
@@ -107,7 +108,8 @@ class LeaseSample:
         for ttl, group in self._by_ttl.items():
             not_renewed = [each for each in group if each.size and each.renewed_at is None]
             renewal_age = max((each.renewed_at or -math.inf) for each in group)
-            # Where some were renewed and none is overdue, the others have not had their renewal yet.
+            # Where some were renewed and none is overdue, the others have not had their renewal yet. One
+            # is overdue if it is older than any was at its renewal. kube-apiserver's are never renewed.
             if any(
                 each.of_kubernetes or each.age > renewal_age + _ROUNDING for each in not_renewed
             ):

@@ -3,6 +3,14 @@
 A *fill* is the writes that etcd accepts until NOSPACE. That alarm stops a writer before the raft log fills the
 disk or the memory, and no compaction shortens that log: only a raft snapshot does. So whatever lets the writer
 go on (a rescue, an early compaction) asks here first. All sizes are in bytes.
+
+The *action* is that rescue or early compaction. The log lies on the disk in *segments*. etcd allocates
+`OPEN_SEGMENTS` in advance, and never trims the log below `STEADY_LOG` bytes. Of a `RaftLog`:
+- `counted` follows the last snapshot for certain, and `at_most` perhaps. `released` came before it, and may
+  still be on the disk. `piled_up` is what is known to exceed `STEADY_LOG`.
+- `let_in` was logged since protection first let a writer go on.
+- `forecast` is how long the log gets: `seen` by the member's own snapshots, `assumed` perhaps by a default.
+  Both include `until_purged`, what is logged between a snapshot and the removal of the old segments.
 """
 
 from __future__ import annotations
@@ -70,6 +78,8 @@ class NextFill:
 
         Without a size of the `live` data, writes and copy are together as large as they can be.
         """
+        # A copy is 1.1 times the live data, so with the writes it is at most 1.1 quotas. Without `live`, the
+        # writes count as one quota, and the copy as the remaining 0.1.
         copy = copy_of(live) if live else copy_of(quota) - quota
         return cls(max(0, quota - live), copy=copy, goes_on=goes_on)
 
@@ -246,6 +256,7 @@ def _fills_volume(disk: Disk, log: RaftLog, quota: int, fill: NextFill) -> bool:
         # Early compaction keeps the file nearly full. Half of the reserve has to do then.
         file = max(disk.status.db_size, int(NEARLY_FULL * quota))
         fits_as_it_is = file + OPEN_SEGMENTS * SEGMENT + longest <= (room + disk.size) / 2
+        # Nor does a hold help a member that fits while it is compacted early, but not once its file is full.
         if ends_before_quota or (fits_as_it_is and disk_needed(fill.anyway) > room):
             return False
     # Room for the rescue's copy is required only if there would be such room without the action.

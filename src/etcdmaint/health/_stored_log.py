@@ -3,6 +3,9 @@
 A *count* is a `LogCheckpoint`: how much a member has logged since its last raft snapshot. The members' own
 counters show what was logged after a count, so one write serves until the next raft snapshot. The key has a
 lease, and expires once nothing protects the cluster.
+
+A count `is_of` a reading if both come from the same etcd process. `pace.size` is the usual bytes of an entry of
+the log, and `let_in` what was logged since protection first let a writer go on.
 """
 
 from __future__ import annotations
@@ -101,6 +104,7 @@ def _is_later(count: LogCheckpoint, other: LogCheckpoint) -> bool:
 def _is_news(count: LogCheckpoint, stored: LogCheckpoint | None) -> bool:
     """Return whether `count` has something that a successor cannot derive from the `stored` one."""
     if stored is None or not stored.is_of(count.reading):
+        # Nothing is stored for this etcd process. A log of less than one WAL file is not worth a write.
         return max(count.reading.logged, count.counted) >= SEGMENT
     if _is_later(stored, count):
         return False

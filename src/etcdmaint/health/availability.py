@@ -1,6 +1,9 @@
 """Checks whether the cluster serves reads and writes, with the same data on every member. Pure.
 
 `checks.run_checks` calls each function that takes a `Survey`.
+
+`survey.silent` are the members that gave no status, and `survey.unmeasured` the same without learners that have
+never started. `unless_missing` passes a check, unless there are such members: it is then "not checked".
 """
 
 from __future__ import annotations
@@ -113,6 +116,7 @@ def members(survey: Survey) -> Check:
 def leader(survey: Survey) -> Check:
     """Check that the voters agree on one leader in one term."""
     observation = survey.observation
+    # At least one voter has answered.
     if any(observation.voices()):
         for _, why in leadership_objections(observation):
             return CheckName.LEADER.failed(why)
@@ -157,6 +161,7 @@ def space(survey: Survey) -> Check:
     for member_id, name, status in survey.answers():
         if (quota := survey.quota(member_id)) is None:
             unknown.append(name)
+        # The file is above 80 % of the quota. A negative quota means none.
         elif 0 < NEARLY_FULL * quota < status.db_size:
             full.append(f"{name} has {format_size(status.db_size)} of {format_size(quota)}")
         if (disk := survey.disks.get(member_id)) and disk.is_nearly_full(quota):

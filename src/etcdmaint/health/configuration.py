@@ -1,4 +1,9 @@
-"""Checks how the cluster is set up: quotas, releases, compaction and voters. Pure."""
+"""Checks how the cluster is set up: quotas, releases, compaction and voters. Pure.
+
+`unless_missing` passes a check, unless some members gave no status (`survey.unmeasured`): it is then "not
+checked". `survey.compacted` is what repeated surveys have shown of the compaction, and is None for a single
+survey.
+"""
 
 from __future__ import annotations
 
@@ -89,6 +94,8 @@ def compaction(survey: Survey) -> Check:
         check = judge_history(
             revision - max(compacted, 0), idle, never_compacted=compacted <= 0, keys=keys
         )
+    # The result stands if etcd was never compacted, or a compaction's time is known, or one was noticed
+    # (`advanced`). Otherwise a long history does not pass, since nothing shows that a compactor still runs.
     if compacted <= 0 or compacted_at or (survey.compacted and survey.compacted.advanced):
         return check
     return before_any_seen(check, revision - compacted)
@@ -127,6 +134,7 @@ def voters(survey: Survey) -> Check:
     observation = survey.observation
     voter_count = len(observation.voters)
     vote = format_part(voter_count, len(observation.members), "member", "votes", "vote")
+    # A majority must remain: of 3 or 4 voters one may fail, and of 5 two.
     text = f"{vote}, and {(voter_count - 1) // 2 or 'none'} may fail"
     if learners := sorted(str(member) for member in observation.members if member.is_learner):
         return check.failed(f"{text}: learner {', '.join(learners)} is not promoted", urgent=False)

@@ -162,6 +162,7 @@ def difference_of(
     if all(agree(one, other) for one in answers.values() for other in answers.values()):
         return None
     members = {replica: answer for replica, answer in answers.items() if replica.member_id}
+    # The members with whose answer no majority of all voters agrees.
     minority = [
         replica
         for replica, answer in members.items()
@@ -170,6 +171,7 @@ def difference_of(
     listing = ", ".join(
         sorted(f"{each.name} has {show(answer)}" for each, answer in answers.items())
     )
+    # Blame members only if there are some, and they are fewer than half of those that answered.
     if not 0 < 2 * len(minority) < len(members):
         return Difference(MEMBERS_DIFFER, f"the members differ in {what}: {listing}")
     who = " and ".join(sorted(replica.name for replica in minority))
@@ -216,6 +218,8 @@ class _Reads:
             "the revision of a linearizable read",
             voters=self._voters,
             show=lambda span: span[1],
+            # Each is a pair (first read, second read). They agree if neither's second is behind the other's
+            # first.
             agree=lambda one, other: one[1] >= other[0] and other[1] >= one[0],
         )
 

@@ -3,6 +3,9 @@
 A load is no fault: a large cluster has much of each kind. It is named only as the likely cause of a symptom
 that `health.symptoms` has found. Each kind has a threshold from which it stands out, and some have an estimate
 of their memory.
+
+`Readings` has a member's latest metrics (`now`), and those from `seconds` earlier (`before`). With only one
+reading, `before` is empty and `seconds` is 0, so that differences count from the member's start.
 """
 
 from __future__ import annotations
@@ -194,6 +197,8 @@ def _traffic_loads(traffic: Traffic, member: Readings) -> Iterator[Load]:
     read_bytes = max(sent - event_bytes - traffic.snapshots * (member.now.file_bytes or 0), 0)
     bytes_per_read = read_bytes // traffic.reads if traffic.reads else 0
     is_sustained = read_bytes >= _MUCH_SENT * seconds and 10 * bytes_per_read >= _LARGE_ANSWER
+    # Either 10 MiB each second in answers of about 100 KiB or more, or 10 MiB in all in answers of 1 MiB or
+    # more.
     if is_sustained or (bytes_per_read >= _LARGE_ANSWER and read_bytes >= _MUCH_SENT):
         what = "large reads or a backup" if traffic.misses_calls else "large reads"
         reads = traffic.at_most(traffic.reads)
@@ -206,6 +211,7 @@ def _traffic_loads(traffic: Traffic, member: Readings) -> Iterator[Load]:
         yield Load(LoadKind.LOGINS, f"{traffic.at_least(logins)} logins {when}")
     deleted = traffic.deletions
     revoking = traffic.applying.get("LeaseRevoke", 0)
+    # Many leases end, or revoking them takes over a tenth of the time.
     if traffic.ended_leases >= _MANY_EXPIRED * seconds or 10 * revoking > seconds:
         text = f"{traffic.ended_leases} leases ended, among {deleted} deletions {when}"
         yield Load(LoadKind.LEASES, text)

@@ -71,6 +71,7 @@ class Measurement:
                 details = f"A member's volume is nearly full. {details}"
             return Condition(False, f"{failed[0]}Failed", f"Failed: {', '.join(failed)}. {details}")
         unchecked = (each.name for each in self.checks if each.result is CheckResult.NOT_CHECKED)
+        # A healthy cluster may have nothing to measure for the `OPTIONAL` checks.
         if names := ", ".join(name for name in unchecked if name not in OPTIONAL):
             return Condition(None, "NotChecked", f"Not checked: {names}. {details}")
         return Condition(True, "ChecksPassed", "No check failed.")
@@ -121,6 +122,7 @@ def measurement_of(survey: Survey, *, of_same_metrics: Sequence[Check] = ()) -> 
         each for each, metrics in observation.metrics.items() if metrics and metrics.defrag_inflight
     ]
     answers = [observation.status(member.id) for member in observation.members]
+    # The volumes that fill before NOSPACE would stop the writes.
     limiting_disks = {
         i: disk for i, disk in survey.disks.items() if disk.ends_before(survey.quota(i))
     }

@@ -1,4 +1,8 @@
-"""Checks the disks and raft by the members' own metrics. Pure."""
+"""Checks the disks and raft by the members' own metrics. Pure.
+
+A member's `Readings` are its latest metrics (`now`), and those from `seconds` earlier (`before`). With only one
+scrape, `before` is empty and `seconds` is 0. `uptime` is in seconds, or None if unknown.
+"""
 
 from __future__ import annotations
 
@@ -85,6 +89,7 @@ def leader_changes(survey: Survey) -> Check:
         if member.uptime and member.seconds < RECENT_SECONDS:
             # The scrapes span less than 15 minutes, so the mean rate since the start counts too.
             recent = max(recent, int(total * min(RECENT_SECONDS / member.uptime, 1)))
+            # At least 20 changes, and more than 4 a day on average.
             if total >= _MANY_CHANGES and total * 86400 > _DAILY_CHANGES * member.uptime:
                 return check.failed(text, urgent=recent >= _LEADER_CHANGES)
         return check.failed(text) if recent >= _LEADER_CHANGES else check.passed(text)

@@ -11,6 +11,10 @@ before it frees any:
 A *batch* is the writes or deletions between two compactions. A value's *neighbors* are the values that are
 copied when it is compacted. All sizes are in bytes.
 Sources: etcd's kvstore_compaction.go and wal.go, and bbolt's node.go.
+
+The *headroom* is what can be added to the bytes in use below 90 % of the quota (`HEADROOM_LIMIT`). The *file's
+room* is by how much the file may grow, leaving a *reserve* below the quota for other clients. A *purge* deletes
+many objects in batches.
 """
 
 from __future__ import annotations
@@ -221,6 +225,7 @@ def smaller_purge_reserve(usage: QuotaUsage, reserve: int) -> int:
 
     That is half of what is left now. If that is no smaller, it is the last resort of `purge_reserve`.
     """
+    # True if halving again would not lower the reserve.
     is_halved = purge_reserve(usage) >= reserve
     return min(reserve, purge_reserve(usage, last_resort=is_halved))
 
@@ -347,5 +352,6 @@ def disk_need(
         reserve = min(reserve, in_use)
     # The member runs, so a WAL that the volume cannot be holding is smaller than estimated, or elsewhere.
     usual = (segments * SEGMENT for segments in (STEADY_SEGMENTS, OPEN_SEGMENTS))
+    # So take the first that fits: the estimate, the segments that etcd always keeps, the open ones, or none.
     wal = next((size for size in (wal, *usual, 0) if size <= wal and file + size <= volume), 0)
     return DiskNeed(file, in_use * 11 // 10, wal, reserve)

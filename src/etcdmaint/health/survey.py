@@ -154,6 +154,7 @@ async def take_survey(
     )
     if read_error is not None:
         return replace(survey, data=Comparison(unchecked="no linearizable read is answered"))
+    # All members have answered, but they agree on no leader.
     if not (previous or observation.leader or survey.silent):
         # The read has waited for the end of an election, which Status does not.
         survey = replace(
@@ -163,6 +164,7 @@ async def take_survey(
     skip = [*(member.id for member in survey.silent), *leaderless]
     # Two leaders may be two clusters, which only their member lists show while nothing is written.
     split = len({status.leader for _, _, status in survey.answers()} - {0}) > 1
+    # An empty `Comparison` is one that has passed.
     if previous and previous.data == Comparison() and not (skip or split):
         return replace(survey, data=previous.data)
     data = await compare_members(

@@ -1,6 +1,10 @@
 """Checks what an overloaded member shows: slow answers, much memory, late watches, few files left. Pure.
 
 docs/reference/checks.md says where each limit comes from. One slow request is never a symptom.
+
+A member's `Readings` are its latest metrics (`now`), and those from `seconds` earlier (`before`). With only one
+scrape, `before` is empty and `seconds` is 0. A `Load` is a kind of work that stands out, such as watches or
+large reads, with the memory that it can explain.
 """
 
 from __future__ import annotations
@@ -56,6 +60,7 @@ def read_latency(survey: Survey) -> Check:
             f"{member.name} takes {1000 * usual:.0f} ms to read one key "
             f"(the median of {len(timed.seconds)} reads)"
         )
+        # `on_the_way` is the part of a read that the network may explain.
         if usual - timed.on_the_way > SLOW_SECONDS:
             slow.append(text)
         elif timed.on_the_way > SLOW_SECONDS:
@@ -136,10 +141,13 @@ def memory(survey: Survey) -> Check:
         if resident is None or file is None:
             return None
         text = f"{member.name} uses {format_size(resident)} of memory for a database of {format_size(file)}"
+        # Clients cause much of the excess. That is urgent for large reads, or unless their number is seen to be
+        # steady.
         if kinds := {each.kind for each in memory_loads(member)} - {LoadKind.RAFT_LOG}:
             return check.failed(text, urgent=LoadKind.READS in kinds or not _is_steady(member))
         if _excess(member) <= _UNEXPLAINED_BYTES:
             return check.passed(text)
+        # The excess may be the control plane's, so the member counts as not measured.
         if _OF_K3S.fullmatch(member.name) and not memory_loads(member):
             return None
         return check.failed(text, urgent=False)
