@@ -176,6 +176,21 @@ def test_nightly_defragmentation_can_be_turned_on_alone(trial):
     assert "T03:" in only_row(table)["NEXT"]
 
 
+@pytest.mark.timeout(600)
+def test_each_part_alone_can_be_pasted_after_the_other(trial):
+    """Helm keeps the earlier values, which have turned that part off."""
+    compaction = "Compaction alone"
+    compaction_page = linked_page("compaction.md", compaction)
+    nightly = "Nightly defragmentation alone"
+    upgrade(trial, compaction, compaction_page)
+
+    upgrade(trial, nightly, linked_page("policy.md", nightly))
+    assert not trial.get(POLICY)["spec"].get("suspend")
+
+    upgrade(trial, compaction, compaction_page)
+    assert trial.settings() == {"compaction": {"interval": "5m"}, "volumeSize": "20Gi"}
+
+
 @pytest.mark.parametrize("page", ["compaction.md", "storage-compression-configuration.md"])
 def test_the_manifest_of_a_linked_page_is_admitted(plane, page):
     text = (ROOT / "docs" / "concepts" / page).read_text("utf-8")
