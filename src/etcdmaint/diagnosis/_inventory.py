@@ -117,6 +117,7 @@ class Inventory:
         self._use_sample()
         await self._link.each(self._count_namespace, range(len(self.samples)))
         least, likely, most = self.live_size
+        # The estimate is over a third above all that is in use, or its range is wider than that size.
         if 3 * likely > 4 * self._in_use or most - least > self._in_use:
             # The sample has met a rare large value, and cannot tell how many there are.
             await self.recount_live()
@@ -140,6 +141,7 @@ class Inventory:
                 resources = self._sampling.resources.values()
                 least = min(self.live_size.least, sum(map(_min_bytes, resources)))
             self.live_size = ByteRange(least, likely, max(likely, self._in_use))
+            # `are_neighbors`: the picked values lie next to each other, so they are no random sample.
             self.estimated = self.cut_short = self.picks.are_neighbors = True
         # The first keys of a resource are all in one namespace. So name a namespace only if it was counted.
         self.samples = [
@@ -148,6 +150,7 @@ class Inventory:
             else replace(each, in_group=0, group_bytes=0)
             for index, each in enumerate(self.samples)
         ]
+        # It suffices if all keys were counted, or if what was read explains over half of the size in use.
         return self._sampling.is_counted or 2 * self.live_size.likely > self._in_use
 
     def _use_sample(self) -> None:

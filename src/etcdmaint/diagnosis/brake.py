@@ -3,6 +3,9 @@
 A *brake* makes the API server deny new objects for a while, by resource, namespace and writer (its *scope*). It
 needs etcdmaint's admission policy in the cluster. `examination.py` looks for that policy, and the modules of
 `_planning` add the steps. The `cause` is the group of objects that grows.
+
+`facts.brake_policy` says whether that policy is installed, and is None where no brake could be set. A scope
+that `lacks_user` would be too wide without the writer's user name, so its command has the placeholder USER.
 """
 
 from __future__ import annotations
@@ -41,6 +44,7 @@ def brake_now(facts: Facts, cause: Evidence) -> Iterator[Step]:
     if (scope := _scope_of(facts, cause)) is None:
         return
     is_written = any(each.resource == cause.resource for each in facts.growing[:1])
+    # The writes mostly replace values, and are not those of newly submitted workflow runs.
     if facts.rewriting and is_written and not are_runs_added(facts, cause):
         yield Step(
             f"A brake does not help: {cause.resource} are updated or replaced, and it denies only new objects.",
@@ -89,6 +93,7 @@ def brake_in_rescue(
 ) -> Iterator[Step]:
     """Yield the step for a rescue with a brake, if the policy is there: NOSPACE prevents its installation."""
     cause = reported_flood(facts) or cause  # The largest group may be a bystander.
+    # `reaches_both`: one command can reach etcd, and also the API server that sets the brake.
     if facts.brake_policy and facts.route.reaches_both and (scope := _scope_of(facts, cause)):
         text = "If the writer is not stopped, or NOSPACE stays armed, rescue with a brake on its new objects."
         call = replace(rescue or AdvisedCall(Verb.RESCUE), brake=scope)
@@ -107,11 +112,13 @@ def _scope_of(facts: Facts, cause: Evidence) -> BrakeScope | None:
 
     The cause must be Kubernetes objects of this cluster, and have over half of what was counted.
     """
+    # `subtrees` are another application's keys. A "/" follows the prefix of another cluster in this etcd.
     is_object = not (
         cause.resource in facts.subtrees
         or "/" in cause.resource
         or cause.resource.startswith(("(", "-"))
     )
+    # `runaways_of`: a few existing workflow runs are the cause, which a brake on new runs does not stop.
     if facts.brake_policy is None or not is_object or cause.percent <= 50 or runaways_of(cause):
         return None
     if cause.has_many_writers:  # A brake on all of them could stop the nodes.

@@ -187,6 +187,7 @@ def _finding(check: Check, lead: str, *steps: Step) -> Finding:
 def _failed_checks(facts: Facts) -> Iterator[Finding]:
     """Yield a finding for each failed check that has no rule of its own, unless another finding explains it."""
     explained: set[CheckName] = set()
+    # Voters do not answer and the majority is lost, which has its own finding, and makes these checks fail.
     if facts.silent and facts.majority is False:
         explained |= {CheckName.LEADER, CheckName.PROPOSALS}
     if _slow_network_at_times(facts):
@@ -220,11 +221,14 @@ def _uncompacted(facts: Facts) -> Iterator[Finding]:
     """Yield the finding that history is not compacted, or that its compactor may lack the role root."""
     check = next((each for each in facts.checks if each.name is CheckName.COMPACTION), None)
     if check is None:
+        # The facts have no such check, so judge here. `never_compacted` is the number of revisions if none was
+        # ever dropped. Otherwise assume many, so that only the time since the last compaction decides.
         revisions = facts.never_compacted or MANY_REVISIONS + 1
         check = judge_compaction(
             revisions, facts.compacted_seconds_ago, never=bool(facts.never_compacted)
         )
     # Under an alarm, the rescue has its own warning about the user.
+    # `is_denied`: our own user lacks the role root. `may_lack_root`: the client that should compact may.
     give_root = (_GIVE_ROOT,) if facts.is_denied and not facts.alarms else ()
     hint = _MAY_LACK_ROOT if facts.may_lack_root else ""
     if check.has_failed:
@@ -260,6 +264,7 @@ def _busy(facts: Facts) -> Iterator[Finding]:
     share = facts.writers[0].percent
     whose = "nearly all" if share > 80 else f"{share}%"
     rates = f"{facts.writes_per_second:.0f} writes"
+    # Give the bytes only if the watched writes explain what etcd has measured.
     if not facts.unexplained_rate:
         rates += f" and {format_size(round(facts.bytes_per_second))}"
     yield Finding(
@@ -273,6 +278,7 @@ def _busy(facts: Facts) -> Iterator[Finding]:
 def _coverage(facts: Facts) -> str:
     """Name the areas in which every check has passed, and the others."""
     passed = {check.name for check in facts.checks if check.result is CheckResult.PASSED}
+    # The disk was slow only in the past, which has a finding of its own.
     if facts.slow_disk and facts.slow_disk.is_over:
         passed |= set(_AREAS["disks"])
     covered = [area for area, checks in _AREAS.items() if passed.issuperset(checks)]

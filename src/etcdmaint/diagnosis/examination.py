@@ -133,6 +133,8 @@ class Examination:
             facts,
             differences=self.survey.data.differences or self.survey.hashes.differences,
             checks=tuple(_judge_by_old_bytes(each, facts) for each in run_checks(self.survey)),
+            # Members that have started in the last 15 minutes, and whose writes since are under a tenth of
+            # their size in use.
             restarted=tuple(
                 each.name
                 for each in readings(self.survey)
@@ -148,6 +150,7 @@ class Examination:
             deep=compare_hashes is not None,
             unknown=tuple(self._unknown),
         )
+        # Old revisions are not being compacted, so find out whether a missing role in etcd is the reason.
         if member_id is not None and facts.majority and history_stays(facts, self.survey):
             metrics = self.survey.latest.members.get(member_id)
             facts = await with_roles(facts, self.cluster.client(member_id), metrics)
@@ -178,6 +181,7 @@ class Examination:
         timed = self.survey.reads.get(member_id)
         if timed is None or not timed.seconds:
             return await Link.to(client)
+        # Without the network's part (`on_the_way`), this is the time that the member itself took.
         if median_low(timed.seconds) - timed.on_the_way > SLOW_SECONDS:
             return Link()
         # Also on loopback, which may be a forwarded port.
@@ -238,6 +242,7 @@ class Examination:
         """
         observation = self.survey.observation
         with suppress(ClusterNotHealthy):
+            # `choose` raises if no member is healthy enough.
             return choose(observation.members, observation.statuses, observation.metrics).id
         ranked = ((not s.is_learner, s.raft_applied_index, i) for i, _, s in self.survey.answers())
         return best[2] if (best := max(ranked, default=None)) else None
@@ -274,6 +279,8 @@ class Examination:
         with suppress(EtcdError):
             if facts.majority:
                 tickets = await read_tickets(client, timeout=self.counting_seconds)
+                # `facts.held`: quota protection is on hold, and leaves the rescue to a person. `tickets.held`
+                # is something else: a client has the lock now.
                 facts = replace(facts, held=tickets.left_to_a_person and not tickets.held)
                 if tickets.held:
                     return replace(facts, ticket_held=True, rescuing=_TICKET_HELD)
@@ -430,6 +437,7 @@ def _judge_by_old_bytes(check: Check, facts: Facts) -> Check:
         return check
     if (
         facts.live is not None
+        # The second term allows for half-empty pages: only half of the size in use must be explained.
         and 10 * max(old, (member.db_size_in_use or 0) // 2 - facts.live) < facts.live
     ):
         return check.name.passed(f"old revisions take only about {format_size(old)}")

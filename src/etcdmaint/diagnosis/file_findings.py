@@ -45,7 +45,9 @@ def cannot_start(facts: Facts) -> Iterator[Finding]:
     if (files := facts.file) is None:
         return
     faults = []
-    # The index of a damaged database may be among what is lost.
+    # In a damaged database, a raft index (`applied`) of 0 may only mean that the index is lost.
+    # `is_behind`: the database is older than the raft snapshot. That is no fault if the leader has sent a
+    # `replacement`, which etcd takes at its start.
     if files.is_behind and not files.replacement and (files.applied or not facts.file_fault):
         faults.append(
             f"The database is older than the raft snapshot beside it: it is at raft index {files.applied}, "

@@ -61,6 +61,8 @@ def fragmented(facts: Facts) -> Iterator[Finding]:
     if not due:
         return
     worst = max(due, key=lambda member: member.reclaimable or 0)
+    # etcd is compacted at an interval, so its old revisions (*history*) rise and fall. `kept.least` is the
+    # least seconds of history at the peak.
     if (pace := facts.pace) and pace.kept.regular:
         # The bytes by which history still grows until its peak.
         reused = pace.history_rate * pace.kept.least - pace.history
@@ -139,6 +141,7 @@ def blocking(facts: Facts) -> str:
     """Say whom a defragmentation stops, as the predicate of a sentence."""
     if len(facts.voters) == 1:
         return "stops every client"
+    # Take away the voters that do not answer (`silent`), and the one that is being defragmented.
     keeps_majority = 2 * (len(facts.voters) - len(facts.silent) - 1) > len(facts.voters)
     return "blocks one member at a time" if keeps_majority else "stops all writes"
 

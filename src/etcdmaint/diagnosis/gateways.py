@@ -3,6 +3,10 @@
 A *gateway* is etcdmaint's proxy between an API server and etcd. It compresses values on their way in, and
 decompresses them on their way out. An API server before Kubernetes 1.38 cannot read such a value (a *frame*)
 without one. `examination.py` calls `with_gateways`, and `conclusions.py` the other functions.
+
+`facts.compressed` has the resources with compressed values, each with whether gateways still compress it.
+`facts.gateways` counts the gateways that report to this etcd. `facts.unreadable` says in words which API server
+cannot read which resource. `facts.frames` counts the compressed values of a database file, by resource.
 """
 
 from __future__ import annotations
@@ -44,6 +48,7 @@ def at_risk(facts: Facts) -> Iterator[Finding]:
             "character '\\x00'` or `corrupt object`. The objects are intact: do not delete them.",
             steps=(_make_readable(facts),),
         )
+    # Gateways report by writing to etcd, which needs a majority and no alarm. Otherwise silence proves nothing.
     elif facts.compressed and not facts.gateways and facts.majority and not facts.alarms:
         yield Finding(
             State.AT_RISK,
@@ -68,6 +73,7 @@ def at_risk(facts: Facts) -> Iterator[Finding]:
 
 def _make_readable(facts: Facts) -> Step:
     """Return the step for an API server that cannot read the compressed values."""
+    # `framed` says for each resource whether a compressed value that was met is also encrypted.
     encrypted = any(facts.framed.values())
     if facts.gateways and not encrypted:
         return Step("On its host, see which flags it needs:", _command(facts, "gateway", "status"))

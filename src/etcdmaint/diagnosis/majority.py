@@ -55,6 +55,7 @@ _START = (
 
 def ways_out(facts: Facts) -> list[Step]:
     """Return the remedies for a lost majority. The API servers are left out if the keys show there are none."""
+    # If the keys were not counted, or the file is damaged, Kubernetes' keys may have been missed.
     may_have = facts.kubernetes or facts.live is None or bool(facts.file_fault)
     return [each for each in WAYS_OUT if may_have or each is not _API_SERVERS]
 
@@ -68,6 +69,7 @@ async def has_no_leader(error: EtcdError, access: Access, metrics_port: int | No
     for fault in _faults_by(endpoint_faults(error), Unreachable.NOT_RESPONDING):
         endpoint = Endpoint.parse(fault.endpoint)
         if metrics_port:
+            # Try plain HTTP, and also HTTPS if the user has given TLS settings.
             secure = {False, access.tls is not None}
             metrics_endpoints.update(Endpoint(endpoint.host, metrics_port, each) for each in secure)
         for listener in access.metrics_listeners:
@@ -99,6 +101,7 @@ def serves_nothing(error: EtcdError, *, leaderless: bool = False) -> Finding | N
         return None
     missing = [each for each in faults if each not in hanging]
     verb = "accepts connections and serves" if len(hanging) == 1 else "accept connections and serve"
+    # A refused connection shows that no member runs there. If that is so at half of them, there is no majority.
     is_majority_lost = leaderless or 2 * len(_faults_by(faults, Unreachable.REFUSED)) >= len(faults)
     sign = ", as a member does that starts without a majority" if is_majority_lost else ""
     summary = f"{_addresses(hanging)} {verb} nothing{sign}."

@@ -2,6 +2,14 @@
 
 `conclusions.py` applies the rules `damaged` and `silent`. `diagnose` uses `not_connected` if it reaches no
 cluster at all. A *silent* member does not answer from here, which does not prove that it is down.
+
+- `may_be_down`: a member's connection fails as that of a stopped member does, for example by a refusal.
+- `facts.accept_down`: the flags with which a command goes on without the silent members. It is empty if one of
+  them is known to run, or if half of the voters are silent.
+- `facts.majority`: whether a read that needs a majority was answered; None if that is not known.
+
+A step's `Role` decides its position in the plan: a preparation comes before every cure, and a follow-up after
+it. Its `Effect` lets the plan fit it to other findings' steps.
 """
 
 from __future__ import annotations
@@ -136,6 +144,7 @@ def not_connected(
     pods = sum(why_unreachable(each) is Unreachable.POD_NOT_RUNNING for each in faults)
     if 2 * pods >= len(faults) > 0:
         error = MemberUnreachable(str(error), observed=Unreachable.POD_NOT_RUNNING)
+    # That finding is for endpoints that accept connections and do not answer.
     if isinstance(error, EtcdError) and (finding := serves_nothing(error, leaderless=leaderless)):
         if finding.state is State.UNKNOWN:
             return replace(finding, steps=(_OPEN_FILES, *finding.steps))
@@ -147,6 +156,7 @@ def not_connected(
         )
         return Finding(State.DAMAGED, f"{error}.", steps=steps)
     why = why_unreachable(error) if isinstance(error, EtcdError) else Unreachable.UNKNOWN
+    # The advice depends on `way`, because such a flag refuses some of the flags that the usual advice names.
     advice = [Step(why.advice_beside(way))]
     if why.may_be_down and why not in (Unreachable.POD_NOT_RUNNING, Unreachable.NOT_FORWARDED):
         advice += [_RESTARTS] if why is Unreachable.REFUSED else []
@@ -182,6 +192,8 @@ def silent(facts: Facts) -> Iterator[Finding]:
     for member in facts.members:
         if member.defragmenting:
             text = f"Wait for {member.name}, and do not restart it:"
+            # A defragmentation waits for a backup that is being read. `sends_backup`: the metrics show one.
+            # `hides_backup`: those of this release can miss one.
             if member.hides_backup and not member.sends_backup:
                 text = f"{MAYBE_BEHIND_BACKUP}. {text}"
             wait = Step(text, facts.command("status"), role=Role.PREPARATION, effect=Effect.WAITS)
@@ -209,6 +221,7 @@ def _after_return(facts: Facts) -> Step | None:
 
     Such a member keeps its full file, and arms NOSPACE again.
     """
+    # The advised rescue waits for members that have just restarted or run in Pods, so none misses it.
     is_awaited = facts.restarted or facts.statefulset
     if AlarmKind.NOSPACE not in facts.alarms or not facts.accept_down or is_awaited:
         return None
@@ -253,6 +266,7 @@ def _while_missing(facts: Facts, state: State) -> list[Step]:
         text = "If it stays down, and the others must give space back now (each one stalls for {}):"
         call = advised_run(facts, Verb.DEFRAG, due_rule(due))
         step = facts.step(text.format(defrag_duration(facts)), call, Role.FOLLOW_UP)
+        # `sparing_leases` adapts the step if a new leader, which renews all leases, would overfill the quota.
         steps += [*unsafe_warning(facts), *sparing_leases(facts, step, due)]
     return steps
 
@@ -278,7 +292,7 @@ def before_restart(facts: Facts, role: Role) -> Iterator[Step]:
     """Yield what goes before a restart of the members, if those that answer are only just a majority."""
     answering = len(facts.voters) - len(facts.silent)
     if facts.silent and 2 * (answering - 1) <= len(facts.voters) < 2 * answering:
-        # Members that are not known to be down come before every cure anyway.
+        # Without `accept_down`, `_while_missing` has made their return a preparation, which comes first anyway.
         if facts.accept_down and role in (Role.CURE, Role.FOLLOW_UP):
             yield from _bring_back(facts, role)
         names = ", ".join(each.name for each in facts.silent)
@@ -299,6 +313,7 @@ def _judge_majority(facts: Facts) -> tuple[State, str]:
         return State.AT_RISK, "etcd has a majority all the same, so at least one runs."
     if not all(member.may_be_down for member in facts.silent):
         return State.AT_RISK, f"{counted}: there is a majority."
+    # The voters beyond a majority: with 4 of 5 answering, one more may fail.
     spare = answering - voters // 2 - 1
     more = (
         f"{spare} more member{'s' if spare > 1 else ''} may fail"

@@ -53,6 +53,7 @@ def loads_behind(survey: Survey) -> tuple[tuple[CheckName, str, Load], ...]:
     """Return for each symptom and member the loads that could cause it, or else the member's figures."""
     rows = []
     for member in readings(survey):
+        # The member's metrics have no figures on its load.
         if member.now.load.watchers is None:
             continue
         slowing = [each for each in loads_of(member) if each.kind is not LoadKind.RAFT_LOG]
@@ -75,6 +76,7 @@ def overloaded(facts: Facts) -> Iterator[Finding]:
     if not slowing_loads and any(failed[name].urgent for name in _DISK_OR_RAFT if name in failed):
         slow = []
     for distant in distant_leader_findings(facts):
+        # No load explains the slowness, so the leader's distance probably does.
         if slow and not slowing_loads:
             yield _finding("etcd is slow.", slow, f"probably that {distant.summary}", distant.steps)
             slow = []

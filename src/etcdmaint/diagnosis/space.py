@@ -2,6 +2,18 @@
 
 `conclusions.py` calls `full`. This file chooses the state and the summary. What takes the space decides what
 helps: `_planning/causes.py` finds the cause, and `_planning/space_steps.py` the steps.
+
+The rules ask a `SpaceAnalysis` of the fullest member:
+
+- `armed`: NOSPACE is armed. `is_nearly_full`: the file takes over 80 % of the quota.
+- `seconds_left`: until etcd may be full; infinite if that is not expected. `facts.full_in` is set only if that
+  time is certain enough to state, and `facts.full_by` names its source.
+- `history_fills`: etcd would last much longer without the old revisions (*history*) of the present writes.
+- `has_just_begun`: etcd is under a tenth full, with over an hour left, and only seconds of writes suggest a
+  risk.
+
+`facts.is_stopped` means that a stopped member's own file was read. `facts.held` means that quota protection is
+*on hold*: it leaves NOSPACE armed, because the members have no room for more raft log.
 """
 
 from __future__ import annotations
@@ -93,6 +105,7 @@ def _snapshot_finding(space: SpaceAnalysis) -> Finding | None:
     parts = space.parts
     limit = NEARLY_FULL * (comparable_quota(member.quota) or space.armed * space.size)
     in_use = member.db_size_in_use or 0
+    # The bytes in use that another member does not need for the same data.
     surplus = parts.get(SURPLUS, 0)
     # Without a second member to compare with, pinned pages look like any others that no key explains.
     alone = len(facts.measured) == 1 and facts.old is not None and 4 * parts[UNEXPLAINED] > in_use
@@ -133,6 +146,7 @@ def _contents_finding(space: SpaceAnalysis) -> Finding | None:
     else:
         return None
     cause = cause_of(space)
+    # A `profile` names the installer of this host, such as kubeadm or k3s, so the steps can be specific.
     if space.armed and space.facts.is_stopped and space.facts.profile:
         steps = host_steps.while_down(space)
     elif space.armed:
@@ -185,6 +199,7 @@ def _growing(space: SpaceAnalysis) -> tuple[State, str] | None:
             state,
             f"history may fill etcd. {figures} A few seconds do not show how much is kept.",
         )
+    # History probably takes over a quarter of the quota. It is certain if the counted part (OLD) does.
     if facts.never_compacted and 0 < (space.member.quota or 0) < 4 * space.history:
         fills = "fills" if (space.member.quota or 0) < 4 * space.parts[OLD] else "probably fills"
         return (

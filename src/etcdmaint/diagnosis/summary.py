@@ -252,6 +252,7 @@ def _member(member: Member, survey: Survey, endpoint: str | None) -> MemberRepor
     status = observation.status(member.id)
     answer = observation.statuses.get(member.id)
     # A member that is cut off names no leader, and its lag is the one that matters.
+    # So take the leader on which the voters that have answered (`voices`) agree.
     leader_ids = {voter_status.leader for _, voter_status in observation.voices()} - {0}
     leader_status = observation.status(leader_ids.pop()) if len(leader_ids) == 1 else None
     name = observation.name(member.id)
@@ -280,6 +281,7 @@ def _member(member: Member, survey: Survey, endpoint: str | None) -> MemberRepor
             if leader_status
             else None,
         }
+    # It gives no status, but its metrics show a running defragmentation.
     elif inflight:
         error = f"{name} does not answer because it is being defragmented ({endpoint})"
         error = with_backup(error, metrics)

@@ -102,6 +102,7 @@ class _Hasher:
         size = status.db_size_in_use if status else 0
         full = observation.is_full
         expected, budget = await Turns(self._lock).estimate(member_id, size, full=full)
+        # `budget` is how long a member may be blocked. It must be 1.5 times (`RESERVE`) the expected time.
         if budget.seconds is not None and RESERVE * expected > budget.seconds:
             raise ClusterNotHealthy(
                 "TurnTooLong",

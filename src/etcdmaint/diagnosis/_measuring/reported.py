@@ -41,6 +41,7 @@ def with_reported(facts: Facts, status: EtcdConnectionStatus, now: datetime) -> 
     message = str(protected.get("message"))
     sentences = []
     # A few seconds can miss a writer that the operator has followed for minutes.
+    # `full_in` is None if the diagnosis itself has found no time at which etcd is full.
     is_missed = reason == GROWS and facts.full_in is None and not facts.alarms
     if is_missed or (facts.live is None and reason in (GROWS, TOO_LARGE)):
         sentences.append(f"The operator reports: {_BRAKE.sub('', message)}")
@@ -77,6 +78,7 @@ def _with_incident(facts: Facts, incident: Incident, ago: float) -> Facts:
     if incident.type == IncidentType.EARLY_COMPACTION:
         facts = replace(facts, compacted_early_ago=ago)
     # A rescue drops the history that names its writer.
+    # `rewritten` has the writers that the diagnosis has found, and `old` is None if it could not count.
     is_missing = not facts.rewritten and (facts.old is None or facts.rescuing)
     if not ((cause := incident.cause) and is_missing and ago < HOUR):
         return facts
