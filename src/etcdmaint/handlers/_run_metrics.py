@@ -79,6 +79,7 @@ class RunMetrics:
             by_cluster.setdefault(self._deps.resolver.key(tracked.obj), []).append(run)
             if not run.phase.terminal:
                 # An orphan is an unfinished run that no task is working on.
+                # Tasks start only once the controller has `listed` all runs.
                 orphans += runs.listed and tracked.task is None and not tracked.deleting
                 metrics.RUN_START.show(
                     run.running_since, tracked.ref.namespace, tracked.ref.name, DEFRAGMENT
@@ -86,6 +87,7 @@ class RunMetrics:
         listed_kinds = {controller.resource.kind for controller in clusters if controller.listed}
         existing = {tracked.ref.key for controller in clusters for tracked in controller}
         for cluster, cluster_runs in by_cluster.items():
+            # A cluster's key is (namespace, name, kind). It is known to be gone only once its kind is listed.
             is_gone = cluster[-1] in listed_kinds and cluster not in existing
             self._show_cluster(cluster, cluster_runs, is_gone=is_gone)
         for phase in Phase:

@@ -97,6 +97,8 @@ class DefragController(Controller[SharedObject]):
         Also notice whether another controller has written the status. The base class has `reconcile` called.
         """
         tracked = super().on_update(obj)
+        # Another field manager has written the status. Wake the object if that is news for a recent run, or if
+        # a run that was left to it (`deferral`) has finished. `deadline_floor` is an hour by default.
         if status_writer(obj):
             deps = self._deps
             finished = phase_of(tracked.obj).terminal
@@ -160,6 +162,8 @@ class DefragController(Controller[SharedObject]):
             if has_finalizer(it.obj):
                 self._deps.leadership.assert_held()
                 await set_finalizer(self._deps.api, it.ref, present=False)
+            # `seconds` is the longest that the run is left alone, or None if it is the other controller's for
+            # good.
             return it.deferral.seconds if it.deferral else None
         if _is_unfinished(it):
             if self._draining:
@@ -262,6 +266,7 @@ class DefragController(Controller[SharedObject]):
             instrumentation=operator.instrumentation,
             count_reclaimed=partial(count_reclaimed, key),
             holds_burst=partial(self.holds_burst, key),
+            # While the process lacks CPU time, the start of a run waits for the rescue of a full etcd.
             yields_to_rescue=lambda: start_job.delay(key) > 0,
             waits_for_writes=lambda: waits_for_writes(tracked.obj["metadata"].get("annotations")),
         )

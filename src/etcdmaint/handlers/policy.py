@@ -6,6 +6,10 @@ Conditions are judged by *samples*, the measurements that the controllers in `cl
 `reconcile` calls `_decide_and_act`. That collects the facts (`_situation`), lets `decide` in
 `defrag/scheduling/policy.py` choose, and carries the decision out. This happens whenever a run, the cluster or
 the policy changes, and at least once a minute. While nothing is due, the API server gets no request (P35).
+
+A *slot* is one of --max-concurrent-runs. A run is `fresh` until it has a phase, and counts against the slots
+meanwhile. Another operator may serve these kinds too. A *deferral* says why an object is left to it: for at
+most `seconds`, or with None as long as it is that operator's. A `ClusterKey` is (namespace, name, kind).
 """
 
 from __future__ import annotations
@@ -251,6 +255,7 @@ class PolicyController(Controller[PolicyState]):
             state.samples = (*state.samples, sample)[-2:]
             state.sampled = self._deps.clock.monotonic()
             if (when := _when(state)) is not None:
+                # `compacting` is None if the cluster's object does not ask this operator to compact.
                 hint = UNCOMPACTED if found.compacting is None else NOT_COMPACTING
                 state.hint = "" if compacted or when.get("noSpace") is False else hint
             if when is not None or any(each.no_space for each in state.samples):
@@ -260,6 +265,7 @@ class PolicyController(Controller[PolicyState]):
         """Update the index for an EtcdDefrag that has changed or is gone, and wake the affected policies."""
         owner = self._tracked.get(controller_of(run.obj))
         self._foreign_runs.pop(run.ref.uid, None)
+        # Only set if the run was unfinished before this change.
         cluster = self._runs.unfinished.get(run.ref.uid)
         # A run that is being deleted without our finalizer will not go on, so it counts as gone.
         if exists and (has_finalizer(run.obj) or not run.deleting):
@@ -269,7 +275,8 @@ class PolicyController(Controller[PolicyState]):
                 if run.deferral.seconds is None and run.ref.uid in self._runs.unfinished:
                     self._foreign_runs[run.ref.uid] = run
         else:
-            # Keep the result for an unknown policy until all policies are listed.
+            # A deleted run's result stays in the index until its policy's status has counted it. For an unknown
+            # policy, it stays until all policies are listed.
             counted = self.listed if owner is None else run.ref.name not in _uncounted_runs(owner)
             self._runs.remove(run.obj, counted=counted)
         if owner is not None:
@@ -391,6 +398,7 @@ class PolicyController(Controller[PolicyState]):
             if decision.run is not None:
                 # Claim the cluster before any await: the same measurement wakes its other policies too.
                 self._claims[state.ref.uid] = self._cluster_of(state.obj)
+            # `decision.waits` is None unless a due run waits for a slot. Keep the earliest start of that wait.
             state.waits = decision.waits and min(state.waits or decision.waits, decision.waits)
             deleted_runs = [
                 run for run in self._runs.own.get(state.ref.uid, {}) if not self._defrags.knows(run)
@@ -400,6 +408,7 @@ class PolicyController(Controller[PolicyState]):
             state.unwritten = None
             self._runs.forget(state.ref.uid, deleted_runs)
             state.deleted.intersection_update(self._runs.own.get(state.ref.uid, ()))
+            # `told` is the attempt to create a run that is now to be reported.
             if decision.told is not None:
                 self._report_attempt(state, decision.told)
             if decision.run is None:

@@ -120,6 +120,7 @@ def manifest(policy: EtcdDefragPolicy, spec: Mapping[str, Any], run: NewRun) -> 
     run_spec: Json = {"clusterRef": {"name": reference.name}}
     if reference.kind is not ClusterKind.ETCD_CLUSTER:
         run_spec["clusterRef"]["kind"] = reference.kind.value
+    # `run.shares` are thresholds that this run gets in place of those in the policy's rule.
     if rule := {**(spec.get("rule") or {}), **run.shares}:
         run_spec["rule"] = rule
     if policy.spec.ttl_seconds_after_finished is not None:

@@ -9,6 +9,9 @@ watches how the flood behaves under a brake on that user. Each test goes through
 
 `BrakeTest` computes the state of one test. `BrakingStep` in `_braking_step.py` begins, updates and ends the
 tests.
+
+A *brake* (an EtcdBrake) denies new objects in its *scope*: a resource, perhaps narrowed to a namespace or user.
+`watch` is the `FloodWatch`, which counts the bytes that each scope has gained.
 """
 
 from __future__ import annotations
@@ -80,6 +83,7 @@ class BrakeTests:
             enforced = brake and test.has_grown(now, gained) and await brakes.is_enforced(brake)
             test.update(now, gained, braked=bool(brake), enforced=bool(enforced))
             if _has_passed_at_full_length(test, brake):
+                # The test is over. The brake has changed the writes, so a flood must be proven anew.
                 watch.forget(scope.resource)
             elif brake or test.result is not BrakeTestResult.RUNNING:
                 # A result outlasts its brake, because the next decision depends on it.

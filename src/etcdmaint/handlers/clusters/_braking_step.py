@@ -7,6 +7,12 @@ brake* of 20 seconds (see `_brake_tests.py`).
 
 `FloodController` in `floods.py` looks for floods, and then runs one `BrakingStep`. The step collects the
 facts, lets `decide` in `protection/_floods/decision.py` choose an action, and carries the action out.
+
+`store` is what is remembered between passes. Its `watch` finds the floods, `brakes` reads and writes
+EtcdBrakes, and `tests` follows the brake tests. `braked` has the automatic brakes in force, each with its
+flood's bytes per second, or 0 if this process has not set it. `renewable` has those past half their time, with
+the bytes stored in their scope. `protector.sampler` has quota protection's latest `sizes` and `alarms` of the
+members.
 """
 
 from __future__ import annotations
@@ -118,8 +124,10 @@ class BrakingStep:
     def _is_read_due(self, now: float, *, is_nearly_full: bool) -> bool:
         """Return whether this pass must read the brakes."""
         store = self.store
+        # A brake test waits for its result, or a test brake still exists.
         if store.is_testing:
             return True
+        # `has_records`: this process or `status.brakes` remembers a brake, perhaps one that has ended.
         if store.watch.flood or store.brakes.in_force or store.braked or store.has_records:
             return now >= store.read_at + READ_SECONDS
         # Look for brakes even if none is known: a rescue may have set one that it could not record.
@@ -152,6 +160,7 @@ class BrakingStep:
             for record in brakes.records
             if store.flooded_at.get(record.resource, store.began_at) < now - _CALM_SECONDS
         ]
+        # Brakes are needed while 70 % of the quota is `taken`: used in a way that no compaction gives back.
         for brake in await brakes.tidy(
             needed=self._observe("").taken >= FLOOD_EPISODE_SHARE, calm=calm
         ):
@@ -193,6 +202,7 @@ class BrakingStep:
         )
         free_bytes = sizes.db_size - sizes.db_size_in_use if sizes else 0
         estimate = min(free_bytes, round(_MAX_FRAGMENTED_RATIO * inherited_bytes))
+        # `stranded` is what quota protection has measured: free bytes in spite of which the file grows.
         return max(self.protector.stranded, estimate)
 
     async def _read_gained(self, scope: BrakeScope) -> int:

@@ -64,6 +64,7 @@ class ContenderController(CompactingController[Contender]):
             await it.etcd.close()
             return None
         compactor = it.compaction.compactor
+        # The last round has failed. `distrust` has the object, its Secrets and the member list read again.
         if compactor is not None and compactor.progress.error is not None:
             it.etcd.distrust()
         await it.etcd.open(it.generation)

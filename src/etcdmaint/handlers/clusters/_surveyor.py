@@ -36,7 +36,8 @@ PROBE_TIMEOUT = 2.0
 class Surveyor:
     """Takes the surveys of one etcd, and decides when a new scrape or a count of keys is due.
 
-    Both are due every `period` seconds. `timeout` limits each request. Each scrape also updates `witness`.
+    Both are due every `period` seconds. `timeout` limits each request. Each scrape also updates `witness`, the
+    observer of how far etcd is compacted.
     """
 
     def __init__(

@@ -2,6 +2,9 @@
 
 A *flood* is a stream of new objects that is filling etcd. A *brake* (an EtcdBrake) denies such objects for a
 while. `FloodController` in `floods.py` creates one `WatchedStore` for each object that it tracks.
+
+A brake's *scope* is what it denies: a resource, perhaps narrowed to a namespace or user. The operator has to
+guess that user. A *brake test* checks the guess by whether the flood stops, usually under a short *test brake*.
 """
 
 from __future__ import annotations

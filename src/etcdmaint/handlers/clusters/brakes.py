@@ -6,6 +6,9 @@ the operator may brake. `status.brakes` has a *record* of each automatic brake, 
 also after a restart, which ones a person has lifted.
 
 `BrakingStep` and `LateBraking` call this to carry out what `protection/_floods/decision.py` has decided.
+
+A *flood* is a stream of new objects that is filling etcd. A brake is *lifted* if a person deletes it, and
+*withdrawn* if the operator gives it up. `policy.automatic` has the resources that the operator may brake.
 """
 
 from __future__ import annotations
@@ -173,6 +176,7 @@ class AutomaticBrakes:
         ruled_out = (s for s in self.ruled_out if s.resource == scope.resource)
         excluded = {each.user for each in ruled_out if each.namespace in ("", scope.namespace)}
         unlikely = {each.user for each in self.scopes(BrakeState.WITHDRAWN)}.union(creators.idle)
+        # Rank twice: first without the unlikely users, and then with them, which puts them last.
         rankings = (
             creators.candidates(scope.namespace, s) for s in (excluded | unlikely, excluded)
         )
@@ -183,6 +187,7 @@ class AutomaticBrakes:
 
         Return None while no such user is known.
         """
+        # A wide scope needs a user, or it would also deny clients that do not flood etcd.
         if not scope.lacks_user:
             return scope
         user = (await self._observed(scope, seconds)).user
@@ -257,6 +262,7 @@ class AutomaticBrakes:
         `share_of` returns the fraction of the quota that a scope takes.
         """
         for brake in await self.tidy(needed=needed, calm=calm):
+            # PROOF is 2 % of the quota, the growth that proves a flood.
             if await share_of(brake.scope) >= PROOF:
                 await self.renew(brake.scope)
 

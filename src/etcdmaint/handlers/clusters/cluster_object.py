@@ -62,6 +62,7 @@ class ClusterObjectController(CompactingController[ClusterObject]):
         self._compactors = compactors
         self._policies = policies
         self._intervals = intervals
+        # 32 for one namespace, and 8 `spare` slots more for all together, so that no namespace takes them all.
         self._limit = ConcurrencyLimiter(
             _MAX_CONCURRENT_MEASUREMENTS, spare=_MAX_CONCURRENT_MEASUREMENTS // 4
         )
@@ -120,6 +121,8 @@ class ClusterObjectController(CompactingController[ClusterObject]):
         """
         if tracked.compaction.stalled:
             measurement.checks = with_stall(measurement.checks)
+        # `stalled` is None if this operator does not compact here. Then judge by what etcd has shown of
+        # compactions.
         if tracked.compaction.stalled is not None:
             compacted = not tracked.compaction.stalled
         else:

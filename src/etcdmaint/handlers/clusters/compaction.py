@@ -3,6 +3,10 @@
 An EtcdConnection asks by its spec, and an EtcdCluster by an annotation. Their controllers call
 `CompactionRequest.reconcile`, which joins the etcd's `Compactor` (`compaction/compactor.py`). That runs a
 *round* in each interval: all compactors of the etcd hold an election through a key, and the winner compacts.
+
+The winner *announces* its compaction in that key before it compacts, and may then fail. So `progress` has what
+a compactor knows of the election, and `progress.outcome` what etcd is known to have done. `etcd.witness`
+observes how far etcd is compacted.
 """
 
 from __future__ import annotations
@@ -207,6 +211,7 @@ class CompactionRequest:
         progress = compactor.progress
         condition = condition_of(progress, compactor.in_use.user)
         wait = self._wait
+        # `wait.awaited` says since when a compaction is awaited. The status keeps that across restarts.
         if condition.reason != _STARTING or wait is None or wait.awaited is None:
             return condition
         since = format_time(wait.awaited.since)
@@ -236,7 +241,8 @@ def show_compactors(compactors: Iterable[Compactor]) -> None:
         progress = compactor.progress
         metrics.COMPACTION_CLOCK.show(progress.key_version or None, *labels)
         outcome = progress.outcome
-        # A standby does not check the rounds that others win, so its own figures may be long outdated.
+        # A standby does not check the rounds that others win, so its own figures may be long outdated. Export
+        # them only if this replica checks (`is_followed`), or no announcement is `pending`.
         if outcome.is_followed or not outcome.pending:
             metrics.COMPACTION_REVISION.show(outcome.revision or None, *labels)
             metrics.COMPACTION_LAST_SUCCESS.show(outcome.at, *labels)
@@ -257,6 +263,7 @@ async def _stores_kubernetes(etcd: EtcdMonitor) -> bool:
 def condition_of(progress: Progress, user: str) -> Condition:
     """Return the condition Compacting for a compactor's progress. `user` is its etcd user, or ""."""
     every = format_duration(progress.interval)
+    # Others announce compactions, but etcd has shown none of them for two intervals.
     if progress.outcome.is_broken and progress.error is None:
         return _only_announced(progress.interval)
     if progress.stalled:
@@ -273,6 +280,7 @@ def condition_of(progress: Progress, user: str) -> Condition:
     if (error := progress.outcome.error) is not None:
         why = f"etcd does not tell whether the winner of the election compacts: {error}"
         return Condition(None, error.reason, why)
+    # No compaction has been confirmed since the start, or since the last stall.
     if not progress.outcome.is_current:
         return Condition(
             None, _STARTING, f"The first compaction takes up to two intervals of {every}."

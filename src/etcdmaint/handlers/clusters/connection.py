@@ -57,6 +57,8 @@ class ConnectionController(ClusterObjectController):
         if it.etcd.target is not None:
             # Do this even if no member answers, because an expired certificate may be the cause.
             measurement.certificate_expires = certificate_expiry(it.etcd.target.access.tls)
+            # `last_seen.outdated` has the endpoints of the spec that lead to no member of this cluster any
+            # more.
             if last_seen := it.etcd.target.access.last_seen:
                 measurement.outdated = tuple(map(str, sorted(last_seen.outdated)))
         try:
@@ -208,13 +210,15 @@ def wanted_status(obj: Json, found: Measurement, now: datetime) -> Json | None:
         brakes=old.brakes,
         flood=found.flood,
     )
+    # A restore from a backup is always written. The columns of `kubectl get` are left out of the comparison:
+    # they follow from the rest.
     if not (found.restored or _worth_writing(old.model_copy(update=NO_COLUMNS), new, now)):
         return None
     new = new.model_copy(update=columns(found.members, new.conditions))
     if found.cluster_id in (None, old.cluster_id) and not found.restored:
         sizes = EtcdConnectionStatus.of(obj).sizes
         # Keep the samples of the same cluster. Filtering them by revision also handles a restore that no
-        # running leader has seen.
+        # running leader has seen: any revision below `earliest_revision` was measured before a restore.
         kept_sizes = tuple(each for each in sizes if each.revision >= found.earliest_revision)
         new = new.model_copy(update={"sizes": kept_sizes})
     return _with_forecast(new, found, now).to_wire()

@@ -5,6 +5,9 @@ The monitors of one object share their connection through a pool. The measuring 
 
 Members come and go, Secrets are replaced, and a cluster can be restored under another ID. So the object and
 its Secrets are read again every ten minutes, and at once after a failure.
+
+The *target* is the endpoints and credentials from the object. Its *seeds* are the endpoints of the spec. To
+*dial* is to open a connection. A *survey* asks all members for their status.
 """
 
 from __future__ import annotations

@@ -6,6 +6,10 @@ brakes.
 
 This controller uses the connection and the samples of quota protection, but has its own tasks, so that a brake
 never waits for a compaction. Only the leading replica runs it, because counting objects stalls etcd.
+
+The operator has to guess which user floods. A *brake test* checks that guess, by whether the flood stops under
+a brake on that user. `store.tests` has these tests, and `store.is_testing` means that one waits for its result,
+or that its short brake still exists. `store.note` is a sentence on what is done about the fastest flood.
 """
 
 from __future__ import annotations
@@ -51,6 +55,7 @@ class FloodController(Controller[WatchedStore]):
     def __init__(self, deps: Dependencies, protection: ProtectionController) -> None:
         super().__init__(deps)
         self._protection = protection
+        # One namespace gets 4 reads at once, and all together the `spare` ones more.
         self._tenant_limit = ConcurrencyLimiter(
             _MAX_CONCURRENT_READS, spare=_MAX_CONCURRENT_READS // 2
         )
@@ -88,6 +93,7 @@ class FloodController(Controller[WatchedStore]):
             return None
         source = store.watch.flood.source
         return FloodSource(
+            # For keys that are no Kubernetes objects, `source.resource` is their prefix.
             resource=source.resource if source.is_object else None,
             prefix=None if source.is_object else source.resource,
             namespace=source.namespace or None,
@@ -110,8 +116,11 @@ class FloodController(Controller[WatchedStore]):
             raise RPCTimeout("etcd took too long to show what fills it") from None
         finally:
             self._report_floods(it)
+        # While any brake is on record, the brakes are read every READ_SECONDS (10 s).
         pause = READ_SECONDS if it.has_records else math.inf
         pause = min(pause, it.watch.pause, protected.protector.pause)
+        # `is_close`: automatic brakes are allowed, and 70 % of the quota is in use, so one may be needed soon.
+        # Then, and during a brake test, passes come every SHORT_SECONDS (2 s).
         return min(pause, SHORT_SECONDS) if it.watch.is_close or it.is_testing else pause
 
     async def _step(
@@ -133,6 +142,7 @@ class FloodController(Controller[WatchedStore]):
                 cluster,
                 keyspace,
                 protector.sampler.sizes,
+                # A brake test needs the latest writes, to see whether the flood goes on or has come back.
                 at_once=store.is_testing or bool(store.tests and watch.flood),
             )
         is_wanted = partial(self._is_wanted, store.ref.uid)

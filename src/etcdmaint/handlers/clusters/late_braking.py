@@ -6,6 +6,10 @@ flood does not fill etcd again. It is *late* because no EtcdBrake can be created
 Under NOSPACE no growth can be measured, and perhaps no replica leads. So any replica judges by the latest
 revisions and by what is stored, and asks the same `decide` as the leader. `Protector` calls
 `LateBraking.offer`.
+
+A flood's *source* is the resource, namespace and writer of its objects. A brake's *scope* is what it denies.
+`brakes.policy` is the admission policy that enforces brakes, and `policy.automatic` has the resources that the
+operator may brake.
 """
 
 from __future__ import annotations
@@ -141,6 +145,7 @@ class LateBraking:
             raise _NoLateBrake("etcd has filled up under the brake of an earlier rescue")
         size = await read_flood_size(cluster, member_id, keyspace, source.scope)
         await outage.sampler.read(cluster, keyspace)
+        # The live data as a range of bytes, from a sample. `live.most` is its upper end.
         live = outage.sampler.live.size.within(in_use)
         # No growth can be measured, so `decide` gets an infinite rate, and all stored bytes as `added`.
         flood = Flood(source, math.inf, live.most, quota, size.bytes)
@@ -148,7 +153,7 @@ class LateBraking:
         decision = decide(facts)
         if decision.action is BrakeAction.FIND_USER and decision.scope:
             # No test brake can check this guess. So the user must send nearly all requests, and the objects
-            # must be of similar size.
+            # must be of similar size (`even`).
             if outage.scope is None and source.even:
                 outage.scope = await brakes.with_user(decision.scope, _FIND_USER_SECONDS)
             # Skip a user who has had a brake already: it has not stopped the flood.
@@ -162,6 +167,7 @@ class LateBraking:
         outage.scope = decision.scope
         await brakes.check(outage.scope)
         metrics = await cluster.metrics(member_id, timeout=_ANSWER_SECONDS)
+        # NOSPACE may be disarmed up to this share of the quota, if the flood is braked at once.
         limit = disarm_limit(size, metrics, quota, self._deps.clock.now().timestamp())
         self._log_once(
             outage,

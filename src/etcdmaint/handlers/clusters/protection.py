@@ -6,6 +6,9 @@ Quota protection samples an etcd's size. It compacts early if a *burst* of write
 `reconcile`, and keeps the condition Protected for the leader to write.
 
 While no replica leads, it also samples all other EtcdConnections, because a full etcd may be why none can lead.
+
+`protector.sampler` has the `sizes` of the members that have answered, and etcd's `alarms`. `protector.urgent`
+means that the quota is so near that slow work has to wait. A *pause* is the seconds until the next step.
 """
 
 from __future__ import annotations
@@ -235,6 +238,7 @@ class ProtectionController(Controller[ProtectedCluster]):
             self._set_condition(it, invalid)
             await self.release(it)
             return None
+        # An empty `Protection` allows neither early compaction nor a rescue.
         is_protected = allowed != Protection()
         it.off = not is_protected
         is_sampled = is_protected or (self._leaderless and self.resource is ETCD_CONNECTIONS)
@@ -246,8 +250,9 @@ class ProtectionController(Controller[ProtectedCluster]):
         self._set_condition(it, condition if is_protected else None)
         if _is_in_burst(it):
             it.burst_at = self._deps.clock.monotonic()
-        # The pause is 0 only right after a rescue. The next step then refills the lock's tickets, which must
-        # not wait for the Kubernetes API: the writer may fill etcd again within seconds.
+        # The pause is 0 only right after a rescue. The next step then writes new tickets: keys that stand in
+        # for the lock under NOSPACE, and must exist before it. That must not wait for the Kubernetes API: the
+        # writer may fill etcd again within seconds.
         if pause:
             await it.incidents.write(it.protector.incidents)
         return pause
@@ -261,6 +266,7 @@ class ProtectionController(Controller[ProtectedCluster]):
         """
         etcd = tracked.etcd
         now = self._deps.clock.monotonic()
+        # `own_dial`: for a full etcd, try to connect even if another controller's attempt has just failed.
         cluster = await etcd.open(
             tracked.generation, urgent=tracked.protector.urgent, own_dial=tracked.was_full
         )
@@ -284,7 +290,7 @@ class ProtectionController(Controller[ProtectedCluster]):
         )
         if (member_missing or credentials_failed or not answering) and now >= tracked.reread_at:
             tracked.reread_at = now + self._intervals.retry
-            etcd.distrust()
+            etcd.distrust()  # This has the object, its Secrets and the member list read again.
         elif rescue_refused and now >= tracked.reread_at:
             tracked.reread_at = now + self._intervals.retry
             etcd.reread_members()

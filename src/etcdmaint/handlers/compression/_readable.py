@@ -69,6 +69,7 @@ class ReadableCheck:
             seen = replace(
                 seen, with_frames=tuple(name for name in with_frames if name not in routes)
             )
+            # From Kubernetes 1.38 on, an API server reads frames itself.
             if not has_old_server(seen):
                 return seen
             bypassed = {name: routes[name] for name in with_frames if name in routes}
@@ -84,6 +85,7 @@ class ReadableCheck:
         self, facts: Observation, cluster: ClusterClient, bypassed: dict[str, Routes]
     ) -> Condition | None:
         """Check the routes of the resources with frames, and return a condition if there is a problem."""
+        # An operator that watches single namespaces may not check the API servers.
         if facts.namespaced:
             return Condition(
                 None, "ApiServerUnknown", f"etcd holds compressed values, and {WATCH_ALL}"

@@ -6,6 +6,9 @@ compressed (a *frame*) or encrypted. Nothing is decrypted.
 How well a value compresses reveals something of its content (R138), and many may read a status who may not read
 Secrets. So values are counted by resource and form, but bytes are summed by form alone, and only where there
 are many values. The saving is one coarse sum, without Secrets. No key and no object's name is shown.
+
+The scan's statistics have a *row* for each resource. A row is `located` if its keys are those of a known
+resource. `row.of(...)` counts its values of these forms, and `compressed_away` is the bytes that frames save.
 """
 
 from __future__ import annotations

@@ -181,7 +181,8 @@ class CompressionController(Controller[TrackedConfiguration]):
                         it.audits = replace(it.audits, last=None)
                         facts = replace(facts, audit=None)
             # An API server before 1.38 cannot read compressed values (frames). Name the resources that may have
-            # any, so that `decide` has them checked.
+            # any, so that `decide` has them checked. `hold_reason` is set if this object may not ask the API
+            # servers, as in a conflict with another object.
             if not hold_reason(facts) and (has_old_server(facts) or is_for_gateways(facts)):
                 facts = replace(facts, may_have_frames=may_have_frames(facts))
             while True:
@@ -256,6 +257,7 @@ class CompressionController(Controller[TrackedConfiguration]):
                 unproven=unproven,
                 by_fallback=by_fallback,
             )
+            # This may not be the etcd of the operator's own API server, whose release then says nothing.
             if unproven:
                 return cluster, Condition(None, "NotThisCluster", unproven)
             unknown = Condition(
@@ -370,6 +372,7 @@ class CompressionController(Controller[TrackedConfiguration]):
             tracked.cache = RolloutCache(self._deps, self._intervals.routes)
         if tracked.cache:
             facts = await tracked.cache.observe(facts, ask=hold_reason(facts) is None)
+        # With gateways alone, still check that kubeadm would keep the API servers' flags for etcd.
         elif file.spec and file.spec.gateway and file.valid.status and not hold_reason(facts):
             upgrade = await survives_upgrade(self._deps.api, Fleet(), file.policy)
             facts = replace(facts, survives_upgrade=upgrade)

@@ -2,6 +2,9 @@
 
 They are built on `rollout/decision.py`, and `moved.py` serves them at their old import paths. For today's code,
 begin with `controller.py`.
+
+A *rollout* brings a compression policy to the API servers, the *fleet*. They have *converged* once all have
+loaded it. A *migration* then rewrites the stored objects. `seen` is the observation that the rules decide by.
 """
 
 from __future__ import annotations

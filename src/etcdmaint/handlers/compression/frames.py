@@ -7,6 +7,10 @@ that name the resources that may have frames. It reports on the EtcdConnection, 
 A resource is *stopped* if it has a marker, but the gateways' policy no longer compresses it. Then etcd grows,
 and API servers before 1.38 still need a gateway to read it. This controller also exports what gateways report
 in etcd, because their own metrics are served on loopback only.
+
+Each running gateway has a *record* in etcd. `keys.stored` is the gateways' policy there, and `keys.marked` the
+resources with markers. A resource's *routes* say which API servers read it through a gateway, and which read it
+`direct`. Their `doubt` says what that check cannot rule out.
 """
 
 from __future__ import annotations
@@ -202,6 +206,7 @@ class FrameController(Controller[FrameState]):
         ):
             # No gateway runs, and no API server needs one. Remove the markers without a count.
             state.counted = []
+        # Count once at the start. Count again if other resources are stopped now, or the last count is old.
         elif state.counted is None or (
             stopped and (stopped != state.counted or now >= state.count_due)
         ):

@@ -6,6 +6,11 @@ directly, a *bypass*, cannot read them. So gateways begin to compress a resource
 
 Once compressed values exist, stopping protects no reader and may fill etcd. From then on a missing proof is
 only reported, and compression is paused only for a bypass that was seen.
+
+A resource's *route* is the result of that check. It is proven if it has no `fault`. `erring` means that an API
+server has answered the check with an error. `keys` is what etcd stores for gateways: their `policy`, and the
+`marked` resources, which may have compressed values. Gateways only *verify* a resource that the policy selects
+but does not compress yet.
 """
 
 from __future__ import annotations

@@ -64,6 +64,7 @@ class WatchGuard:
         query = request.url.query
         if query.get("watch") != "true":
             response = await handler(request)
+            # This is no watch. If the path was watched before, kopf is listing the kind again.
             if response.ok and self._resumable.pop(path, None) is not None:
                 self._on_gap(path.rpartition("/")[2])
             return response

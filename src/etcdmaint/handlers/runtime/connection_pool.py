@@ -70,6 +70,7 @@ class ConnectionPool:
     def __init__(self) -> None:
         self._newest: dict[str, SharedConnection] = {}
         self._dials = WeakValueDictionary[str, _Dials]()
+        # 32 for one namespace, and 8 `spare` slots more for all together, so that no namespace takes them all.
         self._limit = ConcurrencyLimiter(_DIALS_AT_ONCE, spare=_DIALS_AT_ONCE // 4)
 
     async def acquire(

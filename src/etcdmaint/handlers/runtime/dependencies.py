@@ -36,7 +36,9 @@ class Dependencies:
     """Decides whether an object is left to another operator."""
     clock: Clock
     observer: RpcObserver | None = None
+    """Is told of each request to etcd, for the metrics."""
     instrumentation: Instrumentation = field(default_factory=Instrumentation)
+    """Counts defragmentations for the metrics."""
     queue: RunQueue = field(default_factory=RunQueue)
     """Limits how many defragmentation runs this process executes at once."""
     timing: Timing = field(default_factory=Timing)
@@ -48,7 +50,9 @@ class Dependencies:
     connections: ConnectionPool = field(default_factory=ConnectionPool)
     lease_timing: LeaseTiming = field(default_factory=LeaseTiming)
     resolver: ClusterResolver = field(default_factory=ClusterResolver)
+    """Decides whether a clusterRef means an EtcdCluster or an EtcdConnection."""
     precedence: Precedence = field(default_factory=Precedence)
+    """Delays routine work for the rescue of a full etcd, while the process lacks CPU time."""
 
     async def dial(
         self, target: Target, *, timeout: float, keepalive: float = 10.0

@@ -81,6 +81,7 @@ class DefragEnvironment:
                 current = EtcdDefrag.parse(obj)
                 if (current.spec, current.dry_run) != (self.defrag.spec, self.defrag.dry_run):
                     raise StopRequested("the EtcdDefrag has changed meanwhile")
+                # `resolve` returns the cluster's (namespace, name, kind).
                 if (await deps.resolver.resolve(obj))[-1] != self.cluster_ref.kind:
                     raise StopRequested("clusterRef means another kind by now")
                 if not current.dry_run:
@@ -187,6 +188,7 @@ async def write_record(
         if state.reason in _SPEC_FAULT_REASONS and IMMUTABLE not in message:
             message = f"{message.rstrip('.')}. {how_to_change_spec(obj)}"
         status = write_state(obj, replace(state, message=message), deps.clock.now())
+        # The clusterRef was resolved to another kind than the object shows. Record which.
         if cluster_kind and cluster_kind != cluster_of(obj)[-1]:
             status["clusterKind"] = cluster_kind.value
         return status
@@ -232,5 +234,6 @@ async def _read(deps: Dependencies, ref: ObjectRef) -> Json:
 
 def _require_ours(deps: Dependencies, obj: Json) -> None:
     """Raise RunGone if the object is left to another controller. That ends the run without a write."""
+    # `status_writer` is another field manager that has written the status, or "".
     if deferral := deps.authority.yields(obj, status_writer(obj)):
         raise RunGone(deferral.message)
