@@ -3,6 +3,9 @@
 The winner of an election writes a revision into that key, and then compacts to it. But it may lack the right
 to compact, and a mirror copies the key without the compaction. So an *announcement* stays pending until etcd
 shows the compaction. `Progress` adds the announcements. Only the operator's leading replica calls `confirm`.
+
+The `witness` observes how far etcd is compacted. Its `seen` is None before the first observation. Then
+`seen.revision` is known to be compacted, and `seen.kept` is a revision that could still be read.
 """
 
 from __future__ import annotations
@@ -101,7 +104,8 @@ class AnnouncementTracker:
         self.is_followed = True
         if witness.seen is not None:
             self._apply_observation(witness)
-            # Only once: the witness may learn of a restore before the next round does.
+            # Pass each compacted revision to the witness only once. It may learn of a restore before the next
+            # round does, and must not get the revision from before the restore again.
             if self.revision > self._reported_revision:
                 self._reported_revision = self.revision
                 witness.record(self.revision, head, self._now)
@@ -115,6 +119,7 @@ class AnnouncementTracker:
         is_wanted = not self.is_current or waited > interval + ROUND_SECONDS
         is_new = newest is not None and newest != self._asked_for
         is_undecided = not self.is_broken and (self.error is None or self.error.retryable)
+        # Ask once for each announcement that needs it, and ask about an overdue one until there is a verdict.
         if not ((is_wanted and is_new) or (is_overdue and is_undecided)):
             return
         self._asked_for = newest

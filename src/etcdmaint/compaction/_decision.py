@@ -7,6 +7,9 @@ The rounds of `protect`, `compact` and its advice, purges, migrations, early com
 `decide_room`. Each chooses how much room to offer, and whether to wait, warn or refuse. A caller can first
 leave out what is costly to measure: if all fits without it, the measurement is not needed. All sizes are in
 bytes.
+
+The `Backlog` is the history to compact: the `wanted` oldest of the `kept` revisions. `ValueSizes.classes` are
+pairs of a value's size and the number of such values. A *step* compacts only the oldest revisions.
 """
 
 from __future__ import annotations
@@ -120,6 +123,7 @@ def _shortage(member_disk: MemberDisk, values: ValueSizes | None) -> str:
     disk = member_disk.disk
     copied = disk.status.db_size_in_use
     if values is not None:
+        # Unless a backup is ruled out, no copy can reuse the pages of an earlier one.
         snapshot = backup_of(disk.metrics) is not BackupState.NO
         copied = min(copied, copied_by_compaction(values, math.inf, snapshot=snapshot))
     if (need := disk.copy_of(copied)) <= disk.free:

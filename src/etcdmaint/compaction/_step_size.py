@@ -64,11 +64,13 @@ def first_reserve(usage: QuotaUsage) -> int:
     That is at most half of what is left. Like a purge, a compaction leads to a smaller file, so it may use a
     part of the usual reserve.
     """
+    # `usage.spare` is by how many bytes the file is below the quota.
     return min(purge_reserve(usage), max(0, usage.spare) // 2)
 
 
 def keys_per_revision(live: int, puts: int, head: int) -> float:
     """Return how many keys a revision usually changes, from the live keys and a member's count of puts."""
+    # `head` is the number of revisions so far. For example, 3,000 puts in 1,000 revisions are 3 keys in each.
     return max(1.0, live / head, puts / head)
 
 

@@ -6,6 +6,11 @@ commands that compact, purge or rewrite values use `SteppedCompaction`, through 
 
 Only the last step takes part in the election. Each write of compact_rev_key costs the regular compactor a
 round, and every step walks all keys. So where steps are slow, that compactor still comes, and has less to do.
+
+`usage.spare` is by how many bytes the file is below the quota. The *reserve* is the part of that which is left
+to other clients. A *backup* is the read of a snapshot, during which no page is freed. A member's /metrics may
+show only an *open read*, which can be a backup or range requests: that counts as `BackupState.UNKNOWN`. A
+verdict has the `revisions` that fit now, and the `limit` that keeps it from taking all.
 """
 
 from __future__ import annotations
@@ -293,6 +298,8 @@ class SteppedCompaction:
             # Large values stop counting once the steps have passed them, which only a new scan shows.
             # Other clients use up the room meanwhile, so the steps get at least as much time first.
             cost = max(_FEW_STEPS, usage.values.bytes // _BYTES_SCANNED_IN_A_STEP)
+            # `cost` is a scan's time in steps. For example, at a cost of 10, scans come after 0, 10, 30 and 70
+            # steps.
             self._next_scan_step = 2 * self.steps + cost
             return None
         if not verdict.revisions and backup is BackupState.UNKNOWN and not is_sure:
@@ -332,6 +339,8 @@ class SteppedCompaction:
         The read may also be range requests that overlap without end. So the first True starts a time limit.
         """
         added = usage.in_use - self._in_use_before_steps if self.steps else 0
+        # A step fits, and the steps so far have added little to the bytes in use, so their pages are being
+        # freed.
         if verdict.revisions and added <= HELD_SHARE * usage.quota:
             return False
         if self._read_awaited_until is None:

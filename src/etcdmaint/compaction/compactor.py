@@ -127,6 +127,7 @@ class Compactor:
     async def _run_rounds(self) -> None:
         """Wait for one interval and run a round, for ever."""
         while True:
+            # No revision is known yet, to which a round could compact.
             if not self.state.revision:
                 await self._read_state()
             self._restart_interval.clear()
@@ -190,6 +191,7 @@ class Compactor:
             outcome = Round(Result.ERROR, self.state, error=error)
         self._count(format_id(self.cluster_id), outcome.result, 1, *self.owner)
         log_fields = {"cluster": format_id(self.cluster_id), "result": outcome.result.value}
+        # etcd is at a lower revision than at the last round.
         if outcome.new_world:
             log.warning(
                 "etcd was restored from a snapshot: compaction starts again", extra=log_fields
@@ -200,11 +202,13 @@ class Compactor:
                 "a compaction round failed", extra={**log_fields, "error": str(outcome.error)}
             )
             self._try_another(outcome.error)
+        # RAW is a compaction without the election, which etcd refuses under NOSPACE.
         elif outcome.result in (Result.WON, Result.RAW):
             # Two etcds can have the same cluster ID, so the line also names the object that asks.
             owner = {"object": "/".join(self.owner[:2])} if self.owner else {}
             log.info("compacted", extra={**owner, **log_fields, "revision": outcome.revision})
         self.state = outcome.state
+        # The round has learned etcd's revision, so this connection may read the key.
         if outcome.state.revision:
             self._end_denial()
         self.progress.round_over(outcome)
@@ -240,6 +244,7 @@ class Compactor:
         """Pass the key, and then every change of it, to `progress`, until the watch ends."""
         kv, head = await read_key(voter)
         await self._key_read(kv, kv.mod_revision if kv else head, head)
+        # The key's value is no valid revision.
         if advertised(kv, head) is None:
             return
         async with voter.watch(KEY, start_revision=head) as changes:
