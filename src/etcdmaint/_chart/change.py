@@ -3,6 +3,9 @@
 A *field* is a path below `spec`, such as `schedule.cron`. Its *owners* are its field managers. The *record* is
 an annotation in which the Job remembers what it has applied. `decision.decide` turns a `WantedObject` into an
 `ObjectChange`.
+
+The *values* are the chart's. The *host* is the control-plane node on which the Job runs, and from which it
+reads how to reach etcd. FIELD_MANAGER is the manager under which `etcdmaint connect` writes.
 """
 
 from __future__ import annotations
@@ -104,8 +107,10 @@ def last_applied(
             return record.model_copy(update=host_fields)
         return record
     if not wanted.before:
+        # A new object. A policy is marked as existing only because a mode or a value asks for it.
         return AppliedValues(policy=main.policy if main else None, on_request=wanted.is_policy)
     if main:
+        # An object without a record, although an earlier Job has written one on the main connection.
         return AppliedValues(policy=main.policy, found=wanted.found or {})
     # The first Job with records finds an existing setup. Remember what `etcdmaint connect` has set.
     return AppliedValues(

@@ -10,6 +10,12 @@ exceptions:
 - A setting that was made after its value was applied is a *patch*, and stays.
 
 In a set of fields, None means that the field is unset. Begin with `decide`.
+
+The object `it` has its fields by source: `live` is what it has now (`before` is the whole object, and empty for
+a new one), `values` what the chart asks for, `flags` what `connect.extraArgs` sets, `found` what was read from
+the control-plane *host*, and `preset` what `connect --policy` sets. `last` is the *record*, an annotation with
+what the last Job has applied. Its `replaced` has what each field would be without the mode and the values.
+FIELD_MANAGER is the manager under which `etcdmaint connect` writes.
 """
 
 from __future__ import annotations
@@ -158,6 +164,7 @@ def _from_host(it: WantedObject, last: AppliedValues) -> Fields:
         if is_below(path, *ACCESS_FIELDS):
             if path == "endpoints" or last.found.get(path) != value:
                 changed[path] = value
+        # Any other field is taken only when the host gives it for the first time, and it is not set yet.
         elif path not in (*last.found, *it.live, *_ONLY_NEW):
             changed[path] = value
     return changed
@@ -197,6 +204,7 @@ def _with_mode(given: _Inputs, required: Fields) -> Fields:
     """
     it = given.it
     mode = given.values.mode
+    # The passive modes are `observe` and `off`.
     if not mode.is_passive:
         unwanted = given.on_request and not (mode or (given.values.policy and it.values))
         return required | given.without_others({"suspend": True} if unwanted else {})
@@ -223,6 +231,7 @@ def _yielding(given: _Inputs, base: Fields, asked: Fields) -> Fields:
     last = given.last
     if values.force_conflicts:
         return {}
+    # Compute what the last Job has asked for, from the values in its record.
     earlier = replace(
         given,
         it=replace(it, values=last.values, flags=last.applied_flags),
@@ -252,7 +261,7 @@ def _wanted(given: _Inputs, base: Fields, required: Fields) -> Fields:
     if "schedule.cron" in live.keys() - required.keys() - given.others.keys() and any(
         is_below(p, "schedule") and v is not None for p, v in (live | wanted).items()
     ):
-        # The rest of a schedule is invalid without it.
+        # Another field of the schedule stays, and is invalid without `cron`. So keep that too.
         wanted["schedule.cron"] = wanted.get("schedule.cron") or live["schedule.cron"]
     return wanted
 

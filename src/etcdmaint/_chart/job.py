@@ -3,6 +3,9 @@
 The objects are an EtcdConnection and an EtcdDefragPolicy for the main etcd, and the same for a separate etcd of
 Events. Each carries a *record*: an annotation with what the last Job has applied. `etcdmaint connect` calls
 `apply_values`.
+
+An object's `before` is what the API server has now, and is empty if it does not exist. A connection's `found`
+is what was read from the control-plane host, and None if that etcd was not reached.
 """
 
 from __future__ import annotations
@@ -82,7 +85,8 @@ async def _attempt(
     """Plan, check and write all changes once. Raises Conflict if an object has changed since it was read."""
     changes, notes = await _plan(api, values, main, events)
     faults = [f"{title(each.wanted.header)}: {text}" for each in changes for text in each.conflicts]
-    # These modes promise that etcd is not changed, so other objects that would change it matter.
+    # The modes `observe` and `off` promise that etcd is not changed, so other objects that would change it
+    # matter.
     if values.mode.is_passive:
         ids = [each.cluster_id for each in (main, events) if each.cluster_id]
         active = await active_objects(api, log, changes, ids)
@@ -130,6 +134,7 @@ async def _plan(
     main_connection = await _connection(api, main, connection_values)
     record = AppliedValues.of(main_connection.before)
     last = last_applied(main_connection, values, None)
+    # Missing objects are created when `connect.policy` has just become true, and in these two modes.
     creates = last.turns_on(values) or values.mode in (ConnectMode.OBSERVE, ConnectMode.PROTECT)
     follows_policy = values.policy and not values.mode
     wanted = [main_connection]
@@ -149,6 +154,8 @@ async def _plan(
         candidate = WantedObject(
             header_of(manifest), before, flatten(manifest["spec"]), flatten(values.defrag_policy)
         )
+        # With `connect.policy` true already, a missing policy is created only if the values have settings for
+        # it.
         if before or creates or (follows_policy and candidate.values):
             wanted.append(candidate)
         elif follows_policy or candidate.values:
@@ -159,6 +166,7 @@ async def _plan(
         events_connection = await _connection(
             api, events, shared | flatten(values.events_connection)
         )
+        # Keep an existing one. Create one only if that etcd was reached, and objects are being created anyway.
         if events_connection.before or (
             events_connection.found and (creates or not main_connection.before)
         ):

@@ -2,6 +2,9 @@
 
 That needs only the Kubernetes API. So no unreachable etcd, invalid value or other owner of a field can delay
 it.
+
+The *record* is an annotation in which the Job remembers what it has applied. A field's *owners* are its field
+managers. ACTION_FIELDS are those of a connection that make the operator change etcd.
 """
 
 from __future__ import annotations
@@ -72,6 +75,8 @@ def _switched_off(wanted: WantedObject, last: AppliedValues) -> ObjectChange | N
         return None
     overridden = overrides(wanted, switched.keys() & other_owners(wanted, last).keys())
     replaced = {path: live.get(path) for path in switched} | last.replaced
+    # `replaced` is what each field becomes again after `off`. `overridden` has those of other owners, who get
+    # them back. `host_pending` marks a first record, which lacks what a later Job reads from the host.
     record = last.model_copy(
         update={
             "mode": ConnectMode.OFF,

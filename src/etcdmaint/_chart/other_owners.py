@@ -3,6 +3,9 @@
 Those are the *other owners*, by `metadata.managedFields`. The chart's Job leaves their settings alone, or
 reports a conflict. Only the mode `off` overrides them, and it gives them back when it ends. `it` is the object,
 and `last` the record of the last Job.
+
+The Job writes as CHART_MANAGER, and `etcdmaint connect` as FIELD_MANAGER. `last.inherited` is what the latter
+had set before the first record. A *patch* is another owner's setting from after the Job applied a value.
 """
 
 from __future__ import annotations
@@ -89,6 +92,7 @@ def restorable(
         if path in others:
             continue
         if required.get(path, earlier.value) == earlier.value:
+            # If the values ask for the same setting, the Job stays an owner too.
             returned[path] = earlier.owners + [(CHART_MANAGER, "Apply")] * (path in required)
         else:
             waiting[path] = earlier

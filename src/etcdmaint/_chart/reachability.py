@@ -48,6 +48,7 @@ async def wait_for_operator(
     Raises ClusterNotReady only if the operator reaches no member of the first connection. An etcd for Events
     gets a warning: a rollback for its sake would leave the main one unprotected.
     """
+    # `values.revision` names the operator's Deployment.
     if values.mode is ConnectMode.OFF or values.revision is None or not connections:
         return
     if not await _has_operator(api, values.revision):

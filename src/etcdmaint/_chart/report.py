@@ -87,11 +87,13 @@ def describe_differences(change: ObjectChange, values: ChartValues, after: Json)
 
     yield from differing(wanted.found or {}, "this host gives")
     yield from differing(wanted.flags, "connect.extraArgs gives")
+    # In the modes `observe` and `off`, it is expected that nothing is on.
     if values.mode.is_passive:
         return
     if values.mode or values.policy:
         running = dict.fromkeys(POLICY_STOP_FIELDS, False) if wanted.is_policy else {}
         yield from differing(wanted.preset | running, "a new installation has")
+        # All ACTION_FIELDS but the first, `compaction.interval`, are those of quota protection.
         protected = any(is_action_on(fields.get(path)) for path in ACTION_FIELDS[1:])
         if not (wanted.is_policy or protected or values.mode):
             yield "quota protection stays off. To turn it on, set connect.mode=protect"
