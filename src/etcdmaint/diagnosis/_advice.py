@@ -69,6 +69,7 @@ def group_steps(steps: Iterable[Step]) -> list[Advice]:
             last = groups[-1][-1]
             groups[-1][-1] = replace(last, notes=(*last.notes, step))
         else:
+            # Such a role begins a new `Advice`. A sequel or an alternative joins the last one.
             if step.role in ORDER or not groups:
                 groups.append([])
             groups[-1].append(AnnotatedStep(step, warnings))

@@ -2,6 +2,10 @@
 
 The count of live data has collected them in `Facts.value_faults`. `conclusions.py` calls `faulty` for the
 findings, and `not_examined` for what could not be checked.
+
+A *group* is the values of one resource with the same fault and `form`, which says how they are stored, such as
+by which key they are encrypted. Its `largest` are pairs of a size and a key. `facts.estimated` means that only
+a sample of the values was read.
 """
 
 from __future__ import annotations

@@ -3,6 +3,10 @@
 The runs are those of Argo or Tekton, and can be owned by further runs. So `contents.py` (for a member) and
 `file_examination.py` (for a file) repeat three steps: `unread_runs`, read those, and `with_runs`. An *outline*
 is the few fields of an object that a diagnosis needs.
+
+A group's `runs.unread` are the owners that still have to be read. A resource with a "/" has the prefix of
+another cluster in this etcd. `facts.largest`, `growing` and `rewritten` are the groups with the most live data,
+present writes and old revisions.
 """
 
 from __future__ import annotations
