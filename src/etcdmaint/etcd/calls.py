@@ -244,7 +244,7 @@ class Caller:
         """
         channel = self._connection.channel
         verified = channel is not None and channel is self._verified_on()
-        # It is not sent over a new connection, or without a token at hand.
+        # Do not send the request over a new connection, or if it would need a new login first.
         if not verified or (self._session and not self._session.current):
             raise self.not_sent(rpc, f"{self.endpoint}: the connection has just broken")
         answers, _ = await self.open(rpc, request, timeout, lambda _: None, channel=channel)

@@ -245,8 +245,8 @@ class Export:
         targets = selection.targets_of(at)
         self.missing.difference_update(targets)
         hides_secrets = Omission.SECRETS not in selection.include
-        # Secrets, and the state of a running cluster (Events, Leases, Nodes) unless a target names it, are left
-        # out before they are decoded. So they need no encryption key.
+        # Secrets, and the state of a running cluster (such as Events) unless a target names it, are left out
+        # before they are decoded. So they need no encryption key.
         if hides_secrets and resource == ("", "secrets"):
             return Omission.SECRETS
         if (
@@ -263,8 +263,8 @@ class Export:
         if not all(condition(labels) for condition in selection.labels):
             return None
         self._selected[at] = entry.key
-        # The reasons to leave it out, such as that it is owned or finished. None counts for an object that is
-        # named.
+        # The reasons to leave it out, such as that it is owned or finished. They are ignored for an object
+        # that is named.
         reasons = restoring.omissions(at, document)
         has_ended = Omission.FINISHED in reasons or final_state_of(
             *resource, part(document, "status")

@@ -170,7 +170,7 @@ def _offer_deletion(api: KubeApi, brakes: list[Brake], policy: BrakePolicy | Non
     """Print a note on how to delete the brakes that have ended, if any are left over."""
     from etcdmaint.kube._ended_brakes import deletion_advice, leftover_brakes
 
-    # These leave out the brakes that the operator has set, and deletes itself.
+    # `leftover_brakes` leaves out those that the operator has set and will delete itself.
     if policy and (ended := leftover_brakes(brakes, policy, api.server_now())):
         console.print_note(deletion_advice(len(ended)))
 
