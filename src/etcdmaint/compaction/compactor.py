@@ -202,7 +202,7 @@ class Compactor:
                 "a compaction round failed", extra={**log_fields, "error": str(outcome.error)}
             )
             self._try_another(outcome.error)
-        # RAW is a compaction without the election, which etcd refuses under NOSPACE.
+        # RAW is a compaction without the election, because etcd refuses the election's write under NOSPACE.
         elif outcome.result in (Result.WON, Result.RAW):
             # Two etcds can have the same cluster ID, so the line also names the object that asks.
             owner = {"object": "/".join(self.owner[:2])} if self.owner else {}

@@ -302,8 +302,8 @@ class Defragmenter:
         finished_turn = FinishedTurn(
             row, self._busy_seconds, is_answered=call is not None and call.failure is None
         )
-        # After a timeout or a lost connection (`OUTCOME_UNKNOWN`), the request may never have reached the
-        # member.
+        # After an error in `OUTCOME_UNKNOWN`, such as a timeout or a lost connection, the request may never
+        # have reached the member.
         was_blocked = was_in_flight and row.reason not in OUTCOME_UNKNOWN
         if was_blocked:
             self._report.report_at_once(finished_turn)

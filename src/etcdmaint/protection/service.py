@@ -123,8 +123,8 @@ class ProtectionService:
             self.protector.unreachable(Condition(False, error.reason, str(error)))
             return _RETRY
         if self._interval:
-            # Take part in the election of the regular compactor, which checks the room in the quota and on the
-            # disk first.
+            # Also compact at an interval, by the election among all compactors. Our rounds first check the room
+            # in the quota and on the disk.
             self._participant = self._participant or Participant(cluster, self._interval)
             self._participant.cluster = cluster
             self._participant.has_room = partial(

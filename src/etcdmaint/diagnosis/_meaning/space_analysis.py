@@ -234,8 +234,8 @@ class SpaceAnalysis:
         if self.armed:
             # A rescue that finds no history to drop leaves etcd as full as it is.
             # It helps if history takes a twentieth of the quota, or if quota protection is on hold (`held`):
-            # that leaves NOSPACE armed because of the raft log. Live data may then take 90 %, and otherwise 80
-            # %.
+            # that leaves NOSPACE armed because of the raft log. Live data may then take 90 % of the quota,
+            # and otherwise 80 %.
             rescue_helps = self.facts.held or 20 * self.history > self.quota
             too_much = self.exceeds(
                 self.live.least, HEADROOM_LIMIT if rescue_helps else NEARLY_FULL

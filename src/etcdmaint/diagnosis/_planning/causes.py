@@ -390,10 +390,11 @@ def _rescue_goes_first(space: SpaceAnalysis) -> bool:
 
 
 def _worth_deleting(space: SpaceAnalysis, excess: Evidence) -> float:
-    """Return the bytes that a deletion has to free to be advised.
+    """Return the bytes that the disposable objects of `excess` have to free for their purge to come first.
 
     It must bring etcd down to 80 % of the quota, which ends the finding. It must also bring it down to 70 %, or
-    else free half of the group.
+    else free half of the group. A group that is wholly disposable is exempt. This does not decide whether a
+    deletion is advised at all: one of unknown gain, or of leases or users, is advised regardless.
     """
     ends_it = space.unreclaimable_bytes - NEARLY_FULL * space.quota
     leaves_room = _bytes_above_target(space)

@@ -9,8 +9,8 @@ only reported, and compression is paused only for a bypass that was seen.
 
 A resource's *route* is the result of that check. It is proven if it has no `fault`. `erring` means that an API
 server has answered the check with an error. `keys` is what etcd stores for gateways: their `policy`, and the
-`marked` resources, which may have compressed values. Gateways only *verify* a resource that the policy selects
-but does not compress yet.
+`marked` resources, which may have compressed values. For a resource that the policy selects but does not
+compress yet, gateways only *verify*: they compress and decompress each value, and store it unchanged.
 """
 
 from __future__ import annotations

@@ -280,9 +280,10 @@ class Rescue:
     async def _retry_while_members_change(
         self, attempt: Callable[[], Awaitable[_T]], connection: ClusterConnection
     ) -> _T:
-        """Repeat an attempt that fails while members come and go, as long as the rescue makes progress.
+        """Repeat an attempt that fails while members come and go, even if it has made no progress.
 
-        Raise the failure if it has another cause, or nothing has advanced for `timing.settle_limit`.
+        Raise the failure if it has another cause, or once no further member has been compacted or defragmented
+        for `timing.settle_limit`.
         """
         clock = self.deps.clock
         timing = self.deps.timing
