@@ -20,6 +20,7 @@ ones. `_link.each` maps a function over items, several at once if the member is 
 from __future__ import annotations
 
 from functools import partial
+from itertools import pairwise
 from statistics import fmean, median_low
 from typing import NamedTuple
 
@@ -39,6 +40,9 @@ _MAX_FOLDERS = 12
 # So many of the largest sampled resources are ranges from the start.
 _LARGE_RESOURCES = 6
 _TRIAL_REQUESTS = 16
+# A count of more keys than this is slow, and holds up writes. So their range is divided into blocks.
+_WIDE_KEYS = 40_000
+_BLOCKS = 12
 # So many keys of a range are followed to their exact end, to see whether they are written just before it.
 _EXACT_LIVES = 3
 # This share of the draws favors young keys, which may belong to a writer with shorter lives than those known.
@@ -113,25 +117,45 @@ class DeletionSampler:
             spans += [side for side in sides if side[0] != side[1]]
         elif has_changed:
             spans = [resource.span]
-        self._ranges += map(self._new_folder, spans)
+        folders = [self._new_folder(span) for span in spans]
+        self._ranges += folders
+        if resource.values > _WIDE_KEYS:
+            for folder in folders:
+                folder.blocks = await self._blocks(folder.span)
+
+    async def _blocks(self, span: Span) -> WeightedRows[Span] | None:
+        """Divide a span at known keys, and weigh the blocks by their keys in the middle of the history.
+
+        Return None if one block has most of those, as with serial names: rounds without it would show nothing.
+        """
+        places = self._index.places(span)
+        if len(places) < 2 * _BLOCKS:
+            return None
+        cuts = [self._index.keys[places[n * len(places) // _BLOCKS]] for n in range(1, _BLOCKS)]
+        blocks = list(pairwise([span[0], *cuts, span[1]]))
+        middle = self._kept.oldest + self._kept.length // 2
+        count = partial(self._history.reader.count, revision=middle)
+        counts = [keys for keys, _ in await self._link.each(count, blocks)]
+        if 2 * max(counts) >= sum(counts):
+            return None
+        # A block that was empty then may have had keys at another time.
+        return WeightedRows(blocks, [keys + fmean(counts) / 4 for keys in counts])
 
     async def _try_folder(self, folder: KeyRange) -> None:
         """Follow a few keys of a folder, only to learn their lives and sizes. The sample is dropped."""
-        if folder.first_surplus is None:
-            folder.first_surplus = await self._visit(folder, self._kept.oldest)
         candidates = await self._candidates(folder, _TRIAL_REQUESTS)
         await self._follow_some(folder, candidates, _EXACT_LIVES)
 
     async def _divide(self, span: Span, revisions: list[int]) -> None:
         """Cut one folder with unknown keys out of a span, and go on with what lies before and behind it."""
         whole = KeyRange(span)
-        surpluses = await self._link.each(partial(self._visit, whole), revisions)
+        surpluses = await self._link.each(partial(self._visit, whole, span), revisions)
         hits = [hit for hit in zip(revisions, surpluses, strict=True) if hit[1] > 0]
         found: Found = []
         if hits and self._folders < _MAX_FOLDERS:
             self._folders += 1
             revision, surplus = min(hits, key=lambda hit: hit[1])
-            found = await self._search(whole, revision, surplus)
+            found = await self._search(whole, span, revision, surplus)
         if not found:
             self._ranges.append(whole)
             return
@@ -163,13 +187,8 @@ class DeletionSampler:
             if all_bytes:
                 # Ranges in which little was found yet keep a part of the effort: they may hide a burst.
                 share = (share + key_range.old_bytes / all_bytes) / 2
-            # A costly range takes part in only some rounds. At a chance of 1/4, its result counts four times.
-            chance = key_range.chance(requests * share, self._history.reader.quickest_seconds)
-            if self._history.random.random() >= chance:
-                return []
             candidates = await self._candidates(key_range, requests * share)
-            sample = await self._follow_some(key_range, candidates, 1 + round(draws * share))
-            return scaled(sample, 1 / chance)
+            return await self._follow_some(key_range, candidates, 1 + round(draws * share))
 
         samples = await self._link.each(sample_range, self._ranges)
         return [row for sample in samples for row in sample]
@@ -177,9 +196,16 @@ class DeletionSampler:
     async def _candidates(self, key_range: KeyRange, requests: float) -> list[_Candidate]:
         """Sample the unknown keys of a range at drawn revisions, with about so many requests."""
         kept = self._kept
+        span = key_range.span
+        blocks = 1.0
+        if key_range.blocks:
+            ((span, blocks),) = key_range.blocks.draw(1, self._history.random)
+        # Keys that are older than the history are all there at its start, and count only there.
+        first_keys = await self._first_keys(key_range, span)
+        candidates = [_Candidate(entry, kept.oldest, number) for entry, number in first_keys]
         visits, searches = key_range.plan(requests, self._history.reader.quickest_seconds)
         revisions = sorted(kept.draw(min(visits, kept.length), self._history.random))
-        surpluses = await self._link.each(partial(self._visit, key_range), revisions)
+        surpluses = await self._link.each(partial(self._visit, key_range, span), revisions)
         hits = [hit for hit in zip(revisions, surpluses, strict=True) if hit[1] > 0]
         # Not every hit can be searched. Prefer those with a large surplus, at a revision that is rarely drawn.
         # `kept.chance(a, b)` is the chance that one drawn revision is at least a, and below b.
@@ -191,7 +217,7 @@ class DeletionSampler:
 
         async def new_keys_at(row: tuple[tuple[int, int], float]) -> list[_Candidate]:
             (revision, surplus), stands_for = row
-            found = await self._search(key_range, revision, surplus)
+            found = await self._search(key_range, span, revision, surplus)
             new = [(entry, n) for entry, n in found if entry.create_revision > kept.oldest]
             new = await self._without_live(new, key_range.page_keys)
             # The key stands for `n` keys of this hit, and the hit for `stands_for` hits. Each visit estimates
@@ -200,12 +226,9 @@ class DeletionSampler:
                 _Candidate(entry, revision, n * stands_for / len(revisions)) for entry, n in new
             ]
 
-        # Keys that are older than the history are all there at its start, and count only there.
-        first_keys = await self._first_keys(key_range)
-        candidates = [_Candidate(entry, kept.oldest, number) for entry, number in first_keys]
         for found in await self._link.each(new_keys_at, drawn.draw(searches, self._history.random)):
             candidates += found
-        return candidates
+        return [each._replace(number=each.number * blocks) for each in candidates]
 
     async def _follow_some(
         self, key_range: KeyRange, candidates: list[_Candidate], draws: int
@@ -223,30 +246,27 @@ class DeletionSampler:
             key_range.largest_value = max(key_range.largest_value, largest)
         return sample
 
-    async def _first_keys(self, key_range: KeyRange) -> Found:
-        """Sample the unknown keys that the range had at the oldest kept revision."""
+    async def _first_keys(self, key_range: KeyRange, span: Span) -> Found:
         oldest = self._kept.oldest
-        if key_range.first_surplus is None:
-            key_range.first_surplus = await self._visit(key_range, oldest)
-        found = await self._search(key_range, oldest, key_range.first_surplus)
+        surplus = await self._visit(key_range, span, oldest)
+        found = await self._search(key_range, span, oldest, surplus)
         return await self._without_live(found, key_range.page_keys)
 
-    async def _visit(self, key_range: KeyRange, revision: int) -> int:
-        """Count the keys that a range had at a revision, and that are not known."""
-        count, seconds = await self._history.reader.count(key_range.span, revision)
-        surplus = count - self._index.count_at(key_range.span, revision)
+    async def _visit(self, key_range: KeyRange, span: Span, revision: int) -> int:
+        """Count the keys that a span of a range had at a revision, and that are not known."""
+        count, seconds = await self._history.reader.count(span, revision)
+        surplus = count - self._index.count_at(span, revision)
         key_range.count_seconds = min(key_range.count_seconds, seconds)
         key_range.visits += 1
         key_range.hits += surplus > 0
         return surplus
 
-    async def _search(self, key_range: KeyRange, revision: int, surplus: int) -> Found:
-        """Sample the `surplus` unknown keys that a range had at a revision, and record what that has cost."""
+    async def _search(self, key_range: KeyRange, span: Span, revision: int, surplus: int) -> Found:
         if surplus <= 0:
             return []
         reader = self._history.reader
         search = KeySearch(reader, self._index, revision, key_range.page_keys, self._history.random)
-        found = await search.find(key_range.span, surplus)
+        found = await search.find(span, surplus)
         key_range.count_search(search.requests, search.listed_keys)
         return found
 

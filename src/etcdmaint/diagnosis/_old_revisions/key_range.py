@@ -11,10 +11,9 @@ from __future__ import annotations
 import math
 from dataclasses import dataclass, field
 
+from etcdmaint.diagnosis._old_revisions.draws import WeightedRows
 from etcdmaint.storage.scan import Span
 
-# A costly range that has shown only live keys is left out of some rounds, but has at least this chance.
-_MIN_CHANCE = 0.1
 # What a search is taken to cost, until one has shown it.
 _SEARCH_REQUESTS = 4
 # Before 3.7, etcd loads the value of each key that it lists. Pages stay small until sizes are known.
@@ -42,8 +41,8 @@ class KeyRange:
     lives: list[int] = field(default_factory=list)
     """How many revisions the followed keys have lived."""
     has_updates: bool = False
-    first_surplus: int | None = None
-    """The number of its unknown keys at the start of the history."""
+    blocks: WeightedRows[Span] | None = None
+    """The parts of a very wide range. Each round then samples only one, which stands for all."""
     visits: int = 0
     hits: int = 0
     """The visits that have shown unknown keys."""
@@ -77,14 +76,6 @@ class KeyRange:
         """Add the cost of one search. The values that etcd has loaded for it count as further requests."""
         self.searches += 1
         self.search_requests += requests + listed_keys * self.largest_value // _REQUEST_BYTES
-
-    def chance(self, requests: float, request_seconds: float) -> float:
-        """Return its chance to be part of a round that has so many `requests` for it."""
-        # Only a range with hits and no old revisions is ever left out: its unknown keys were all still alive.
-        if self.old_bytes or not self.hits:
-            return 1.0
-        least_cost = self.visit_cost(request_seconds) + 2 * self.search_cost(request_seconds)
-        return min(max(requests / least_cost, _MIN_CHANCE), 1.0)
 
     def search_cost(self, request_seconds: float) -> float:
         """Return the mean cost of a search. The halves that it counts add up to one whole count."""

@@ -35,6 +35,8 @@ class PastReader:
         self._list_slots = link.slots
         self._wide_slots = asyncio.Semaphore(1 + int(link.round_trip / _WIDE_SPACING))
         self._narrow_spans: list[Span] = []
+        # Each round halves the same spans at the oldest revision.
+        self._counts: dict[tuple[Span, int], tuple[RangeResult, float]] = {}
 
     async def key(self, key: bytes, revision: int, *, keys_only: bool = False) -> KeyValue | None:
         """Return a key as it was at a revision, or None if it did not exist."""
@@ -75,10 +77,15 @@ class PastReader:
         self, slots: asyncio.Semaphore, span: Span, revision: int, **options: Any
     ) -> tuple[RangeResult, float]:
         clock = asyncio.get_running_loop().time
+        is_count = "count_only" in options
         async with slots:
+            if is_count and (span, revision) in self._counts:
+                return self._counts[span, revision]
             began = clock()
             answer = await self.member.range(*span, revision=revision, serializable=True, **options)
             seconds = clock() - began
+        if is_count:
+            self._counts[span, revision] = answer, seconds
         self.requests += 1
         self.quickest_seconds = min(self.quickest_seconds, seconds)
         return answer, seconds
