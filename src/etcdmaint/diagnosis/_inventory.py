@@ -21,7 +21,7 @@ from etcdmaint.diagnosis._old_revisions.draws import KeptHistory
 from etcdmaint.diagnosis._old_revisions.estimate import OldRevisionEstimate
 from etcdmaint.diagnosis._old_revisions.key_history import KeyHistory, Sample
 from etcdmaint.diagnosis._old_revisions.live_keys import LiveKeys
-from etcdmaint.diagnosis._old_revisions.past_reader import PastReader
+from etcdmaint.diagnosis._old_revisions.past_reader import probed_reader
 from etcdmaint.diagnosis._old_revisions.rounds import MIN_ROUNDS
 from etcdmaint.errors import RevisionCompacted
 from etcdmaint.etcd._link import Link
@@ -246,7 +246,7 @@ class Inventory:
         if kept.length <= 0:
             return
         keyspace, decrypt_for = self._decoding
-        reader = PastReader(self._client, self._link)
+        reader = await probed_reader(self._client, self._link)
         random = Random(kept.head)  # noqa: S311  # an unchanged etcd gets the same draws
         history = KeyHistory(reader, kept, self.deletions, random)
         grouper = Grouper(keyspace, By.WRITER, decrypt_for)

@@ -3,7 +3,7 @@
 import asyncio
 from collections import Counter
 from functools import partial
-from itertools import count
+from itertools import count, cycle
 from random import Random
 from types import SimpleNamespace
 
@@ -123,8 +123,20 @@ def test_a_member_that_answers_slowly_is_still_sampled():
     assert verdict(two_writers(), seconds=0.04) == "right"
 
 
+def uneven(member, *seconds):
+    """Let the member's answers take these times in turn."""
+    times = cycle(seconds)
+    member.before_request = lambda: setattr(member, "seconds", next(times))
+    return member
+
+
+def test_a_forwarded_port_gets_several_requests_at_once():
+    workload = two_writers()
+    assert verdict(workload, seconds=0.1, round_trip=None) == "right"
+
+
 def test_a_starved_machine_gets_more_time():
-    result = examine(member_with(two_writers()), seconds=0.12)
+    result = examine(uneven(member_with(two_writers()), 0.002, 0.05), round_trip=None)
     assert result.rows[0].resource == "/app/amber/"
     assert 10 < result.seconds < 30
 
@@ -140,12 +152,13 @@ def test_a_struggling_member_needs_few_requests_to_show_one_busy_key():
     member = VersionedEtcd()
     for _ in range(100):
         member.write(b"/shop/state/cart", bytes(100_000))
-    (row,) = examine(member, seconds=0.3, round_trip=None).rows
+    (row,) = examine(uneven(member, 0.2, 0.4), round_trip=None).rows
     assert (row.name, row.sampled) == ("/shop/state/cart", False)
 
 
 def test_nobody_is_named_if_the_time_ends_before_the_error_is_known():
-    result = examine(member_with(two_writers()), seconds=0.3, round_trip=None)
+    result = examine(uneven(member_with(two_writers()), 0.2, 0.4), round_trip=None)
+    assert result.seconds < 15
     assert result.rows == ()
     assert "Who wrote the old revisions" in result.unknown
 

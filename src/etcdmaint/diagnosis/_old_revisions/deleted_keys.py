@@ -247,6 +247,7 @@ class DeletionSampler:
         return sample
 
     async def _first_keys(self, key_range: KeyRange, span: Span) -> Found:
+        """Sample the unknown keys that a span of the range had at the oldest kept revision."""
         oldest = self._kept.oldest
         surplus = await self._visit(key_range, span, oldest)
         found = await self._search(key_range, span, oldest, surplus)
@@ -262,6 +263,7 @@ class DeletionSampler:
         return surplus
 
     async def _search(self, key_range: KeyRange, span: Span, revision: int, surplus: int) -> Found:
+        """Sample the `surplus` unknown keys that a span had at a revision, and record what that has cost."""
         if surplus <= 0:
             return []
         reader = self._history.reader

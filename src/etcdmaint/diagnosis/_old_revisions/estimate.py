@@ -18,7 +18,6 @@ from etcdmaint.diagnosis._old_revisions.deleted_keys import DeletionSampler
 from etcdmaint.diagnosis._old_revisions.key_history import KeyHistory
 from etcdmaint.diagnosis._old_revisions.live_keys import LiveKeys, UpdateSampler
 from etcdmaint.diagnosis._old_revisions.rounds import MIN_ROUNDS, Rounds
-from etcdmaint.etcd._link import Link
 from etcdmaint.storage.groups import Grouper
 from etcdmaint.storage.latest_changes import MOST_BYTES
 
@@ -36,7 +35,7 @@ _USUAL_ROUNDS = 20
 _MAX_SECONDS = 9.0
 # A machine that is short of processor time may go on until it has sent so many requests.
 _LEAST_REQUESTS = 2500
-_OVERTIME_SECONDS = 15.0
+OVERTIME_SECONDS = 15.0
 _MAX_ROUNDS = 64
 _MAX_VALUE_BYTES = 96 << 20
 # Standard errors by which the first writer must lead: to be named, and for the rounds to end early.
@@ -48,15 +47,6 @@ _TOLERANCE = 0.2
 # holds where a search is costly: in a large etcd, from afar, or on a member that may be struggling.
 _NEGLIGIBLE_SHARE = 0.03
 _NEGLIGIBLE_IF_COSTLY = 0.15
-
-
-def overtime(link: Link) -> float:
-    """Return the seconds by which an estimate without an answer may exceed its time limit.
-
-    Only a member that can answer quickly gets any. If its sample is slow, processors are short, and more time
-    helps. Another member may be struggling.
-    """
-    return _OVERTIME_SECONDS if link.is_known_near else 0.0
 
 
 class OldRevisionEstimate:
@@ -87,8 +77,10 @@ class OldRevisionEstimate:
 
     async def run(self) -> None:
         """Sample until the answer is clear, or the time is over. Raises EtcdError and KmsUnavailable."""
+        # More time helps a starved machine, but not a member that is struggling.
+        overtime = OVERTIME_SECONDS if self._history.reader.answers_quickly else 0
         with suppress(TimeoutError):
-            async with asyncio.timeout(self._link.allow(_MAX_SECONDS) + overtime(self._link)):
+            async with asyncio.timeout(self._link.allow(_MAX_SECONDS) + overtime):
                 await self._sample()
 
     async def _sample(self) -> None:

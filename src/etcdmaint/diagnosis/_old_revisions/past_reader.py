@@ -15,6 +15,29 @@ from etcdmaint.storage.scan import EVERYTHING, Span
 _NARROW_SECONDS = 0.003
 # From afar, one more request for a wide span may be open for each of these seconds of round trip.
 _WIDE_SPACING = 0.03
+_QUICK_SECONDS = 0.03
+_PROBES = 4
+_STEADY_FACTOR = 1.3
+# A forwarded port counts as at most this far away, which allows six requests at once.
+_FORWARDED_SECONDS = 0.055
+
+
+async def probed_reader(member: MemberClient, link: Link) -> PastReader:
+    """Return a reader that has timed a few reads of a missing key. Raises EtcdError.
+
+    A link to this host is not measured, but may be a forwarded port. Its answers are then all late by the same
+    time, which those of a starved or struggling member are not. It gets a few requests at once.
+    """
+    reader = PastReader(member, link)
+    clock = asyncio.get_running_loop().time
+    times: list[float] = []
+    while len(times) < _PROBES and not reader.answers_quickly:
+        began = clock()
+        await reader.key(EVERYTHING[0], 0, keys_only=True)
+        times.append(clock() - began)
+    if link.round_trip or reader.answers_quickly or max(times) > _STEADY_FACTOR * min(times):
+        return reader
+    return PastReader(member, Link(min(*times, _FORWARDED_SECONDS)))
 
 
 class PastReader:
@@ -37,6 +60,11 @@ class PastReader:
         self._narrow_spans: list[Span] = []
         # Each round halves the same spans at the oldest revision.
         self._counts: dict[tuple[Span, int], tuple[RangeResult, float]] = {}
+
+    @property
+    def answers_quickly(self) -> bool:
+        """Whether the member has shown that it can. If requests are slow all the same, processors are short."""
+        return self.quickest_seconds < _QUICK_SECONDS
 
     async def key(self, key: bytes, revision: int, *, keys_only: bool = False) -> KeyValue | None:
         """Return a key as it was at a revision, or None if it did not exist."""
