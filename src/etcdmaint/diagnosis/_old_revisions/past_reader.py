@@ -1,4 +1,9 @@
-"""Sends the sample's requests, and limits how many are open."""
+"""Reads keys at past revisions for the sample of old revisions, and limits how many requests are open.
+
+A *span* is a range of keys. It is *narrow* if etcd counts it about as quickly as it reads one key, and *wide*
+until that is shown. The `link` to the member has its round trip, and `slots` for the requests that may be open
+at once.
+"""
 
 from __future__ import annotations
 
