@@ -329,3 +329,19 @@ def test_many_small_writers_of_a_resource_are_added_up_and_no_smaller_client_is_
     assert str(rows[0]).endswith("20 objects, by many writers")
     step = stop_writer_step(Facts(members=()), rows, Role.CURE)
     assert step.text.startswith("Reduce the writes to leases.coordination.k8s.io/kube-node-lease")
+
+
+def test_the_sample_ends_if_its_counts_hold_up_writes_for_long():
+    member = member_with(two_writers())
+    read = member.range
+    counts = []
+
+    async def count_slowly(*span, **options):
+        if options.get("count_only") and options.get("revision"):
+            counts.append(span)
+            await asyncio.sleep(1)
+        return await read(*span, **options)
+
+    member.range = count_slowly
+    assert examine(member).rows == ()
+    assert len(counts) <= 7

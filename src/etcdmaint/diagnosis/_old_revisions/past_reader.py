@@ -20,6 +20,10 @@ from etcdmaint.storage.scan import EVERYTHING, Span
 _NARROW_SECONDS = 0.003
 # From afar, one more request for a wide span may be open for each of these seconds of round trip.
 _WIDE_SPACING = 0.03
+# A request that takes this much longer than the quickest has held up writes. The sample ends when such
+# requests have taken so long in all.
+_STALL_SECONDS = 0.1
+_MAX_STALLED_SECONDS = 6.0
 _QUICK_SECONDS = 0.03
 _PROBES = 4
 _STEADY_FACTOR = 1.3
@@ -62,6 +66,7 @@ class PastReader:
         # Before 3.7, etcd loads the value of each key that it lists. So near by, one list is open at a time.
         self._list_slots = link.slots
         self._wide_slots = asyncio.Semaphore(1 + int(link.round_trip / _WIDE_SPACING))
+        self._stalled_seconds = 0.0
         self._narrow_spans: list[Span] = []
         # Each round halves the same spans at the oldest revision.
         self._counts: dict[tuple[Span, int], tuple[RangeResult, float]] = {}
@@ -90,14 +95,20 @@ class PastReader:
     async def _pass(
         self, slots: asyncio.Semaphore, span: Span, revision: int, **options: Any
     ) -> tuple[RangeResult, float]:
-        """Send a request for which etcd passes all keys of a span."""
+        """Send a request for which etcd passes all keys of a span. Raises TimeoutError too."""
         if self.quickest_seconds == math.inf:
             await self.key(span[0], revision, keys_only=True)  # Something to compare with.
         if not self._is_narrow(span):
             async with self._wide_slots:
                 # The request before this one may have shown it.
                 if not self._is_narrow(span):
+                    if self._stalled_seconds > _MAX_STALLED_SECONDS:
+                        raise TimeoutError
+                    sent = self.requests
                     answer, seconds = await self._range(slots, span, revision, **options)
+                    # A remembered count was not sent again.
+                    if self.requests > sent and seconds > self.quickest_seconds + _STALL_SECONDS:
+                        self._stalled_seconds += seconds
                     if seconds < self.quickest_seconds + _NARROW_SECONDS:
                         self._narrow_spans.append(span)
                     return answer, seconds
