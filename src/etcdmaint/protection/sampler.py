@@ -132,7 +132,7 @@ class Sampler:
     async def _sample(
         self, cluster: ClusterClient, target: Target, urgent: bool, everyone: bool
     ) -> MemberStatus:
-        """Ask only the fullest member, unless all are due or its answer shows an alarm or a restart."""
+        """Ask only the fullest member, unless all are due, or it shows an alarm or may have a new quota."""
         self._samples += 1
         fullest = self.sizes.get(self._fullest)
         needs_quota = bool(self.alarms) or (fullest is not None and fullest.quota == UNKNOWN_QUOTA)

@@ -153,7 +153,7 @@ class StorageStatistics:
             row.key_bytes += len(key) * times
             row.writes += version * times
             content = form[0]
-            # Most values need nothing further.
+            # An ordinary value needs no further check, unless a compression rule applies to it.
             if (
                 content in _ORDINARY
                 and row.rule is None
