@@ -2,6 +2,9 @@
 
 An *obstacle* is a sentence that says what would stop or limit a command; `diagnose` shows it with the command.
 The checks are dry runs and reads: none takes the lock, or changes anything.
+
+A *rescue* makes a full etcd accept writes again: it drops history, defragments, and disarms NOSPACE. A *brake*
+denies new objects of one resource for a while.
 """
 
 from __future__ import annotations

@@ -3,6 +3,8 @@
 A *vector* is a test case: stored bytes, and the plaintext or the class of error that a reader must return for
 them. The command's successor, vectors/check.py, stands alone and is not installed with the package, so they
 share no code.
+
+A *frame* is a value in its compressed form.
 """
 
 from __future__ import annotations

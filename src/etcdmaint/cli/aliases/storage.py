@@ -1,6 +1,8 @@
 """`etcdmaint storage identify`, `show`, `frame`, `unframe`, `decrypt`, `encrypt` and `render`.
 
 Unlike with `storage decode`, --hex is the value itself, and connection flags read the value from etcd.
+
+A *frame* is a value in its compressed form.
 """
 
 from __future__ import annotations

@@ -6,6 +6,8 @@ rendered from the StorageCompressionConfiguration. The *fleet* is the cluster's 
 `history` is the seconds that a compaction keeps. `accept_growth` goes on although values that become
 uncompressed may not fit. `accept_changes` also rewrites objects whose content the write would change, such as
 by dropping a field that their CRD has lost.
+
+A *gateway* is a proxy between an API server and etcd that compresses and decompresses values.
 """
 
 from __future__ import annotations

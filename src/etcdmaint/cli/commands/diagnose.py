@@ -6,6 +6,8 @@ also carry the flags that those commands need.
 `connection.place` is the *host profile*, what an installer such as kubeadm has configured on this host.
 `connection.object_name` is the EtcdConnection of --connection, and `connection.pods` is set with --statefulset.
 The *identity* says whether the kubeconfig leads to the cluster that stores its objects in this etcd (OWN).
+
+A *rescue* makes a full etcd accept writes again: it drops history, defragments, and disarms NOSPACE.
 """
 
 from __future__ import annotations

@@ -1,4 +1,7 @@
-"""`etcdmaint gateway run`: runs a gateway, usually in a static Pod next to each kube-apiserver."""
+"""`etcdmaint gateway run`: runs a gateway, usually in a static Pod next to each kube-apiserver.
+
+A *gateway* is a proxy between an API server and etcd that compresses and decompresses values.
+"""
 
 from __future__ import annotations
 

@@ -1,6 +1,9 @@
 """`etcdmaint protect`: runs the operator's quota protection as a service, without Kubernetes.
 
 This module only checks the flags. The service is `runs.protecting.serve`.
+
+*Quota protection* compacts early when history would fill etcd, and rescues an etcd that is full anyway. A
+*rescue* makes a full etcd accept writes again: it drops history, defragments, and disarms NOSPACE.
 """
 
 from __future__ import annotations

@@ -5,6 +5,8 @@ values are compressed. Enabling compression rewrites the stored values, so etcd'
 not fit at once, they are written in *batches*, with compactions between them.
 
 `Fill` has the sizes of the fullest member: `used` is its file, and `in_use` the part of it that is not free.
+
+A *gateway* is a proxy between an API server and etcd that compresses and decompresses values.
 """
 
 from __future__ import annotations

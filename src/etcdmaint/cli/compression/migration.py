@@ -74,6 +74,11 @@ class Follower:
 
     `history` is the seconds that a compaction keeps. `accept_changes` also writes the objects whose content the
     write would change. `left` has, by resource, the objects that were not rewritten.
+
+    `follow_to_end` first acts on the operator's status until its migration has ended. It then scans etcd, and
+    migrates what the operator has not seen. `plane` has the connections to the Kubernetes API and to etcd;
+    `plane.plan` scans etcd and returns a row for each affected resource, and also fills a `work` list if it
+    gets one.
     """
 
     def __init__(

@@ -2,6 +2,8 @@
 
 The commands open a `ControlPlane` with `control_plane`. A *policy* says which resources the API servers
 compress. A *frame* is a value in its compressed form. The *fleet* is the cluster's API servers.
+
+A *gateway* is a proxy between an API server and etcd that compresses and decompresses values.
 """
 
 from __future__ import annotations

@@ -2,6 +2,8 @@
 
 A value has one of two forms: *framed* is compressed, and *bare* is not. A *pass* scans etcd for the values in
 the other form, and writes them. Other clients write meanwhile, so passes repeat until one finds nothing.
+
+A *gateway* is a proxy between an API server and etcd that compresses and decompresses values.
 """
 
 from __future__ import annotations

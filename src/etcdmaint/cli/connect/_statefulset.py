@@ -42,7 +42,11 @@ async def connect_statefulset(
     style: str | None,
     given: Json,
 ) -> None:
-    """Write the objects, or print them in a `style`. `given` has the fields that flags have set."""
+    """Write the objects, or print them in a `style`. `given` has the fields that flags have set.
+
+    `policy` is the spec of a defragmentation policy to create too, if any. `pods` has the StatefulSet, the
+    credentials for its etcd, and a port-forward tunnel to each Pod.
+    """
     statefulset = pods.statefulset
     async with await connection.open() as cluster:
         # A certificate without a user gets the member list, and could maintain nothing.

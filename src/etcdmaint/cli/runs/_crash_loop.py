@@ -7,6 +7,8 @@ not answer. `CrashLoop` lengthens the rescue's waits to a cycle, and repeats a p
 `pods.uptime_when_full` is the seconds that a full etcd runs before a probe may restart it, or None if NOSPACE
 fails no probe. `pods.probe_limit` is the seconds without an answer that the liveness probe allows. A *turn* is
 one member's defragmentation.
+
+A *rescue* makes a full etcd accept writes again: it drops history, defragments, and disarms NOSPACE.
 """
 
 from __future__ import annotations

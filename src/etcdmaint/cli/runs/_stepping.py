@@ -144,6 +144,9 @@ class StepsBeforeRound:
     """Takes the steps of `compact` before its round of the election.
 
     If they fail, the round is still run, unless the members' data differs.
+
+    The caller calls `sample` during its wait, and `take` after it. `state` is what it has read of the election;
+    `state.revision` is the revision to compact to.
     """
 
     def __init__(self, connection: ConnectionOptions, cluster: ClusterClient, state: State) -> None:
@@ -215,6 +218,9 @@ class _Store:
     """Measures etcd for `SteppedCompaction`: implements its protocol `Store`.
 
     Its scans read at most `bytes_per_second`. `tell` prints its notes.
+
+    It calls `usage` to measure, `read_beside` to learn which values a step would copy, and `wait_for_snapshot`
+    while a snapshot of etcd is read, such as for a backup.
     """
 
     def __init__(

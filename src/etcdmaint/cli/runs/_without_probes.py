@@ -2,6 +2,8 @@
 
 `_crash_loop` calls it. Without probes the Pods are replaced, which can lose data or remove members. Where that
 may happen, the risk is printed instead of the commands.
+
+A *rescue* makes a full etcd accept writes again: it drops history, defragments, and disarms NOSPACE.
 """
 
 from __future__ import annotations

@@ -2,6 +2,8 @@
 
 A *brake* is an EtcdBrake: until it expires, an admission policy denies new objects of one resource. That stops
 a client that fills etcd. A *late brake* is set right after a rescue, because a full etcd cannot store it.
+
+A *rescue* makes a full etcd accept writes again: it drops history, defragments, and disarms NOSPACE.
 """
 
 from __future__ import annotations

@@ -1,4 +1,7 @@
-"""Composes the service of `etcdmaint protect`: its environment, its /metrics and its signals."""
+"""Composes the service of `etcdmaint protect`: its environment, its /metrics and its signals.
+
+A *rescue* makes a full etcd accept writes again: it drops history, defragments, and disarms NOSPACE.
+"""
 
 from __future__ import annotations
 

@@ -3,6 +3,8 @@
 The code in `defrag/` carries out the *run*, one pass over the members. It calls `TerminalRun` to learn about
 its environment, and to report. A *turn* is the defragmentation of one member. The record of the run is kept in
 memory: it ends with the process.
+
+A *rescue* makes a full etcd accept writes again: it drops history, defragments, and disarms NOSPACE.
 """
 
 from __future__ import annotations
@@ -41,6 +43,10 @@ class TerminalRun:
     """The environment, leadership check and recorder of one command's run or rescue.
 
     `limits` override fields of the connection's `Target`. With `quiet`, it prints no lines about events.
+
+    `turn` sets `_turn` when a member begins, and clears it at the end. `record` clears it too if nothing is in
+    flight, and sets `_is_member_silent` and `_is_compacting`. The second Ctrl-C sets `_has_left`. The progress
+    line is empty after that; otherwise it shows the turn, or without one `_activity`.
     """
 
     def __init__(
