@@ -2,6 +2,8 @@
 
 An admission policy of the chart does the denying, and a brake is its parameter. No models are imported, so
 that `diagnose` can advise a brake without loading them.
+
+A *rescue* makes a full etcd accept writes again: it drops history, defragments, and disarms NOSPACE.
 """
 
 from __future__ import annotations

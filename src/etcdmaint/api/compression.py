@@ -3,6 +3,8 @@
 Only the types of the entries are checked here. The reader of the file, in compression/, checks whether they
 form a valid policy. The status counts stored values by their form, such as protobuf or a compressed *frame*. It
 deliberately has no field that would show how well one resource compresses.
+
+A *gateway* is a proxy between an API server and etcd that compresses and decompresses values.
 """
 
 from __future__ import annotations

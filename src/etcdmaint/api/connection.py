@@ -1,6 +1,8 @@
 """Models the EtcdConnection, which says how to reach an etcd that no operator in this cluster manages.
 
 The CRD has all validation rules. No object can bypass them, because no other operator installs this kind.
+
+A *brake* denies new objects of one resource for a while.
 """
 
 from __future__ import annotations
