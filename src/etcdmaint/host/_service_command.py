@@ -4,6 +4,8 @@
 scripts are only parsed. Each word remembers its file, so that advice can name the file to edit.
 
 Sources: systemd.service(5), systemd.exec(5), systemd.unit(5), and src/basic/env-file.c of systemd.
+
+A *drop-in* is a `.conf` file that adds to a systemd unit, or overrides its settings.
 """
 
 from __future__ import annotations
@@ -212,10 +214,12 @@ def _server_command_in_shell(
         tokens = list(lexer)
     except ValueError:
         return []
+    # Split the tokens at operators such as `;` and `&&`.
     for _, command in groupby(tokens, lambda each: bool(each) and not each.strip(_OPERATORS)):
         words: list[SourcedText] = []
         for token in command:
             word = _expanded(SourcedText(token, script.file), _SHELL_VARIABLE, variables)
+            # A token that is only a variable may give several words.
             parts = _split_words(word.text) if _SHELL_VARIABLE.fullmatch(token) else [word.text]
             words += (SourcedText(each, word.file) for each in parts)
         if _has_server(words):
@@ -230,6 +234,7 @@ def _expanded(
     files = [word.file]
 
     def value_of(match: re.Match[str]) -> str:
+        # No group has matched: this is systemd's `$$`, a literal dollar sign.
         if match.lastindex is None:
             return "$"
         value = variables.get(match[match.lastindex], SourcedText(match[0], files[-1]))

@@ -1,4 +1,8 @@
-"""Reads the static Pod of kube-apiserver, and derives the one that loads a compression file."""
+"""Reads the static Pod of kube-apiserver, and derives the one that loads a compression file.
+
+That file is the *compression policy*: it says which resources the API server compresses. A *gateway* is a proxy
+between an API server and etcd that compresses and decompresses values.
+"""
 
 from __future__ import annotations
 
@@ -49,7 +53,9 @@ class ApiServerManifest:
         try:
             (pod,) = filter(None, load_all(data))
             _api_server(pod)
-            pod["metadata"]["name"]
+            pod["metadata"][
+                "name"
+            ]  # Like the line above, this only raises if something is missing.
         except YamlLimitExceeded as error:
             raise InvalidInput(str(path), error.fault) from None
         except yaml.MarkedYAMLError as error:
@@ -115,6 +121,7 @@ class ApiServerManifest:
             for holder, key in ((container, "volumeMounts"), (spec, "volumes")):
                 if holder.get(key):
                     holder[key] = [each for each in holder[key] if each["name"] != VOLUME]
+        # Add a mount, unless the new Pod already sees the host's file at that path.
         elif ApiServerManifest(self.path, b"", pod).host_path(FILE_FLAG) != file:
             folder = str(file.parent)
             mount = {"mountPath": folder, "name": VOLUME, "readOnly": True}
@@ -140,6 +147,7 @@ class ApiServerManifest:
             return {}
         servers = direct(self.flags.get("--etcd-servers", ""), ",")
         overrides = []
+        # An override is RESOURCE#URL;URL. One that now names the same URLs as --etcd-servers is dropped.
         for each in filter(None, self.flags.get("--etcd-servers-overrides", "").split(",")):
             resource, _, given = each.partition("#")
             if direct(given, ";") != servers:

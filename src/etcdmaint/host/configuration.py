@@ -1,4 +1,12 @@
-"""Reads how a host runs etcd and Kubernetes: manifests, configuration files, environment files, processes."""
+"""Reads how a host runs etcd and Kubernetes: manifests, configuration files, environment files, processes.
+
+A *profile* says where one installer, such as kubeadm or k3s, keeps its files on a host. A *gateway* is a proxy
+between an API server and etcd that compresses and decompresses values.
+
+Each source becomes `Settings`: the flags of one program. They are `complete` if an absent flag is known to be
+unset. The *server* is the process of k3s or RKE2, and `_server` its merged config.yaml; empty with other
+installers.
+"""
 
 from __future__ import annotations
 
@@ -146,6 +154,7 @@ class HostConfiguration:
         """Record the flags of a gateway, etcd or Kubernetes container. `blank` has its file and mounts."""
         words = words_of(container)
         variables = _variable_flags(variables_of(container))
+        # `etcdmaint gateway run` forwards the nth URL of --listen to the nth of --endpoints.
         if {"gateway", "run"} <= set(words):
             urls = (parse_flags(words).get(f, "").split(",") for f in ("--listen", "--endpoints"))
             self._gateways.update(zip(*urls, strict=False))
