@@ -115,6 +115,7 @@ def _of_any_kind(status: Status) -> str:
     )
     if not any(map(status.get, _ENDED_AT)) or any(map(_UNDER_WAY.search, true_conditions)):
         return ""
+    # Leave out the conditions: their `status` is True or False, and no state.
     if not all(map(_OVER.fullmatch, _states({**status, "conditions": ()}))):
         return ""
     if top_states := [

@@ -2,6 +2,10 @@
 
 The API server removes the fields that a version's schema does not have. It does so whenever it reads, converts
 or writes an object. Source: pruning and defaulting in k8s.io/apiextensions-apiserver/pkg/apiserver/schema.
+
+That removal is *pruning*. A schema with `_PRESERVE` keeps fields that it does not declare. One with `_EMBEDDED`
+describes a whole object, and keeps its apiVersion, kind and metadata. `part` returns the mapping at a path, or
+an empty one.
 """
 
 from __future__ import annotations
@@ -171,6 +175,7 @@ def _covers(schema: Document, other: Document) -> bool:
             return False
     return all(
         _covers(part(schema, key), part(other, key)) if key in schema else schema.get(_PRESERVE)
+        # The items of a list, and the values of a map: `schema` must cover them, or preserve all.
         for key in ("items", "additionalProperties")
         if key in other
     )

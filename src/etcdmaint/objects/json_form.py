@@ -2,6 +2,8 @@
 
 Kubernetes does not use protobuf's own JSON mapping, but Go's encoding/json on its structs. Defaults are not
 applied, and the object keeps the version that it is stored in.
+
+A protobuf field that the descriptors lack has no name to print. Its number is listed under the key `MARKER`.
 """
 
 from __future__ import annotations
@@ -92,6 +94,7 @@ def _value(value: Any, is_bytes: bool = False) -> Any:
         # The library also returns bytes for a string that is not UTF-8.
         return base64.b64encode(value).decode() if is_bytes else value.decode("utf-8", "replace")
     mapping = schema.mapping_of(value.DESCRIPTOR)
+    # "list" is a Go slice, and "custom" a type that prints itself. All else is a plain struct.
     if mapping not in ("custom", "list"):
         return _struct(value)
     if unknown := _unknown_numbers(value):

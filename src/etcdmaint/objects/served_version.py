@@ -3,6 +3,8 @@
 kube-apiserver still stores CustomResourceDefinitions and APIServices as v1beta1. Other objects keep an old
 version until they are written again. Sources: pkg/apis/apiextensions/v1 in k8s.io/apiextensions-apiserver,
 and the types and zz_generated.prerelease-lifecycle.go in k8s.io/api.
+
+`part` returns the mapping at a path, or an empty one. `take` removes fields, and returns those that were there.
 """
 
 from __future__ import annotations
@@ -135,6 +137,7 @@ def _custom_version(manifest: Document, definition: Definition) -> str:
         if pruned := definition.pruned_fields(manifest, stored):
             raise SchemaUnknown(f"the CRD's version {stored} does not have {name_fields(pruned)}")
         return stored
+    # `fault` keeps the first obstacle. With a webhook no version is returned: what it changes is not known.
     fault = "a webhook converts it" if definition.by_webhook else ""
     for version in sorted(definition.served, key=lambda name: name != definition.storage):
         if pruned := definition.pruned_fields(manifest, version):
