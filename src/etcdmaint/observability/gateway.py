@@ -1,6 +1,8 @@
 """Declares the metrics of a gateway; those of compression have the names of KEP-6264.
 
 None shows how many bytes compression saves, or a ratio: either would reveal what stored objects contain.
+
+A *gateway* is a proxy between an API server and etcd that compresses and decompresses values.
 """
 
 from __future__ import annotations

@@ -2,6 +2,11 @@
 
 Counters and histograms change when something happens. A `StateGauge` shows what exists, and is filled anew
 at each scrape: what is deleted leaves no series behind. The reference page is made from this module.
+
+A *rescue* makes a full etcd accept writes again: it drops history, defragments, and disarms NOSPACE. A *flood*
+is new objects of one resource that take live data towards the quota. A *brake* denies new objects of one
+resource for a while. A *gateway* is a proxy between an API server and etcd that compresses and decompresses
+values.
 """
 
 from __future__ import annotations

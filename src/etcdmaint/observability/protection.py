@@ -2,6 +2,12 @@
 
 The `show_` functions fill gauges at each scrape. `labels` are the namespace, name and kind of the cluster's
 object.
+
+*Quota protection* compacts early when history would fill etcd, and *rescues* an etcd that is full anyway. It is
+*on hold* when it lets etcd fill, to spare the raft log. An *incident* is an entry of `status.incidents`. A
+*flood* is new objects of one resource that take live data towards the quota. A *brake* denies new objects of
+one resource for a while. `Protector` carries out the protection, and its `Sampler` has the latest measurements
+of the members.
 """
 
 from __future__ import annotations
@@ -40,6 +46,7 @@ def show_protection(protector: Protector, condition: Condition, *labels: str) ->
         metrics.BRAKE_LAST_SET.show(set_at, *labels, scope.resource, *narrowing)
     for kind, moment in protector.acted_at.items():
         metrics.PROTECTION_LAST_ACTION.show(moment, *labels, kind)
+    # Of incidents with the same labels, the last in the list remains.
     began = {(each.type, *_cause(each.cause)): each.first_seen_at for each in protector.incidents}
     for incident_labels, moment in began.items():
         metrics.PROTECTION_INCIDENT.show(moment, *labels, *incident_labels)
