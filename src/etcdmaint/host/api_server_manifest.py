@@ -52,10 +52,9 @@ class ApiServerManifest:
         data = read_whole(path, field=str(path))
         try:
             (pod,) = filter(None, load_all(data))
+            # These two lines only check: they raise if the container or the name is missing.
             _api_server(pod)
-            pod["metadata"][
-                "name"
-            ]  # Like the line above, this only raises if something is missing.
+            pod["metadata"]["name"]
         except YamlLimitExceeded as error:
             raise InvalidInput(str(path), error.fault) from None
         except yaml.MarkedYAMLError as error:
