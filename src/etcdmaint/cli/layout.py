@@ -157,6 +157,7 @@ def lay_out(
         notes.append(_SHORTENED)
     if notes:
         lines += [Line(""), *(Line(line) for note in notes for line in wrap(note, width, "  "))]
+    # Drop the empty line before the first table.
     return lines[1:]
 
 

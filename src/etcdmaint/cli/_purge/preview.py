@@ -42,7 +42,11 @@ _LAST_GOOD_REVISION: Final = (
 
 
 class Preview:
-    """Describes the objects that a count has found. `going` are those that are to be deleted."""
+    """Describes the objects that a count has found. `going` are those that are to be deleted.
+
+    The *count* is the scan of etcd that has found them. Its `relatives.of` returns, by resource, how many
+    objects they own, and how many unreadable ones they may own.
+    """
 
     def __init__(
         self, request: PurgeRequest, count: Count, going: Sequence[ObjectsToDelete]

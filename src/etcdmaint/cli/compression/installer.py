@@ -54,7 +54,12 @@ _ALPHA_NOTICE: Final = (
 
 
 class Installer:
-    """Installs on the host of one manifest. `timeout` is the seconds that a restart may take."""
+    """Installs on the host of one manifest. `timeout` is the seconds that a restart may take.
+
+    `plane` reads the cluster. Its `objects.require` returns the StorageCompressionConfiguration, from which
+    `file_of` renders the policy. `prepare` returns an `Installation`, the change of this host's files: `save`
+    backs them up, `apply` writes the new ones, and `restore` undoes that.
+    """
 
     def __init__(
         self, plane: ControlPlane, path: Path, timeout: float, accept_growth: bool

@@ -80,6 +80,9 @@ class ObjectWriter:
     `sent` counts the objects that were dealt with. `replaced` has the keys of the last portion for which etcd
     has stored a new revision. `changed` counts the other objects of that portion that may have one: another
     client has written or deleted them, or their write got no answer.
+
+    `replaced` and `changed` begin anew with each portion, while `sent` and `left` add up. `_unanswered` counts
+    the writes in a row that got no answer. At its limit, all further objects go to `left` untried.
     """
 
     def __init__(

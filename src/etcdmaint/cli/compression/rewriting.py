@@ -99,6 +99,9 @@ async def rewrite_all(
     With `encrypted`, or with keys in `scope`, it also looks for frames in encrypted values. Only API servers
     write those; gateways do not. Compactions between batches keep `history` seconds.
     `found` is the first pass, if it was read and announced already.
+
+    A *batch* is the writes between two compactions. `room_maker` supplies the compactions, and `defragment`, to
+    `Rewriter`, which writes a pass and counts the outcomes in its `report`.
     """
     from etcdmaint.cli.compression._batching import room_maker
     from etcdmaint.clock import SystemClock

@@ -48,7 +48,12 @@ _T = TypeVar("_T")
 
 @dataclass(slots=True)
 class CrashLoop:
-    """The Pods of one rescue. Those in `accept_down` are not waited for."""
+    """The Pods of one rescue. Those in `accept_down` are not waited for.
+
+    The command passes each *part* of the rescue to `outlast`: first its planning, then its execution. Each poll
+    of the Pods may set `_has_seen_restarts`, which `advise_of_restarts` reads. `_advised` keeps the advice from
+    being printed twice.
+    """
 
     connection: ConnectionOptions
     pods: EtcdInPods
@@ -68,6 +73,7 @@ class CrashLoop:
         if self.pods.uptime_when_full and presence is None:
             # The members may never all run together, so each is defragmented while it runs. Only the disarm of
             # NOSPACE waits for all.
+            # `presence.seen` has the last status of each member that has answered.
             presence = Presence(deps.clock, cycle, grace=0.0)
             presence.seen = {each.header.member_id: each for each in self._earlier_statuses}
         # These are the waits for a member that has gone, for one that catches up, and between two health
@@ -143,17 +149,17 @@ class CrashLoop:
         """
         clock = terminal.clock
         answers = await self._answers()
-        pods = await self._restarting(unready=True)
+        pod_states = await self._restarting(unready=True)
         # Back-offs drift apart, so the wait can be long. NOSPACE fails the probes of all Pods.
-        if len(pods) == len(self.pods.statefulset.pods) and any(
-            pod_state.backs_off for pod_state in pods.values()
+        if len(pod_states) == len(self.pods.statefulset.pods) and any(
+            pod_state.backs_off for pod_state in pod_states.values()
         ):
             self.advise_of_restarts()
-        if answers or not pods:
+        if answers or not pod_states:
             return False
         limit = rough_duration(self._cycle)
         deadline = clock.monotonic() + self._cycle
-        name, state = next(iter(pods.items()))
+        name, state = next(iter(pod_states.items()))
         terminal.say(f"waiting up to {limit} for a majority to start: Pod {name} {state.text}")
         while not await self._answers():
             if clock.monotonic() > deadline:

@@ -219,8 +219,8 @@ class _Store:
 
     Its scans read at most `bytes_per_second`. `tell` prints its notes.
 
-    It calls `usage` to measure, `read_beside` to learn which values a step would copy, and `wait_for_snapshot`
-    while a snapshot of etcd is read, such as for a backup.
+    `SteppedCompaction` calls `usage` to measure, `read_beside` to learn which values a step would copy, and
+    `wait_for_snapshot` while a snapshot of etcd is read, such as for a backup.
     """
 
     def __init__(

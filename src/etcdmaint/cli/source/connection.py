@@ -309,6 +309,9 @@ def with_connection(
     - `no_pods`: another reason to refuse --statefulset, in the words of the error.
     - `files`: it can read a file instead. With `file_of_profile`, --profile may say whose file that is.
     - `without`: the names of the options that it does not get, separated by blanks.
+
+    The sources are tried in this order: --statefulset, --file, --connection, --profile, etcdctl's options and
+    variables, and last the installer that is detected on this host.
     """
     no_pods = no_pods or (_NEEDS_OWN_API_SERVER if kubernetes and not pods else "")
 
