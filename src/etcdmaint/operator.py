@@ -6,6 +6,11 @@ events go to the controllers in `handlers/`.
 Every replica serves probes and metrics, watches objects, and runs compaction and quota protection. The other
 controllers run only in the replica that holds the leader Lease (`_lead`). They are built anew for each *term*,
 one period of holding the Lease, in `_Term`.
+
+A *run* defragments the members of one etcd. *Quota protection* compacts early if a *burst* of writes would fill
+etcd, and *rescues* an etcd that is full. A *flood* is a stream of new objects that fills etcd, and a *brake*
+(an EtcdBrake) denies them for a while. *Contenders* take part in the election of who compacts an etcd. *Frames*
+are values that a gateway, our proxy in front of etcd, has compressed.
 """
 
 from __future__ import annotations
@@ -158,7 +163,9 @@ async def run_operator(options: OperatorOptions) -> int:
 class _Term:
     """Builds and connects the controllers that need the leader Lease, for one period of holding it.
 
-    `begun` is False while the replica still waits for the Lease.
+    `begun` is False while the replica still waits for the Lease. `protections` are the controllers of quota
+    protection for EtcdConnections and for EtcdClusters, in this order. They, `compactors` and `deps.precedence`
+    outlast the term, so each new term replaces the callbacks that the last one has set on them.
     """
 
     def __init__(
@@ -170,20 +177,25 @@ class _Term:
     ) -> None:
         deps = replace(deps, queue=RunQueue(options.max_concurrent_runs))
         self.defrags = DefragController(deps)
+        # Lets a run ask whether early compaction is absorbing a burst in its cluster.
         self.defrags.holds_burst = lambda key: any(each.holds_burst(key) for each in protections)
         # Policies create EtcdDefrags, by the measurements of EtcdConnections and EtcdClusters.
         policies = PolicyController(deps, self.defrags)
         cluster_args = (deps, compactors, policies, options.connection_intervals)
         connections = ConnectionController(*cluster_args)
         clusters = ClusterController(*cluster_args)
+        # A policy needs to know whether its cluster exists or is paused.
         policies.know_clusters(connections, clusters)
+        # A finished run may have seen another quota, so the next measurement reads etcd's /metrics again.
         policies.after_run += (connections.note_run, clusters.note_run)
+        # Only for the metrics of runs, which need to know which clusters exist.
         self.defrags.clusters = protections
         # While the process lacks CPU time, the rescue of a full etcd goes before routine work.
         outages = Outages(protections, (connections, clusters), policies)
         deps.precedence.is_rescuing = outages.is_rescuing
         deps.precedence.is_urgent = outages.is_urgent
-        # Quota protection and the flood watch supply the condition Protected of an EtcdConnection.
+        # `connections` writes the condition Protected. It gets it from `floods`, which adds floods and brakes
+        # to the condition of quota protection. Both wake `connections` when their part changes.
         floods = ConnectionFloods(deps, protections[0])
         connections.protection = floods
         protections[0].on_condition = floods.on_condition = connections.wake
@@ -265,6 +277,7 @@ class Operator:
             ),
             events=self._events,
             leadership=self._elector,
+            # Decides whether to leave an object to Cozystack's etcd-operator, which may serve the same kinds.
             authority=Authority(
                 api,
                 clock,
@@ -384,6 +397,7 @@ class Operator:
         term.begun = True
         for protection in self._protections:
             protection.set_leaderless(False)
+        # Expired brakes that a person has created are only reported: the operator may not delete them.
         working = [self._start("ended brakes", warn_of_ended_brakes(self._api, self._clock))]
         working += [self._start(each.resource.plural, each.run()) for each in term.controllers]
         holding = self._start("lease", self._elector.hold())
