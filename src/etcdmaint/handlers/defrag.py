@@ -9,7 +9,10 @@ A *run* defragments the members of one etcd cluster, one at a time. An EtcdDefra
 
 If its object is deleted or the operator shuts down, a run is not cancelled but asked to stop. It first waits
 for the member that is *in flight*: one that may be defragmenting now. The finalizer keeps a deleted object
-until then (D7).
+until then (D7 in docs/reference/requirements.md).
+
+Cozystack's etcd-operator may serve this kind too. A *deferral* says why a run is left to it. Its *older CRD*
+lacks our fields, so the API server drops them. A *rescue* is quota protection's work to free a full etcd.
 """
 
 from __future__ import annotations
@@ -71,7 +74,12 @@ class _ActiveRun:
 
 
 class DefragController(Controller[SharedObject]):
-    """Reconciles all EtcdDefrags. The parameter `it` of the inherited methods is one tracked EtcdDefrag."""
+    """Reconciles all EtcdDefrags. The parameter `it` of the inherited methods is one tracked EtcdDefrag.
+
+    The base class calls `track` for a new object, and `reconcile` in a task for each, until `is_settled`. It
+    calls `stop` when the object is gone. Its `refresh` reads the object anew into `it.obj`, and returns False
+    if it is gone. `changed.set()` has an object reconciled again at once.
+    """
 
     resource = ETCD_DEFRAGS
 
@@ -195,6 +203,7 @@ class DefragController(Controller[SharedObject]):
             with contextlib.suppress(Unavailable):  # the run tries again before it begins
                 await deps.resolver.resolve(tracked.obj)
             deferral = await deps.authority.defer_run(tracked.obj, tracked.other_writer)
+        # `defer` stores the deferral. For a new reason it posts the Event, and returns True.
         if tracked.defer(deferral, deps.events):
             deps.instrumentation.deferred(OTHER_CONTROLLER)
             for listener in self.listeners:

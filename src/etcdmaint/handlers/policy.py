@@ -10,6 +10,8 @@ the policy changes, and at least once a minute. While nothing is due, the API se
 A *slot* is one of --max-concurrent-runs. A run is `fresh` until it has a phase, and counts against the slots
 meanwhile. Another operator may serve these kinds too. A *deferral* says why an object is left to it: for at
 most `seconds`, or with None as long as it is that operator's. A `ClusterKey` is (namespace, name, kind).
+
+A *rescue* is quota protection's work to free a full etcd. Routine work waits for it while CPU time is short.
 """
 
 from __future__ import annotations
@@ -116,7 +118,13 @@ class PolicyState(SharedObject):
 class PolicyController(Controller[PolicyState]):
     """Reconciles all EtcdDefragPolicies, and follows their runs and clusters.
 
-    The parameter `it` of the inherited methods, and `state` elsewhere, is the `PolicyState` of one policy.
+    The parameter `it` of the inherited methods, and `state` elsewhere, is the `PolicyState` of one policy. The
+    base class keeps these in `_tracked` by UID, and iterating over `self` yields them. It calls `track` for a
+    new policy, and then `reconcile` in a task for each. `state.changed.set()` has it called again at once. A
+    controller is `listed` once it has read all objects of its kind.
+
+    Other controllers call `_on_run`, `_on_cluster` and `on_measured`. These only update what is remembered, and
+    wake policies. `_runs` indexes all EtcdDefrags, and `_index` finds the policies that name a cluster.
     """
 
     resource = DEFRAG_POLICIES

@@ -12,7 +12,7 @@ facts, lets `decide` in `protection/_floods/decision.py` choose an action, and c
 EtcdBrakes, and `tests` follows the brake tests. `braked` has the automatic brakes in force, each with its
 flood's bytes per second, or 0 if this process has not set it. `renewable` has those past half their time, with
 the bytes stored in their scope. `protector.sampler` has quota protection's latest `sizes` and `alarms` of the
-members.
+members. A *rescue* is quota protection's work to free an etcd that is full, and so has the alarm NOSPACE.
 """
 
 from __future__ import annotations
@@ -234,6 +234,7 @@ class BrakingStep:
         if decision.action is BrakeAction.FIND_USER and decision.scope:
             facts = replace(facts, users=await self._find_users(decision.scope))
             decision = decide(facts)
+        # Only a new brake needs the third call. SET is a brake of full length, and TRY a test brake.
         if not (
             decision.action in (BrakeAction.SET, BrakeAction.TRY) and decision.scope and facts.flood
         ):

@@ -9,6 +9,8 @@ also after a restart, which ones a person has lifted.
 
 A *flood* is a stream of new objects that is filling etcd. A brake is *lifted* if a person deletes it, and
 *withdrawn* if the operator gives it up. `policy.automatic` has the resources that the operator may brake.
+The operator has to guess which user floods, and checks the guess with a short *test brake*. A *rescue* is quota
+protection's work to free a full etcd.
 """
 
 from __future__ import annotations

@@ -49,7 +49,12 @@ class ClusterObject(Contender):
 
 
 class ClusterObjectController(CompactingController[ClusterObject]):
-    """Measures the clusters of all objects of one kind, and has them compacted."""
+    """Measures the clusters of all objects of one kind, and has them compacted.
+
+    A subclass implements `reconcile`, and calls `measure` and `_share_compaction_state` from there. The base
+    class calls `track` for each new object. The state's `etcd` is the connection, and its `compaction` keeps
+    the object in the election of who compacts. That asks the inherited `may_compact` before each round.
+    """
 
     def __init__(
         self,

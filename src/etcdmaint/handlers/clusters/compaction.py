@@ -53,6 +53,8 @@ class CompactionRequest:
       announce.
 
     `is_withheld` is true while the object asks for compaction, but is paused or has too short an interval.
+    Otherwise the request is off (`_asked_at` is None), waits for its first connection (`compactor` is None), or
+    has joined. Once joined, it stays so while the connection is lost. The rounds run outside `reconcile`.
     """
 
     def __init__(
@@ -178,6 +180,7 @@ class CompactionRequest:
         if self._followed is not None and self._followed is not progress:
             etcd.witness.forget()  # etcd was restored, or is another cluster
         self._followed = progress
+        # The newest revision of etcd that the compactor knows of.
         head = max(progress.key_revision, compactor.state.revision)
         await progress.outcome.confirm(etcd.witness, etcd.client, progress.interval, head)
 

@@ -2,6 +2,9 @@
 
 The status is stored in an etcd that should stay small. So it is written only when more than its figures have
 changed, when a size has moved by much, or every ten minutes. The exact figures are on /metrics.
+
+The status also reports on quota protection, which keeps etcd from filling up, and on a *flood*: a stream of new
+objects that is filling etcd. Other controllers do that work.
 """
 
 from __future__ import annotations
@@ -45,7 +48,13 @@ _CERTIFICATE_WARNING = timedelta(days=30)
 
 
 class ConnectionController(ClusterObjectController):
-    """Reconciles all EtcdConnections. `protection` supplies their condition Protected."""
+    """Reconciles all EtcdConnections. `protection` supplies their condition Protected.
+
+    The base class calls `reconcile` again after the seconds that it returns. It provides `measure`, which
+    connects through `it.etcd` and returns the cluster's health, and `_share_compaction_state`, which passes a
+    measurement to the EtcdDefragPolicies. Its `write_status` calls a function with the object, and writes the
+    status that this returns, if any.
+    """
 
     resource = ETCD_CONNECTIONS
     protection: ProtectionController | FloodController | None = None

@@ -8,6 +8,10 @@ its Secrets are read again every ten minutes, and at once after a failure.
 
 The *target* is the endpoints and credentials from the object. Its *seeds* are the endpoints of the spec. To
 *dial* is to open a connection. A *survey* asks all members for their status.
+
+`target.access.last_seen` remembers the members that earlier connections have found. It is in `access`, the
+settings for dialling, because a new connection asks those members too. Only an EtcdConnection has it. All
+connections for the object share it, and record there which seeds lead to no member or to another cluster.
 """
 
 from __future__ import annotations
@@ -35,7 +39,8 @@ from etcdmaint.kube.client import KubeError
 from etcdmaint.kube.resources import ObjectRef
 from etcdmaint.target import Target
 
-# The gRPC keepalive in seconds, as in kube-apiserver's compactor, whose watch is also always open (C39).
+# The gRPC keepalive in seconds, as in kube-apiserver's compactor, whose watch is also always open.
+# This is C39 in docs/reference/requirements.md.
 _KEEPALIVE = 30.0
 
 Statuses = Mapping[int, MemberStatus | EtcdError]
@@ -70,6 +75,7 @@ class EtcdMonitor:
         self._deps = deps
         self._ref = ref
         self._intervals = intervals
+        # Shifts the periodic reads by an offset from the UID, so that not all objects are due at once.
         self._periods = ShiftedPeriods(deps.clock, ref.uid)
         self._surveyor = Surveyor(
             deps.clock,
@@ -120,6 +126,7 @@ class EtcdMonitor:
             interval = 0.0 if self._must_reread_members else self._intervals.refresh_members
             self._must_reread_members = False
             await self._connection.refresh(now, interval)
+            # The check compares the seeds' answers with `last_seen`, and stores its result there.
             if check_seeds and self.target and self.target.access.last_seen:
                 await self._connection.client.check_seeds()
         except KubeError:

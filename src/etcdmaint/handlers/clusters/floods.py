@@ -48,6 +48,10 @@ class FloodController(Controller[WatchedStore]):
     """Watches the protected etcds of all objects of one kind.
 
     `on_condition` is called with an object's UID when its condition Protected should be written at once.
+
+    The base class calls `track` for a new object, keeps the result (`it`, `store`) in `_tracked` by UID, and
+    calls `reconcile` repeatedly. Each such call is a *pass*. `watch.floods` has the floods of all resources,
+    and `watch.flood` is the fastest.
     """
 
     polls = True

@@ -109,6 +109,10 @@ class ProtectionController(Controller[ProtectedCluster]):
     """Protects the etcds of all objects of one kind.
 
     `on_condition` is called with an object's UID when its condition Protected should be written at once.
+
+    The base class calls `track` for a new object, and then `reconcile` in a task for each, again after each
+    pause or on `changed.set()`. It calls `stop` when the object is gone, and `release` when the task ends. Its
+    `_is_wanted` tries to read the object anew, and says whether it still exists and is not paused.
     """
 
     polls = True

@@ -138,6 +138,10 @@ class CompressionController(Controller[TrackedConfiguration]):
     An object whose etcd is found only by the *fallback* comes after all others. Its clusterRef has the kind
     EtcdCluster, which is not installed, and so leads to an EtcdConnection. Up to 0.11.0 such an object was
     idle, and an upgrade must not let it displace one that works.
+
+    The base class calls `track` for a new object, then `reconcile` repeatedly in a task for each, and `release`
+    when that task ends. `it` and `tracked` are the state of one object, and iterating over `self` yields all.
+    `failures.count` is how many of its reconciles in a row have just failed.
     """
 
     resource = COMPRESSIONS
@@ -195,6 +199,7 @@ class CompressionController(Controller[TrackedConfiguration]):
                 facts = (await self._act(it, action, report, facts, cluster)).after(action)
         if facts.config_map_error and facts.config_map_error.retryable:
             raise facts.config_map_error  # An alert counts the reconciles that fail.
+        # `it.obj` has the status that was just written, and `facts.stored` the one from before this reconcile.
         if under_way and _migration_position(
             StorageCompressionStatus.of(it.obj)
         ) != _migration_position(facts.stored):

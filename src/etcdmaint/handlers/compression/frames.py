@@ -87,7 +87,12 @@ class FrameState(Tracked):
 
 
 class FrameController(Controller[FrameState]):
-    """Checks each EtcdConnection that has spec.kubernetesStorage, or whose etcd has had gateways."""
+    """Checks each EtcdConnection that has spec.kubernetesStorage, or whose etcd has had gateways.
+
+    The base class calls `track` for a new EtcdConnection, and then `reconcile`: again after the seconds that it
+    returns, or on `changed.set()`. Iterating over a controller yields the states of its objects. So
+    `_configurations` yields the StorageCompressionConfigurations, which are all known once it is `listed`.
+    """
 
     resource = ETCD_CONNECTIONS
 
@@ -233,6 +238,7 @@ class FrameController(Controller[FrameState]):
         for name in set(stopped).difference(with_frames):
             await unmark(cluster, keys, name)
         keys = await read_keys(cluster, keys.prefix)
+        # Remember only those found with frames. So any other that is still stopped causes a new count.
         state.counted = [name for name in keys.stopped if name in with_frames]
         return keys
 

@@ -78,6 +78,9 @@ class GatewayPublisher:
 
     The API servers' routes to etcd, and etcd's limit on a request's size, are checked again after `check_every`
     seconds. They are also checked when an API server has started, because it may have other flags.
+
+    A resource is *named* if `spec.resources` selects it without a wildcard, and *requested* if it is in
+    `spec.gateway.compress`. Only one that is both can be compressed.
     """
 
     def __init__(self, api: KubeApi, clock: Clock, prefix: str, check_every: float) -> None:
@@ -123,6 +126,7 @@ class GatewayPublisher:
             # An older proof is good enough to go on compressing, but not to begin with another resource.
             self._checker.checked_at = None
         keys = await read_keys(cluster, self.prefix)
+        # `refresh` updates the routes if a check is due, and then returns True. Measure etcd's limit again too.
         if await self._checker.refresh(cluster, _named(spec), keys.policy.compress):
             self._max_value_bytes = 0
         self._max_value_bytes = self._max_value_bytes or await _largest_value(cluster)

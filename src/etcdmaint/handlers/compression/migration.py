@@ -8,6 +8,7 @@ is a value that is stored compressed.
 
 The *next resource* is the first in `status.pending`. A *deferred* one has been moved to the end of that queue.
 `status.revision` is etcd's revision at the plan, so what was written after it already follows the policy.
+`seen` is the observation of one reconcile. *Room* is free space in etcd's quota.
 """
 
 from __future__ import annotations

@@ -7,6 +7,8 @@ Another operator, Cozystack's etcd-operator, may serve the same kinds. The contr
 - It does not know our lock in etcd, so both operators could defragment at once. An object is therefore left to
   a controller that has written its status. That operator's Lease alone only causes a short wait, because the
   admin of any namespace can create such a Lease.
+
+A *run* is the defragmentation that an EtcdDefrag asks for. A *policy* is an EtcdDefragPolicy, and creates runs.
 """
 
 from __future__ import annotations

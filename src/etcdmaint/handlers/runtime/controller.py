@@ -9,6 +9,8 @@ The loop is level-based, like that of controller-runtime. An event takes this pa
 
 `Controller.run` also lists all objects from time to time, to correct what the watch has missed. An error delays
 only its own object, or the list of its own kind. No decision about etcd is made here.
+
+A *rescue* frees space in a full etcd. A *pause* is the seconds until an object's next reconcile.
 """
 
 from __future__ import annotations
@@ -122,6 +124,11 @@ class Controller(ABC, Generic[T]):
 
     A subclass sets `resource`, and implements `track` and `reconcile`. In these and the other methods, the
     parameter `it` is the `Tracked` state of one object.
+
+    Until the first list has succeeded (`listed`), objects are stored but get no task. For one object, the hooks
+    come in this order: `track` once, and `is_settled` to see whether it needs a task. The task repeats
+    `reconcile`, `is_settled`, the pause and `routine_for`, and calls `release` at its end. `stop` is called
+    from outside the task when the object is gone.
     """
 
     resource: ClassVar[Resource]
