@@ -75,6 +75,14 @@ class PortionedPurge(Portions[PendingDeletion]):
     Before it compacts, it waits up to `round_patience` seconds for a terminating object to be removed. If a
     whole batch stays, and etcd has no room for more such objects, it waits `patience` seconds more, and then
     gives up. `history` is the number of revisions that are not compacted.
+
+    The inherited `_write_in_portions` sizes each portion by `_room`, and passes it to `_send`. If no object
+    fits, it calls `_make_room`. `_refresh` stores the result of `_measure` in `_usage`, and `_begin_round` also
+    resets the batch's counts.
+
+    - `_rest_fits`: all remaining objects fitted when this batch began, so it need leave no room for a next.
+    - `_uses_free_pages`: the last batch was written mostly into freed pages, so the reserve may shrink.
+    - `_end`: what `run` returns if `_make_room` gives up.
     """
 
     objects: Sequence[PendingDeletion]

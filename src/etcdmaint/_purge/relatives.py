@@ -3,9 +3,7 @@
 The rules in `disposable` are pure. They need to know whether an object's owners may still act, and whether the
 garbage collector would delete anything that must stay. `storage purge --disposable` and `diagnose` ask here.
 
-An *objection* says why an object must stay. An object is *below* another if that owns it, at any depth. The
-base class indexes dependents in `_by_name` and `_by_uid` of their owners, and has the purged kind's
-`_spellings`.
+An *objection* says why an object must stay. An object is *below* another if that owns it, at any depth.
 """
 
 from __future__ import annotations
@@ -39,6 +37,12 @@ class Relatives(Dependents):
     Fill it in this order: pass the values in the ranges of `others` to `take`, call `link_others`, and pass
     each object of the purged resource to `take_own`. `creator` is the client that `--creator` names, or "". Its
     coroutines raise EtcdError and KmsUnavailable.
+
+    The inherited `take` decodes each value and calls `add`, which calls `_link` for an object with owners. The
+    base class keeps two indexes. `_by_name` has the direct dependents of the purged kind, by their owner's
+    namespace and name. `_by_uid` has dependents at any depth, by their owner's UID. `below` starts in
+    `_by_name` and descends through `_by_uid`, so nothing is below any object while `_by_name` is empty.
+    `_spellings` is the purged kind as given and in lower case: an ownerReference may have either.
     """
 
     def __init__(
@@ -128,7 +132,11 @@ class Relatives(Dependents):
             self._unlinked.extend([(*dependent, tuple(each.uid for each in owners))])
 
     def link_others(self) -> None:
-        """Find the dependents that were taken before their owners, and forget all unrelated objects."""
+        """Find the dependents that were taken before their owners, and forget all unrelated objects.
+
+        They go only into `_by_uid`. None has an owner of the purged kind, or `_link` would have indexed it at
+        once.
+        """
         uids_before = 0
         linked = set[bytes]()
         # Each pass can find one more level of dependents.
