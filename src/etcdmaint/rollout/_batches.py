@@ -63,6 +63,10 @@ class Batches(Portions[PendingValue]):
     """One rewrite of the values in `work`. `history` is the number of revisions that are not compacted.
 
     `measure` must include all that was written. `write` may return None if it has written every value.
+
+    The inherited `_write_in_portions` asks `_fitting`, which goes by `_room`, for the size of each portion, and
+    passes that to `_send`. If no value fits, it calls `_make_room`. `_refresh` stores the result of `_measure`
+    in `_usage`, and `_begin_round` also resets the batch's counts.
     """
 
     work: Worklist
@@ -77,6 +81,7 @@ class Batches(Portions[PendingValue]):
         # The number of values that were sent, and whether etcd was defragmented since the last of them.
         self._done = 0
         self._is_defragmented = False
+        # False if the last defragmentation has not shrunk the file. None is then made only to save batches.
         self._defragmenting_helps = True
         self._reset_batch()
 

@@ -5,6 +5,7 @@
 
 A value is written only if no client has changed it since it was read. So a rewrite can run while API servers
 do, and be interrupted at any time. For compressed values, etcd also checks that the policy has not changed.
+That *policy* is the key in etcd that names the resources which *gateways*, proxies in front of etcd, compress.
 
 A *batch* is the writes between two compactions, and a *portion* those between two measurements of etcd.
 `progress` has the ranges of keys that are still to be read, and what the command shows meanwhile.
@@ -181,7 +182,11 @@ class Rewriter:
         return rewrite_pass.report
 
     async def write(self, found: RewritePass, maker: RoomMaker) -> None:
-        """Read each value of a pass again, and write it. Raises as `run`."""
+        """Read each value of a pass again, and write it. Raises as `run`.
+
+        `Batches` chooses the portions, calls `_measure` and `_send`, and makes room through `maker`. If the
+        policy changes, this returns early without an error.
+        """
         if not found.work.values:
             return
         history = (await read_voter_history(self._cluster)).kept

@@ -8,6 +8,9 @@ migration's new status, and the action that the operator has to take first, or N
 `seen.done` has the actions that this reconcile has carried out, and `seen.fleet` the API servers. `hold_reason`
 says why this object may not migrate, such as a conflict with another one. `status.revision` is etcd's revision
 at the plan, so None means that there is no plan yet. An *audit* is a count of the stored values by their form.
+
+Before Kubernetes 1.38, only *gateways* compress: proxies in front of etcd. *The command* is `etcdmaint
+compression migrate`, which reports its work in an annotation, the *receipt*.
 """
 
 from __future__ import annotations

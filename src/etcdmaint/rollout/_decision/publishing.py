@@ -6,7 +6,7 @@ that the operator has to take first, or the resulting condition.
 
 `seen.done` has the actions that this reconcile has carried out. `seen.stored` is the status that it began with,
 and `seen.fleet` the API servers. `etcd.unproven` says why the object's etcd may not be that of the operator's
-own API server, or is "".
+own API server, or is "". A *gateway* is a proxy in front of etcd that compresses values for API servers.
 """
 
 from __future__ import annotations

@@ -10,6 +10,10 @@ migration's new status, and the action that the operator has to take first, or N
 Each action in `seen.done` has left its result in `seen`. SCAN_RESOURCE sets `size`: what the resource would
 write, or None if no value of it needs a rewrite. MEASURE_ROOM sets `usage`, and FIND_RISK sets `risk`: why the
 objects could change. A *deferred* resource has been moved to the end of `status.pending`.
+
+A function that lacks a result returns the action for it, and is called again once that is done. *Room* is free
+space in etcd's quota. `seen.migrations` has the StorageVersionMigrations by name, or is None if the API server
+does not serve that kind. `succeeded` returns None for one that has not ended.
 """
 
 from __future__ import annotations
