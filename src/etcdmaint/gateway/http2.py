@@ -5,7 +5,7 @@ flow control, SETTINGS, PINGs and the compression of headers end at each connect
 
 What is to be sent on a stream waits there as a queue of *outputs*. An output is one *piece* of data or headers,
 or a generator that makes its pieces only when the peer can take them. So the peer's windows limit the memory,
-whatever is stored in etcd.
+whatever is stored in etcd. A *window* is the bytes that one side may still send, on a stream or in all.
 
 The library h2 would do this, but takes longer for one call than all of the gateway.
 """
@@ -133,7 +133,17 @@ class HeaderReader(BlockDecoder):
 
 
 class Http2Connection(asyncio.Protocol):
-    """One connection. Subclasses handle what arrives, in the methods `on_…`."""
+    """One connection. Subclasses handle what arrives, in the methods `on_…`.
+
+    Input goes from asyncio's `data_received` through `_receive_frames` to those methods. Output takes three
+    stages:
+
+    1. `send` queues it on its stream. That waits in `_ready`, or in `_blocked` while a window is used up.
+    2. `_pump` has `_advance` turn the output of ready streams into frames, which `_write` collects in `_out`.
+    3. `_flush` hands `_out` to the transport.
+
+    Control frames, and the headers that `open` a stream, skip the queue and go straight to `_write`.
+    """
 
     def __init__(self, *, client: bool) -> None:
         self.streams: dict[int, Stream] = {}

@@ -1,8 +1,8 @@
 """Finds the stored values in etcd's gRPC messages, and replaces them, for `relay` and `policy`.
 
 A *frame* is a compressed value. `examine` finds the puts of a request, and `conditional` ties a request with
-frames to the *policy*, the key in etcd that names the resources to compress. `unframed` inflates the frames of
-an answer.
+frames to the *policy*, the key in etcd that names the resources to compress. `unframed` *inflates*
+(decompresses) the frames of an answer.
 
 Everything else of an answer stays byte for byte, also fields that later etcd releases add. A message begins
 with its length, and a frame declares what it inflates to. So the length of an answer is known before anything
@@ -53,6 +53,7 @@ class CallFailed(Exception):
 
 
 # The paths to the stored values in each answer, by the field numbers of etcd's rpc.proto.
+# Each maps a field's number to the paths inside that field. An empty one marks a KeyValue.
 _KEY_VALUE: Final[Places] = {}
 _RANGE: Final[Places] = {2: _KEY_VALUE}
 _PUT: Final[Places] = {2: _KEY_VALUE}

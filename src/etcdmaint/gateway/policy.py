@@ -1,7 +1,8 @@
 """Compresses values by the policy in etcd, and decompresses every *frame*, or compressed value.
 
-The *policy* is a key in etcd that names the resources to compress. The gateway reads it when it starts, and
-then watches it. Decompression needs no policy.
+The *gateway* is this process, a proxy between API servers and etcd. The *policy* is a key in etcd that names
+the resources to compress. The gateway reads it when it starts, and then watches it. Decompression needs no
+policy. For a resource that the policy only *verifies*, compression is tried, and its result is not stored.
 
 Each gateway also keeps a *record* of its state in etcd, for the operator. The record counts the *probes*: reads
 of an object that does not exist, by which the operator finds out whether an API server uses a gateway.

@@ -8,6 +8,10 @@ compress.
 Everything else is passed on: streams, metadata, trailers, resets. The member is the client's choice, so no
 failed call is retried, and nothing is cached. If the member cannot be reached, the connection ends, which a
 client of etcd understands.
+
+Memory is limited by HTTP/2's flow control: a peer may send more on a stream only after its earlier bytes are
+reported as passed on. The connection's `taken` reports that for unread data, and a `MessageReader`'s `taken`
+for its oldest message. To *inflate* a value is to decompress it.
 """
 
 from __future__ import annotations
@@ -68,7 +72,15 @@ class Call:
 
 
 class _Side(Http2Connection):
-    """One of the two connections of a relay."""
+    """One of the two connections of a relay.
+
+    The base class parses the frames, and calls the `on_…` methods. For a stream, these are `on_headers`,
+    `on_data`, perhaps `on_headers` again for trailers, and `on_closed`. `on_reset` follows that if the peer has
+    reset the stream. `send` queues data, headers or a generator of them, until the peer can take them.
+
+    `partner` is the other side, whose output is flushed as soon as this side has handled its input. `budget`
+    limits the memory for collecting messages that are larger than their stream's flow-control window.
+    """
 
     def __init__(self, relay: Relay, *, client: bool) -> None:
         super().__init__(client=client)
@@ -164,8 +176,8 @@ class _Member(_Side):
 
     def begin(self, call: Call) -> None:
         """Send the headers of a call."""
-        # Accept no gRPC compression, which would hide the values. Use the member's own scheme, which decides
-        # whose certificate etcd sees.
+        # Accept no gRPC compression, which would hide the values. Replace the header :scheme (http or https)
+        # with that of the member's address: the client's describes only its connection to the gateway.
         scheme = b":scheme", self._scheme
         headers = tuple(
             [
@@ -302,7 +314,12 @@ class _Member(_Side):
 
 
 class Relay:
-    """Two connections that end together. `scheme` is that of the member's address."""
+    """Two connections that end together. `scheme` is that of the member's address.
+
+    A relay first accepts calls. Once it is `draining`, it refuses new ones and lets the others go on: the
+    member has sent GOAWAY or ended its connection, or `leave` was called. At last it is `closed`, for the
+    reason `why`.
+    """
 
     def __init__(self, values: ValueTransformer, metrics: GatewayMetrics, scheme: bytes) -> None:
         self.values = values
@@ -344,6 +361,9 @@ class Relay:
     @property
     def busy(self) -> bool:
         """Whether a call waits for its answer. An open stream, such as a watch, does not count."""
+        # A client that has sent its whole request (`peer_ended`) only waits. A call with `requests` is a Txn or
+        # a range read, and counts even while its request arrives. A watch is neither: its client keeps its side
+        # open to send more, and its requests are not parsed.
         return any(
             stream.peer_ended or stream.call.requests for stream in self.client.streams.values()
         )

@@ -1,5 +1,8 @@
 """Runs `etcdmaint gateway run`: listens for each etcd member, and ends without cutting off a call.
 
+A *gateway* is a proxy between API servers and etcd that compresses values. Its *policy* is a key in etcd that
+names the resources to compress. `PolicyFollower` keeps the `ValueTransformer` of all connections up to date.
+
 Each incoming connection gets a `Relay`, with a connection of its own to the member. Certificates are read again
 when their files change, so that renewed ones count without a restart.
 """
@@ -184,6 +187,7 @@ class Gateway:
         name = peer_name(secured)
         if name not in (gateway_name, *options.allowed_client_names):
             relay.unlisted_name = name
+        # The transport attaches itself to the relay's connection, so no reference is kept here.
         TlsTransport(secured, relay.client)
 
     async def _connect_member(self, relay: Relay, listener: Listener) -> None:
@@ -201,6 +205,7 @@ class Gateway:
             with sock:
                 name = access.tls.server_name or member.host
                 TlsTransport(await handshake(sock, _client_tls(access.tls), name), relay.member)
+        # This is set by the member's first HTTP/2 SETTINGS frame, and also if its connection is lost.
         await relay.member.got_settings.wait()
         if relay.closed.is_set():
             raise ConnectionError(relay.why)

@@ -60,7 +60,13 @@ async def _wait_for(descriptor: int, *, writing: bool) -> None:
 
 
 class TlsTransport(asyncio.Transport):
-    """Connects a protocol to the socket that `handshake` has returned."""
+    """Connects a protocol to the socket that `handshake` has returned.
+
+    The event loop calls `_read` when the socket has data, and `_send_rest` when it takes more of `_unsent`.
+    While the protocol has `_paused` reading, what is read waits in `_undelivered`. If `close` finds unsent
+    data, it sets the timer `_closing`, and `_send_rest` closes later. Every kind of end leads to `_end`, which
+    sets `_closed` and has the protocol's `connection_lost` called.
+    """
 
     def __init__(self, sock: ssl.SSLSocket, protocol: asyncio.Protocol) -> None:
         super().__init__({"socket": sock})
