@@ -113,7 +113,13 @@ class _Inputs:
 
 
 def decide(it: WantedObject, values: ChartValues, last: AppliedValues) -> ObjectChange:
-    """Return the change for one object, given its `last` record. It must not be written if it has conflicts."""
+    """Return the change for one object, given its `last` record. It must not be written if it has conflicts.
+
+    `asked` is all that the mode and the values ask for, and `required` is that without the patches. `contested`
+    are the required fields that another owner has set differently. `wanted` is the base with the required
+    fields over it, and with the settings `restored` after `off`. `undone` is what the fields would be without
+    the mode and the values.
+    """
     given = _Inputs(it, values, last, other_owners(it, last))
     base = _base(given)
     asked = _with_mode(given, _required(given, base))

@@ -132,6 +132,8 @@ async def _plan(
     connection_values = flatten(values.connection)
     shared = {path: value for path, value in connection_values.items() if is_below(path, *_SHARED)}
     main_connection = await _connection(api, main, connection_values)
+    # `record` is the main connection's record as it is stored. `last` is what `last_applied` makes of it, also
+    # if there is none.
     record = AppliedValues.of(main_connection.before)
     last = last_applied(main_connection, values, None)
     # Missing objects are created when `connect.policy` has just become true, and in these two modes.
