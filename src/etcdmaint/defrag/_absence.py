@@ -3,6 +3,8 @@
 `Admission` decides by that whether the run keeps its concurrency slot, and `Sweep` what the status says. In
 each function, `error` is what has deferred the run, and `lock` gives access to the run's record and connection.
 The member *in flight* is the one that may have been asked to defragment.
+
+A *rescue* makes a full etcd accept writes again: it compacts, defragments and disarms NOSPACE.
 """
 
 from __future__ import annotations

@@ -1,6 +1,9 @@
 """Predicts the obstacles that a real run would only find by writing, such as a missing role or a held lock.
 
 `Steps` calls this at the end of a dry run, after the checks of each member. It only reads from etcd.
+
+*Tickets* are keys that are written in advance, and serve as the lock under NOSPACE. A *rescue* makes a full
+etcd accept writes again: it compacts, defragments and disarms NOSPACE.
 """
 
 from __future__ import annotations

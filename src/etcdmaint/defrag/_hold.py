@@ -8,6 +8,8 @@ most *tickets*, the keys that replace the lock under NOSPACE (`_locking/tickets.
 `tickets.left_to_a_person` says that a hold is recorded, and `tickets.are_spent` that some were used since the
 last refill. A *fill* is all that clients can write until NOSPACE. An *overload* says which member lacks the
 disk or memory for it, and `ANY_OVERLOAD` stands for one that another process has found.
+
+A *rescue* makes a full etcd accept writes again: it compacts, defragments and disarms NOSPACE.
 """
 
 from __future__ import annotations

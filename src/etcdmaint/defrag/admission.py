@@ -14,6 +14,10 @@ etcd.
 
 A member is *in flight* while it may have been asked to defragment and its outcome is unknown. `record.at_stake`
 says that one is, in memory or in the saved record. A *turn* is one member's defragmentation.
+
+An etcd is *full* while NOSPACE is armed. A *rescue* ends that: it compacts, defragments and disarms, and needs
+the same lock. HEALTH, GATE, BEFORE_RUN and BEFORE_RETURN are lists of checks, and `require` raises the error of
+the first that does not pass. The last three each add further checks to HEALTH.
 """
 
 from __future__ import annotations
@@ -69,7 +73,11 @@ class Ticket:
         OVERDRAWN  running, idle, at_work  has given its slot up, but counts since its member defragments
 
     In any state, a run also counts against the limit while it is `silent` or `at_work`, because a resumed run
-    may have a member in flight and not reach its etcd.
+    may have a member in flight and not reach its etcd. `unlocked`, `in_flight` and `full` are facts about the
+    run, and no part of its state.
+
+    `RunQueue` decides `crowded` and `unlocked`, sets `running` in `start`, and ends `idle` in `take_place`.
+    `Admission` reports the rest: what a waiting run gives up, and whether its etcd is full.
     """
 
     name: str
@@ -239,7 +247,12 @@ class RunQueue:
 class Admission:
     """Admits one run when the queue allows it, its cluster is healthy, and it gets the lock.
 
-    Creating it puts the run into the queue, so the caller must call `leave`.
+    Creating it puts the run into the queue, so the caller must call `leave`. `Steps` calls `ask` until the run
+    is `granted`, and `take_place` before each member. `Sweep` calls `before_wait` whenever a step must wait.
+    That and `make_way` can release the lock and clear `granted`, so that `ask` is called again.
+
+    `lock.locked` says that the run has the lock key. `lock.held` says that it has that key, or the substitute
+    that works on a full etcd.
     """
 
     def __init__(self, lock: RunLock, queue: RunQueue) -> None:
@@ -295,7 +308,12 @@ class Admission:
             await self._release_lock(stays_first=True)
 
     def _review_slot(self, error: EtcdmaintError, waited: float) -> None:
-        """Update the flags that decide whether the waiting run keeps its slot."""
+        """Update the flags that decide whether the waiting run keeps its slot.
+
+        If its member is defragmenting (`at_work`), it keeps the slot. If that member may be, unseen (`silent`),
+        the run becomes `idle` at once, but still counts against the limit. Otherwise it becomes `idle`, which
+        frees the slot, once the wait is long.
+        """
         ticket = self._ticket
         if self._has_made_way and not ticket.running:
             return  # It has nothing to give up, and comes back through the queue.
@@ -390,7 +408,10 @@ class Admission:
             # `behind_sibling`: another run of this operator has the lock. After a restart, that run may stand
             # behind this one in the queue, and must be let past.
             overtaken = begun and self._lock.behind_sibling and not isinstance(error, Queued)
-            # A run that waits for the lock keeps its position. One that waits for its cluster lets others pass.
+            # A `deferred` run lets others pass. The first case that applies decides:
+            # - It has released the lock only for a rescue (`stays_first`): it keeps its position.
+            # - It is `overtaken`, or waits for its cluster (any error but LockHeld): it is deferred.
+            # - It waits for the lock or in the queue (Queued is a LockHeld): it keeps its position.
             self._ticket.deferred = not stays_first and (
                 overtaken or not isinstance(error, LockHeld)
             )
@@ -435,6 +456,8 @@ class Admission:
         no_room = self._no_room
         if no_room is None and not self._ticket.running:
             await self._check_queue()
+        # BEFORE_RETURN adds that the voters have caught up since the last turn. A run that lacked room has
+        # passed that check before it made way, and checks the room again instead.
         observation = await CheckContext(self._lock).require(HEALTH if no_room else BEFORE_RETURN)
         if no_room and observation.status(no_room.member_id):
             inputs = self._view.load.inputs(self._view.target, no_room.member_id, no_room.expected)
@@ -464,6 +487,8 @@ class Admission:
         """Repeat the health check under the lock, and save the run as Running, with its rows (D1)."""
         observation = await CheckContext(self._lock).require(GATE)
         if self._lock.locked:
+            # etcd has accepted the lock key, so it is not full. Replace the keys that served as the lock in an
+            # earlier outage: too few of them mean that quota protection leaves a full etcd to a person.
             await end_hold(self._lock, self._lock.client(), observation)
         if self._deps.stop.is_set():
             # Do not begin during a shutdown: the record would stay Running beside another run (D3).

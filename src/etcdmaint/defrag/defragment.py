@@ -64,7 +64,14 @@ class _SentCall:
 
 
 class Defragmenter:
-    """Defragments the members of one run, one per call, and finds out the outcome of each."""
+    """Defragments the members of one run, one per call, and finds out the outcome of each.
+
+    `_sent_call` is the Defragment whose outcome is not recorded yet. It is None if an earlier process began
+    that turn. `_turns.learn` adds a turn to the history from which later durations are predicted.
+
+    `_record.amend_row` changes a member's row in memory, `save` stores the record, and `take_back` makes the
+    member pending again. `_view.allow` returns a call's timeout, and extends the run's deadline for it.
+    """
 
     def __init__(self, lock: RunLock, turns: Turns) -> None:
         self._lock = lock
@@ -109,6 +116,7 @@ class Defragmenter:
                 reason="Running", message=f"member {row.name} is being defragmented"
             )
             call = PendingCall(self._lock, observation, row, turn.timeout_seconds)
+            # `enforce` raises a check's error. False means that the member was elected or removed meanwhile.
             if (await run_checks(BEFORE_DEFRAGMENT, call)).enforce():
                 self._deps.recorder.turn(turn)
                 # Reporting can block on a frozen terminal, or the process was suspended. Then check again.

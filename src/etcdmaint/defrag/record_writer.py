@@ -3,6 +3,9 @@
 The *record* is the run's progress (`RunState`). All parts of a run change it through one `RecordWriter`.
 The events for members and phases come from the difference between two saved records. So a successor finds in
 the record whatever they have reported, and does not report it again.
+
+A *turn* is one member's defragmentation. A *rescue* makes a full etcd accept writes again: it compacts,
+defragments and disarms NOSPACE.
 """
 
 from __future__ import annotations

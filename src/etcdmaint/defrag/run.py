@@ -3,6 +3,9 @@
 An EtcdDefrag, a command and the rescue of a full etcd each build a `RunDependencies` and pass it to `Sweep`.
 Each brings its own `Environment`, so the run knows neither Kubernetes nor the terminal. A *turn* is the
 defragmentation of one member.
+
+*Tickets* are keys that are written in advance, and serve as the lock under NOSPACE. An *early compaction* is
+one that quota protection starts ahead of the regular one, because the quota is near.
 """
 
 from __future__ import annotations

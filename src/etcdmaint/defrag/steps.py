@@ -8,7 +8,11 @@ been asked to defragment), waits until that member is idle, and works out its ou
 
 A *turn* is one member's defragmentation, and a member is *due* if it needs and can take one.
 `admission.granted` says that the run has passed the queue, the health check and the step of locking.
-`deps.presence` exists only in the rescue of a full etcd.
+`deps.presence` exists only in the rescue of a full etcd, and tracks the members that come and go.
+
+The *candidate* is the one object that all checks of the run read and fill in. `candidate.require` runs a list
+of checks, and raises if one defers or ends the run. A health check leaves the members' answers in `seen`.
+`check_member` leaves that member's sizes, and any skip, in `row`, and its predicted seconds in `expected`.
 """
 
 from __future__ import annotations
@@ -49,6 +53,10 @@ class Steps:
     The `lock` also carries what all parts of the run share: `deps` (the request, the clock and so on), `record`
     (which saves the progress) and `view` (the connection to the members). So each part takes only the lock,
     whether or not that is held yet.
+
+    `record.amend` changes the record in memory, and `record.save` stores it. `record.alarm_left` says why
+    NOSPACE stays armed, for a warning at the end. `last_seen` builds that from the last answers and a cause, or
+    returns None if they showed no NOSPACE. Its `after` picks the most urgent cause, given why the run fails.
     """
 
     def __init__(self, lock: RunLock, admission: Admission) -> None:
@@ -139,6 +147,7 @@ class Steps:
             result = await checklist.check_member(candidate, row)
             if result.verdict is not Verdict.SKIP:
                 return await self._act_on_checks(result)
+            # The member is skipped. Keep that outcome, and drop the notes that predicted its turn.
             self._record.amend_row(candidate.row)
             self._record.end_forecasts()
         return None
@@ -150,6 +159,7 @@ class Steps:
         # The writes during the turn might fill etcd. That can last long, so release the lock while waiting.
         if isinstance(result.error, NoRoom):
             await self._admission.make_way(result.error)
+        # `enforce` raises a check's error. False means a wait without one: the next step checks again.
         if not result.enforce():
             return
         if result.move_leader:
@@ -157,6 +167,7 @@ class Steps:
             if (await run_checks(checklist.BEFORE_MOVE_LEADER, call)).enforce():
                 await candidate.leadership.move(call.seen, row)
             return
+        # The member may first read its file into the page cache. False: that goes on, and later steps wait.
         if not await self._warmup.read():
             return
         if sentence := candidate.leadership.outcomes.get(row.member_id, result.message):
@@ -200,16 +211,18 @@ class Steps:
             # Another client may have defragmented a member during the last turn (D64).
             with contextlib.suppress(EtcdError, ClusterNotHealthy):
                 self._lock.check_foreign(await self._view.observe())
-        alarm_left = await settle_alarms(self._lock)
+        stays_armed = await settle_alarms(self._lock)
         self._record.note(await self._lock.release())
         run_seconds = self._deps.clock.monotonic() - self._admitted_at
         self._deps.instrumentation.sweep_overhead_seconds(
             run_seconds - self._defragmenter.rpc_seconds
         )
-        await self._conclude(alarm_left=alarm_left)
+        await self._conclude(alarm_left=stays_armed)
 
     async def _conclude(self, *, alarm_left: bool = False) -> None:
         """Give the remaining members an outcome, and save the terminal phase.
+
+        With `alarm_left`, NOSPACE stays armed, and a run that would be DONE ends as ALARM_LEFT.
 
         This write comes last: if the process dies before it, the next one ends the run in the same way.
         """

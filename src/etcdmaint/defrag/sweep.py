@@ -66,7 +66,13 @@ class _WaitTimer:
 
 
 class Sweep:
-    """Carries out one defragmentation run. Call `run` only once."""
+    """Carries out one defragmentation run. Call `run` only once.
+
+    It builds the parts that the steps share. `_record` has the progress in memory (`state`) and as last saved
+    (`durable`), and is `unsaved` while a write is owed. `_view` has the connection, and the seconds `remaining`
+    until the deadline. `Admission` queues the run and takes `_lock`, and its `before_wait` may give that lock
+    back. A rescue passes `tickets`, the lock of a full etcd, to keep them across its runs.
+    """
 
     def __init__(
         self,

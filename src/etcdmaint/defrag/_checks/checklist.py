@@ -13,6 +13,9 @@ Some checks set fields of the context for later ones, and must stay before them:
 - `leadership_may_move` must stay last: `run_checks` keeps only the last result's `move_leader`.
 
 One `Candidate` serves all members of a run. A field that is read before it is set has the last member's value.
+
+A *rescue* makes a full etcd accept writes again: it compacts, defragments and disarms NOSPACE. *Tickets* are
+keys that are written in advance, and serve as the lock under NOSPACE.
 """
 
 from etcdmaint.defrag._checks import cluster, duration, last_moment, member

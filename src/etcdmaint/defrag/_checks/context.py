@@ -2,6 +2,8 @@
 
 A *check* is a function from a context to a `RunCheckResult`. `checklist.py` has the lists. If a request of a
 check gets no answer, its error is raised, and the run waits.
+
+A *turn* is one member's defragmentation.
 """
 
 from __future__ import annotations

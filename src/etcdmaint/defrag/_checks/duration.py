@@ -7,6 +7,9 @@ setting. `checklist.py` calls `within_time_limit`, and `_duration/turn_limit.py`
 `turns.own` are the turns of this run, and `turns.full` says that NOSPACE is armed. `target.controllers` is what
 the user has stated of the Kubernetes controllers' leader election. `probes.api_server` says that an API server
 runs on the member's node, and is blocked with it.
+
+The *candidate* is the context that the checks share. Its `row` is the record of the member being checked. A
+*rescue* makes a full etcd accept writes again: it compacts, defragments and disarms NOSPACE.
 """
 
 from __future__ import annotations

@@ -6,6 +6,8 @@ defragmentation. The checks of the moment gather their inputs here, and `quota.p
 A *policy's run* (`of_policy`) was created by an EtcdDefragPolicy, and waits or skips a member where a *person's
 run* only warns. `inputs.full` says that NOSPACE is armed. `deps.presence` exists only in the rescue of a full
 etcd. `candidate.seen` has the members' answers in the last health check.
+
+The *candidate* is the context that the checks share. Its `row` is the record of the member being checked.
 """
 
 from __future__ import annotations

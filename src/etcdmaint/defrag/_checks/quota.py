@@ -13,6 +13,8 @@ Of the `MemberInputs`:
 - `uncompacted`: the seconds that the turn and the next compaction may take, in which the writes pile up.
 - `files`: how each voter's file grows. `spare` is its distance to the quota, `full_in` the seconds until it is
   there, and `fragmented` the free bytes that the writes cannot use.
+
+An *early compaction* is one that quota protection starts ahead of the regular one, because the quota is near.
 """
 
 from __future__ import annotations

@@ -3,6 +3,10 @@
 A defragmentation waits for the disk once for each page that is not cached, with the member blocked. So `Steps`
 first has the member *read* its file, by the Hash RPC. A read cannot be cancelled, and a Defragment would block
 the member and wait for it. So the run follows a read that gives no answer until it has ended.
+
+The *candidate* is the member that is about to be defragmented: `row` is its entry in the run's record, and
+`seen` has the answers of the last health check. A BoundedWait makes the run wait and check again. A *rescue*
+compacts and defragments a full etcd.
 """
 
 from __future__ import annotations

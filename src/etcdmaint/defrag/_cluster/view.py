@@ -5,7 +5,8 @@ change counts at once. It reconnects if the endpoints or credentials have change
 share one `ClusterView`. A *turn* is the defragmentation of one member.
 
 The *target* is those settings, as `environment.look` reads them. A member is left out as *down* if it does not
-answer and a person has accepted that (`accept_down`), or if a rescue has seen it stop (`presence.left_out`).
+answer and a person has accepted that (`accept_down`), or if the rescue of a full etcd has seen it stop
+(`presence.left_out`).
 """
 
 from __future__ import annotations
@@ -127,7 +128,12 @@ class ClusterConnection:
 
 @with_moved_methods
 class ClusterView(ClusterConnection):
-    """The connection of one run, with its latest observations and its deadline."""
+    """The connection of one run, with its latest observations and its deadline.
+
+    A health check calls `reach`, `observe` and `compare`, and `note_passed` if all is well. From `reach` until
+    then, the view is `refused` and `outdated`. `load` measures the writes from the checks that pass, and
+    `late_pages` tracks the members whose /metrics have timed out.
+    """
 
     def __init__(
         self,

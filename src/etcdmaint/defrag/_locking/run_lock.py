@@ -8,7 +8,8 @@ Before each Defragment, the run *marks* the member in the lock, with its metrics
 finds out from that mark whether the call ran.
 
 The lock names a *holder* (an operator with all its replicas, or a command's process), an *epoch* (one process
-of that holder), and the run's `uid`. A *successor* is a later process that resumes the same run.
+of that holder), and the run's `uid`. A *successor* is a later process that resumes the same run. A *rescue*
+makes a full etcd accept writes again, and needs this lock too.
 """
 
 from __future__ import annotations
@@ -55,7 +56,14 @@ from etcdmaint.moved import with_moved_methods
 class RunLock:
     """The lock of one run. A caller that passes its own `tickets` also releases them.
 
-    The other parts of a run reach `deps`, `record` and `view` through this object.
+    A run calls `take`, then `mark` before each Defragment, and `release` at its end. `keep` renews the key's
+    lease meanwhile. The run has the key (`locked`), a ticket (`tickets.held`), or neither, and `held` covers
+    the first two. `self.tickets` takes and renews a ticket, while a local `tickets` is their state as read from
+    etcd.
+
+    The other parts of a run reach `deps` (the request, the clock), `record` (the saved progress) and `view`
+    (the connection) through this object. `deps.leadership` is about the operator's Lease, not about etcd's
+    leader: its `assert_held` raises once this process may no longer act.
     """
 
     def __init__(
@@ -95,6 +103,7 @@ class RunLock:
         self.evidence: LockValue | None = None
         """The last mark of this run, by this process or an earlier one (D36)."""
         self._counts = DefragCounts()
+        """Tracks how often each member was defragmented, for `check_foreign`."""
 
     @property
     def held(self) -> bool:

@@ -11,7 +11,8 @@ n - 2 and to n. So no other client ever acts at n + 2, and after a renewal witho
 move on from there, even if it was another client that broke the lock and took n + 2.
 
 The number of tickets also stores one fact: fewer than `HOLD_MARK` mean that quota protection is *on hold*, and
-leaves the full etcd to a person.
+leaves the full etcd to a person. A *run* defragments the members, and a *rescue* also compacts first, to end
+NOSPACE.
 """
 
 from __future__ import annotations
@@ -174,6 +175,9 @@ class TicketLock:
 
     An `unattended` client leaves the `RESERVE` for a person. An `automatic` one does too, and changes a full
     etcd only while it holds a ticket. The parameter `found` is always the tickets as just read.
+
+    A client calls `free`, `take`, `renew` before each change, and then `release` or `abandon`. `_held` says
+    whether it may act. `_number` outlasts that if a release got no answer, so that a later call can finish it.
     """
 
     def __init__(

@@ -3,6 +3,8 @@
 Before the call, a run writes a *mark* into its lock: the member, its count of defragmentations, and its
 process's start time. Comparing those is the best evidence, and the size of the file the second best. The
 functions are pure. `defragment.investigate` gathers their inputs.
+
+A *turn* is one member's defragmentation.
 """
 
 from __future__ import annotations

@@ -43,6 +43,10 @@ class Leadership:
     """Carries out the leadership transfers of one run.
 
     `outcomes` has a sentence for each member whose transfer has succeeded or was given up.
+
+    `_attempts` has an entry once `move` has asked that member. `confirm` then marks it as `moved` or
+    `given_up`, so that each result is reported once. `_leases` is the last sample of the leader's leases, or
+    None if that has failed.
     """
 
     def __init__(self, lock: RunLock) -> None:

@@ -123,7 +123,11 @@ async def read_turns(client: MemberClient, *, timeout: float) -> tuple[Turn, ...
 
 @with_moved_methods
 class Turns:
-    """Gives one run the history of its etcd and each member's budget, and records the run's own turns."""
+    """Gives one run the history of its etcd and each member's budget, and records the run's own turns.
+
+    For each member, `prepare` comes first: it sets `full`, by which `relevant` and `budget` then decide.
+    `learn` follows the turn. It writes through the run's lock, so only the lock's holder changes the history.
+    """
 
     def __init__(self, lock: RunLock) -> None:
         self._lock = lock
@@ -205,7 +209,8 @@ class Turns:
             with suppress(EtcdError, LockLost):
                 await self._store(turn)
             self.own.append(turn)
-        # Only a rescue has a `presence`.
+        # Only the rescue of a full etcd has a `presence`. It remembers the restarts that etcd cannot store
+        # then.
         if presence := self._deps.presence:
             presence.note_turn(turn)
 

@@ -73,7 +73,13 @@ def _newly_finished(situation: Situation) -> list[OwnRun]:
 
 
 class _Results:
-    """The fields of the status that follow from runs, while one decision updates them."""
+    """The fields of the status that follow from runs, while one decision updates them.
+
+    `with_results` calls the public methods in their order here, and each sees the `_last_run` of those before.
+    `_streak` becomes `status.failures`, and `_is_empty_streak` says which kind it counts. A run is *futile* if
+    it has not cleared the threshold that triggered it. `situation.samples` are measurements of the cluster, the
+    newest last.
+    """
 
     def __init__(self, situation: Situation, *, edited: bool) -> None:
         status = situation.status
