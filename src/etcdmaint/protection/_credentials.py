@@ -2,6 +2,8 @@
 
 Certificates are checked only in the handshake. So the connection that samples a cluster goes on working
 after one has expired, and proves nothing.
+
+A *rescue* makes a full etcd accept writes again: it compacts, defragments and disarms NOSPACE.
 """
 
 from __future__ import annotations

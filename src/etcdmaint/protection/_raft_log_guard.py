@@ -1,8 +1,9 @@
 """Puts quota protection on hold before a writer's raft log exhausts a member's disk or memory.
 
-NOSPACE stops a fast writer, and so limits the raft log. Early compaction and the automatic rescue lift that
-limit, so both ask this guard first. It asks whether every member can take one more *fill*: all that clients can
-write until NOSPACE. If one cannot, protection is *on hold*, and lets etcd fill.
+NOSPACE stops a fast writer, and so limits the raft log. Protection lifts that limit in two ways: an *early
+compaction* drops history before etcd is full, and a *rescue* compacts, defragments and disarms the alarm
+afterwards. So both ask this guard first. It asks whether every member can take one more *fill*: all that
+clients can write until NOSPACE. If one cannot, protection is *on hold*, and lets etcd fill.
 
 This file reads the sizes of the logs from /metrics, and `health/_next_fill.py` decides. These sizes (the
 *counts*) and the hold are stored in etcd, for other replicas and for this one's successor.
@@ -65,6 +66,13 @@ class RaftLogGuard:
     """Tracks the raft logs of the sampled members, and says whether protection is on hold.
 
     `cause` is the largest recent writer. The caller sets it, so that the hold's message can name it.
+
+    While etcd accepts writes, the caller repeats `follow`, and calls `check` before each early compaction. A
+    hold from `check` lapses after a minute unless it is confirmed. Under NOSPACE the caller repeats
+    `check_when_full`, whose hold (`_is_left_full`) lasts until `follow` runs again.
+
+    `target.access.raft_logs` has one *counter* for each member, which follows its /metrics readings. Its
+    `count` is the part that is stored in etcd.
     """
 
     def __init__(self, clock: Clock, sampler: Sampler) -> None:
@@ -154,6 +162,13 @@ class RaftLogGuard:
         next is called only to confirm a hold. `is_repeated_outage`: this outage follows closely on another.
         `takes_over`: if the lock is still held, its holder has made no progress for so long that it counts
         as gone.
+
+        The cases, in order:
+
+        1. Our hold is in force already: return it.
+        2. A rescue is under way, and etcd records no hold: return None.
+        3. etcd records a hold that is new to us: adopt it.
+        4. Otherwise begin a hold if the next fill overloads a member, even by the measured live data.
         """
         tickets = Tickets()
         with suppress(PermissionDenied):
@@ -170,8 +185,9 @@ class RaftLogGuard:
         sizes = self._sampler.sizes.values()
         is_locked = tickets.held and not takes_over
         is_under_way = is_locked or is_half_done(sizes, tickets)
-        # No hold begins while a rescue has the lock, or has defragmented some members (`is_half_done`). A
-        # member below its quota logs even the writes that it refuses, so a hold would not protect it.
+        # No hold begins while a rescue has the lock, or has defragmented some members (`is_half_done`). etcd
+        # keeps a refused write out of its log only while the file is at the quota. A defragmented member is
+        # below it, so its log grows even under NOSPACE, and a hold would not protect it.
         if is_under_way and not tickets.left_to_a_person:
             return None
         overload = None
@@ -182,6 +198,8 @@ class RaftLogGuard:
         if tickets.left_to_a_person:
             overload = overload or ANY_OVERLOAD
         else:
+            # More live data leaves less room for writes, so a measured size can clear the overload. A size of 0
+            # changes nothing, and one above `limit` counts only from the most exact function.
             for measure in live:
                 if overload and 0 < (size := await measure()) <= limit:
                     fill = NextFill.after_rescue(self._quota, size, goes_on=goes_on)
@@ -230,7 +248,8 @@ class RaftLogGuard:
             self._due[member_id] = now + (_INTERVAL if metrics else _RETRY)
             if metrics:
                 self._readings[member_id] = now, metrics
-        # `let_in` is that count, and is None until it has begun.
+        # `log.let_in` is the bytes logged since protection first let a writer go on. It is None until
+        # `begin_to_let_in` sets it to 0, and again after the member's next raft snapshot.
         for member_id in counters.keys() & self._sampler.sizes.keys() if lets_in else ():
             status = self._sampler.observation.status(member_id)
             if (

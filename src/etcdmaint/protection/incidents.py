@@ -1,6 +1,9 @@
 """Merges what several replicas have seen of one incident, and describes it. Pure.
 
 An *incident* is an entry of `status.incidents`: a NOSPACE outage, or a series of early compactions.
+
+An *early compaction* is one that quota protection starts ahead of the regular one, because the quota is near. A
+*rescue* makes a full etcd accept writes again: it compacts, defragments and disarms NOSPACE.
 """
 
 from __future__ import annotations

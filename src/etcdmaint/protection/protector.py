@@ -161,6 +161,16 @@ class Protector:
 
     `condition` is the condition Protected. `incidents` are the latest outages and early compactions, and
     `acted_at` says when each kind of action last succeeded.
+
+    Each step takes one of three paths: paused, `_heal` under NOSPACE, or else `_prevent`. `_is_full` is the
+    last sample's alarm, while `_full_since` is set only once `_heal` has recorded the outage. The helpers:
+
+    - `_prevention` updates `sampler`, predicts when etcd is full (`growth`), and compacts early.
+    - `_healer` keeps the tickets ready (`prepare`), and rescues (`heal`). `recheck` has it read them again.
+    - `_obstacles` says why a rescue cannot work: `ahead` of an outage, `now` before history is dropped, and
+      `remaining` before the first defragmentation.
+    - `_activity` tracks whether a rescue makes progress, for `is_rescuing`.
+    - `_refusal` takes our "Not rescued" out of an incident when another client steps in.
     """
 
     def __init__(

@@ -1,6 +1,8 @@
 """Runs quota protection for one cluster without Kubernetes, for `etcdmaint protect`.
 
 Next to the protector's loop, it warns of floods of new objects, and can compact regularly.
+
+A *rescue* makes a full etcd accept writes again: it compacts, defragments and disarms NOSPACE.
 """
 
 from __future__ import annotations

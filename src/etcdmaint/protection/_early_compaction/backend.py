@@ -47,6 +47,7 @@ class Backends:
         self._durations = deque[tuple[float, float]](maxlen=_REMEMBERED_COMPACTIONS)
         # For how many more readings each member's sizes may show a compaction.
         self._copying = Counter[int]()
+        # When the last duration was remembered, and whether one of our own compactions has been timed.
         self._latest_at = 0.0
         self._timed = False
         # The latest time after which a put is known to have come.

@@ -78,6 +78,7 @@ class Growth:
         self._last: MemberStatus | None = None
         self._at = self.revision_rate = 0.0
         self._used = self._quota = 0
+        # Whether only one status was added so far.
         self._is_first = False
         self.scattered = 0
         # The free bytes at the last sample, if the file had grown then.
@@ -119,6 +120,7 @@ class Growth:
                 grown = revisions * self.rate / self.revision_rate
             self.written += max(0, grown)
             # Under NOSPACE the writers only wait, and go on at the same rate afterwards.
+            # A status lists the armed alarms in `errors`.
             if not (status.errors and last.errors):
                 self._average(max(0, grown) / seconds, revisions / seconds, seconds)
         else:
@@ -222,7 +224,12 @@ class Growth:
         return not (waited or self.is_near(retention))
 
     def plan(self, retention: Retention, compacted: int) -> GrowthSample | None:
-        """Return the cut to compact to now, or None. `compacted` is the revision compacted so far."""
+        """Return the cut to compact to now, or None. `compacted` is the revision compacted so far.
+
+        The first cut aims below 80 % of the quota, and keeps the normal history. If that is critical, a later
+        cut that keeps less may replace it. The result is then moved up to the regular compactor's cut, if that
+        is later.
+        """
         if not self.is_due:
             return None
         compacted = max(compacted, 1)  # the empty store: a compaction to it cannot be seen

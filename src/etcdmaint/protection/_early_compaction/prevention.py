@@ -69,7 +69,15 @@ _MOSTLY_NEW = 2 / 3
 
 
 class Prevention:
-    """Early compaction for one cluster. Its methods raise EtcdmaintError, and can be called again."""
+    """Early compaction for one cluster. Its methods raise EtcdmaintError, and can be called again.
+
+    A compaction passes `_observe` (collect and decide), `_confirm` (decide again by a new sample), `_run` and
+    `_record_step`. `decide` returns the next step, whose `goal` is where the steps are to end, or a SkipReason.
+
+    `growth` predicts from the samples when etcd is full. `_backends` reads /metrics for the write rate, backups
+    and running compactions, and is `visible` if that works. `contents` samples the sizes of the live values.
+    `compactor` wins the election among the compactors, and sends the compaction.
+    """
 
     def __init__(
         self, deps: RunDependencies, sampler: Sampler, fuse: RaftLogGuard | None = None
@@ -100,7 +108,7 @@ class Prevention:
         self._history = math.inf
         # The last revision at which new objects were filling etcd (a flood).
         self._flood_until = 0
-        # The last compaction that is known to have ended, and on which voters.
+        # The revision of the last compaction that is known to have ended, and on which voters.
         self._finished = 0, set[int]()
 
     @property
@@ -131,6 +139,7 @@ class Prevention:
         # During a backup, the pages that each commit replaces stay in use, and would pass for a burst.
         may_hold = write_rate is not None and self._backends.may_be_read(self._followed)
         holds_pages = holds_pages or may_hold or self._holds_pages(self._followed)
+        # In these cases the change of the bytes in use does not show how much clients have written.
         obscured = self._compacting or copying or holds_pages
         self.growth.add(at, status, quota, obscured=obscured, write_rate=write_rate)
         if self.urgent and not was_urgent:

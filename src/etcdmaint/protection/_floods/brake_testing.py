@@ -7,6 +7,8 @@ brake and comes back after it. The operator updates a `BrakeTest`, and `decision
 A *window* is the time in which the flood would show if it went on: at least 10 s, and long enough for two of
 its largest objects. A *scope* is what a brake denies: a resource, narrowed to a namespace, a field manager or a
 user.
+
+A *brake* makes the API server deny new objects.
 """
 
 from __future__ import annotations

@@ -2,6 +2,8 @@
 
 A *brake* makes the API server deny new objects of one scope. Its *record* is an entry in the status that the
 operator keeps, so that it notices when a person *lifts* the brake by deleting it.
+
+A *flood* is a resource whose new objects fill etcd.
 """
 
 from __future__ import annotations

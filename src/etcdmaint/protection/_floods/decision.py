@@ -10,6 +10,8 @@ NOSPACE. A brake refuses writes, so a wrong one is an outage. Whatever is uncert
 As shares of the quota, `RESERVE` is the 5 % that are left to other clients, `PROOF` the 2 % of growth that
 prove a flood, and `HEADROOM_LIMIT` the 90 % above which a rescue without a brake leaves NOSPACE armed. A scope
 `lacks_user` if it is so wide that, without a user, it would deny clients that do not flood etcd.
+
+A *rescue* makes a full etcd accept writes again: it compacts, defragments and disarms NOSPACE.
 """
 
 from __future__ import annotations

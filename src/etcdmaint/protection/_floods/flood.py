@@ -4,6 +4,8 @@ A *flood* is a resource whose new objects fill the quota, which no compaction ca
 `Inflow` for each resource. The latest revisions show who creates objects, but they are a sample, and can miss
 deletions. So they only show when to count. A flood is proven by growth between exact counts, which neither
 history nor churn can imitate.
+
+A *brake* makes the API server deny new objects of the flood's writer.
 """
 
 from __future__ import annotations

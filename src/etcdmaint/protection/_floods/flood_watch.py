@@ -6,7 +6,7 @@ that it grows, and it samples all live data only once that is proven.
 
 An `Inflow` tracks one resource. Its `grown` is the bytes that the resource has gained, and its `rate` is 0
 until two counts prove that growth. `STEP` is 1 % of the quota. A `ByteRange` is an estimate: `least`, `likely`
-and `most`.
+and `most`. A *brake* makes the API server deny new objects of a flood's writer.
 """
 
 from __future__ import annotations
@@ -125,6 +125,10 @@ class FloodWatch:
     """Keeps the `floods` of one etcd by resource. Its methods raise EtcdError and TimeoutError.
 
     Those that are growing right now come first, and among them the fastest. `flood` is the first, or None.
+
+    `_read` estimates each inflow's growth from the latest changes, `_count` checks that against its number of
+    keys, and `measure` samples the live data. `_find_floods` then reports the growing resources, if live data
+    may take half of the quota. `_store` is the cluster ID, prefix and quota to which all of this belongs.
     """
 
     def __init__(self, clock: Clock) -> None:

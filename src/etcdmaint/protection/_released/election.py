@@ -1,4 +1,7 @@
-"""How an earlier release started an early compaction, also without the election."""
+"""How an earlier release started an early compaction, also without the election.
+
+An *early compaction* is one that quota protection starts ahead of the regular one, because the quota is near.
+"""
 
 from __future__ import annotations
 

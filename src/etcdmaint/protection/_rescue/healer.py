@@ -7,6 +7,9 @@ record. The sizes, the alarm and a ticket that is still held show a successor wh
 A member is *cut off* if it runs out of this client's reach, so that it is not defragmented, and its full file
 arms NOSPACE again. A *hold* is when protection leaves etcd full on purpose. It is recorded by deleting most
 tickets, so refilling them ends it.
+
+A *rescue* compacts, defragments and disarms NOSPACE. A *brake* can then make the API server deny new objects of
+the writer that has filled etcd.
 """
 
 from __future__ import annotations
@@ -94,7 +97,15 @@ class _Unreported:
 
 
 class Healer:
-    """Heals one cluster. Its methods raise EtcdmaintError, and can be called again."""
+    """Heals one cluster. Its methods raise EtcdmaintError, and can be called again.
+
+    The protector repeats `prepare` while etcd accepts writes, and `heal` under NOSPACE. `_retry_at` is the
+    back-off: no rescue begins before it, and infinity means none in this outage. `_saw_outage` says that `heal`
+    has met an outage that this process has not ended.
+
+    `_live` measures the live data of one outage. `_presence` remembers across rescues which members have come
+    and gone. `_tickets.holder` describes another client that has the lock, and is "" once its time has run out.
+    """
 
     def __init__(
         self, deps: RunDependencies, connect: Connect, on_wait: Callable[[], None] = lambda: None

@@ -1,6 +1,8 @@
 """Compacts history for a rescue: to one revision, also on members that come back later.
 
 Meanwhile it renews the rescue's *ticket*, the key that serves as the lock under NOSPACE.
+
+A *rescue* makes a full etcd accept writes again: it compacts, defragments and disarms NOSPACE.
 """
 
 from __future__ import annotations

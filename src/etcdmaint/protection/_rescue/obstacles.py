@@ -8,6 +8,9 @@ Each judges the members as they would be after a compaction. A *turn* is one mem
 
 A turn's *budget* is the time that liveness probes or `maxTurn` allow it. Protection is *on hold* while the raft
 log guard (`fuse`) lets etcd fill, because more writes could exhaust a member's disk or memory.
+
+A *rescue* makes a full etcd accept writes again: it compacts, defragments and disarms NOSPACE. An *early
+compaction* is one that quota protection starts ahead of the regular one, because the quota is near.
 """
 
 from __future__ import annotations
@@ -75,7 +78,12 @@ class _Limits:
 
 
 class Obstacles:
-    """Judges the cluster that the sampler has seen. Its methods raise EtcdError."""
+    """Judges the cluster that the sampler has seen. Its methods raise EtcdError.
+
+    `now` first asks the raft log guard, which may record a hold in etcd. Obstacles that do not depend on sizes
+    come next, and last those of each member's size. `_blocked` says that the last check of sizes found one, and
+    makes the cached `_limits` expire sooner.
+    """
 
     def __init__(
         self, deps: RunDependencies, sampler: Sampler, fuse: RaftLogGuard | None = None

@@ -144,7 +144,14 @@ class Rescued:
 
 @dataclass(slots=True)
 class Rescue:
-    """One rescue: call `look`, ask the person, then call `carry_out`."""
+    """One rescue: call `look`, ask the person, then call `carry_out`. Quota protection calls only the last.
+
+    `carry_out` repeats *attempts* (`_heal`), each of which may start several runs. `_runs`, `_cut` and
+    `_finished` last across attempts, so that a later one skips what is done. `history` reads, compacts and
+    publishes revisions, and `reporter` prints or logs the progress.
+
+    `look` here is the read-only check. `deps.environment.look` reads the cluster's current settings.
+    """
 
     deps: RunDependencies
     """Its request has the rule of the first run."""
@@ -360,6 +367,8 @@ class Rescue:
         1. Try to disarm NOSPACE without dropping history, by defragmenting alone or at once.
         2. If etcd is still full, compact and defragment.
         3. Check that the alarm is gone, and publish the compacted revision to the other compactors.
+
+        A result that is returned is final. After a RunOver or an EtcdError, another attempt may follow.
         """
         if not self._cut.revision and await self._is_full(connection):
             if await self._plan_without_compaction(connection):
