@@ -45,7 +45,11 @@ class Announcement:
 
 @dataclass(slots=True)
 class AnnouncementTracker:
-    """The compactions of one store that are known to be carried out, and the announcements after them."""
+    """The compactions of one store that are known to be carried out, and the announcements after them.
+
+    `succeed` sets `is_current` and clears `is_broken`. `confirm` does the reverse when etcd shows that an
+    overdue announcement is not carried out. Neither is set while nothing is known yet.
+    """
 
     clock: Clock
     revision: int = 0

@@ -10,6 +10,9 @@ bytes.
 
 The `Backlog` is the history to compact: the `wanted` oldest of the `kept` revisions. `ValueSizes.classes` are
 pairs of a value's size and the number of such values. A *step* compacts only the oldest revisions.
+
+An *early compaction* is one that quota protection starts ahead of the regular one, because the quota is near. A
+*rescue* makes a full etcd accept writes again: it compacts, defragments and disarms NOSPACE.
 """
 
 from __future__ import annotations

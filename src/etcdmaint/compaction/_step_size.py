@@ -5,6 +5,8 @@ revisions. *Bulk* is the keys that one revision has deleted at once, as a range 
 makes a compaction copy far more than a usual one.
 
 Early compaction, migrations and purges share this rule. Each chooses how much of the room a step may use.
+
+An *early compaction* is one that quota protection starts ahead of the regular one, because the quota is near.
 """
 
 from __future__ import annotations

@@ -4,8 +4,9 @@ A compaction copies each page from which it deletes a revision, and the file can
 *step* compacts only as many revisions as have room. Before each step, the members are measured again. The
 commands that compact, purge or rewrite values use `SteppedCompaction`, through `cli/runs/_stepping.py`.
 
-Only the last step takes part in the election. Each write of compact_rev_key costs the regular compactor a
-round, and every step walks all keys. So where steps are slow, that compactor still comes, and has less to do.
+Compactors hold an *election* by writing compact_rev_key, and only the last step takes part in it. Each write of
+compact_rev_key costs the regular compactor a round, and every step walks all keys. So where steps are slow,
+that compactor still comes, and has less to do.
 
 `usage.spare` is by how many bytes the file is below the quota. The *reserve* is the part of that which is left
 to other clients. A *backup* is the read of a snapshot, during which no page is freed. A member's /metrics may
@@ -118,6 +119,10 @@ class SteppedCompaction:
     `run` takes all steps, and `take_all_but_last_step` all but the last. `compacted` is the revision to which
     any client has compacted. `steps` counts this object's own steps, and `stepped_to` is the revision of its
     last one.
+
+    `_plan` keeps state between steps: the last measurement (`_usage`), the reserve, which is chosen once, and
+    the last scan's sizes of the values next to old revisions (`_neighbors`). `decide_room` says how many
+    revisions of a `Backlog`, the history that is left, fit into a `CompactionRoom`.
     """
 
     def __init__(self, cluster: ClusterClient, revision: int, store: Store, timeout: float) -> None:

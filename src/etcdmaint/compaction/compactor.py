@@ -1,8 +1,9 @@
 """The compaction daemon: compacts each etcd cluster once an interval, for as long as an object asks for it.
 
 The operator and `etcdmaint protect` run one `Compactors`, and `join` it with a *participant* for each request.
-A `Compactor` runs a round of the election (see `election`) after each interval. It also watches the
-election's key, to learn of other compactors' rounds at once.
+A `Compactor` runs a round of the election (see `election`) after each interval. It also watches the election's
+key, to learn of other compactors' rounds at once. In a *round*, it tries a compare-and-swap on that key, and
+compacts if it wins.
 
 Each object has its own compactor, because two etcds can have the same cluster ID. Where two objects lead to one
 etcd, the election coordinates them.
@@ -70,7 +71,12 @@ class Participant:
 
 
 class Compactor:
-    """Takes part in the election of one cluster. `progress` has what it knows of that cluster's compaction."""
+    """Takes part in the election of one cluster. `progress` has what it knows of that cluster's compaction.
+
+    Two tasks run side by side. `_run_rounds` carries `state` from round to round: the key's expected version,
+    and the revision to which the next round compacts if it wins. `_watch` only informs `progress`. Setting
+    `_restart_interval` begins the wait anew, without a round.
+    """
 
     def __init__(self, first: Participant, clock: Clock, count: Count) -> None:
         self.cluster_id = first.cluster.cluster_id

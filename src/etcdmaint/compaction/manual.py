@@ -3,6 +3,8 @@
 The commands and the rescue use it. The key `compact_rev_key` only says what the winner of an election meant to
 compact, so the true revision is read from etcd itself. A full etcd refuses the election, so a rescue compacts
 first, and updates the key afterwards.
+
+A *rescue* makes a full etcd accept writes again: it compacts, defragments and disarms NOSPACE.
 """
 
 from __future__ import annotations

@@ -111,7 +111,7 @@ class Progress:
             self._advance(revision)
 
     def round_over(self, held: Round) -> None:
-        """Record how a round of this compactor has ended."""
+        """Record how a round of this compactor has ended. `held` is that round's outcome."""
         self.error = held.error
         self.nospace = held.nospace
         self._swapped = held.swapped
