@@ -34,7 +34,12 @@ from etcdmaint.observability import metrics
 
 
 class ContenderController(CompactingController[Contender]):
-    """Has the clusters of all objects of one kind compacted."""
+    """Has the clusters of all objects of one kind compacted.
+
+    The base class calls `track` for a new object, and then `reconcile`, again after the seconds that it
+    returns. Its `may_compact` is asked before each round. While the process lacks CPU time, it delays a
+    reconcile for which `routine_for` returns a cluster, in favour of a *rescue*: the work to free a full etcd.
+    """
 
     def __init__(
         self, deps: Dependencies, compactors: Compactors, intervals: ConnectionIntervals

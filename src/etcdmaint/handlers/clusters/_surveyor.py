@@ -38,6 +38,9 @@ class Surveyor:
 
     Both are due every `period` seconds. `timeout` limits each request. Each scrape also updates `witness`, the
     observer of how far etcd is compacted.
+
+    A scrape also happens without an earlier survey, after `expire_scrape`, and if a survey shows that the last
+    one is outdated. A survey's `latest` is its scrape, and `earlier` an older one to compare that with.
     """
 
     def __init__(

@@ -9,7 +9,8 @@ revisions and by what is stored, and asks the same `decide` as the leader. `Prot
 
 A flood's *source* is the resource, namespace and writer of its objects. A brake's *scope* is what it denies.
 `brakes.policy` is the admission policy that enforces brakes, and `policy.automatic` has the resources that the
-operator may brake.
+operator may brake. The user who floods has to be guessed. The leader can check its guess with a short *test
+brake*, but a rescue cannot.
 """
 
 from __future__ import annotations
