@@ -2,8 +2,8 @@
 
 A compaction copies each page from which it removes a revision, with the *neighbors* on that page. etcd's file
 is sorted by revision, and a purge or a rewrite takes its objects in that order. So only the values in the
-*gaps* between those objects are copied, and a few at both ends. The bound says how many objects one batch may
-take.
+*gaps* between those objects are copied, and a few at both ends. The bound says how many objects one *batch*,
+the work between two compactions, may take.
 """
 
 from __future__ import annotations
