@@ -4,7 +4,8 @@ An API server before Kubernetes 1.38 cannot read frames, so a rollback has to kn
 last *audit* (a count of the stored values by their form), the markers that gateways leave in etcd, and the
 policies that API servers have had. Each function gets `seen`, the observation of one reconcile.
 
-Events never count: they are not rewritten, and expire.
+A *gateway* is a proxy in front of etcd that compresses values. Its *markers* are keys that name the resources
+which may have frames. Events never count: they are not rewritten, and expire.
 
 A *selection* maps a resource or a wildcard to whether it was compressed. ANYTHING selects all, and stands for a
 policy that is not known. `fleet.files` has the hashes of the policy files that the API servers have loaded, and

@@ -167,12 +167,14 @@ def _is_audit_due(seen: Observation, migration: MigrationStatus | None) -> bool:
 
 def _is_downgraded(seen: Observation) -> bool:
     """Whether the first API server before 1.38 has appeared since the last status."""
-    before = [each.version for each in seen.stored.api_servers or () if each.version]
-    now = [each.version.get("gitVersion") for each in (seen.fleet.servers if seen.fleet else ())]
-    were_new = all(can_compress(ApiServerStatus(version=each)) for each in before)
+    stored_versions = [each.version for each in seen.stored.api_servers or () if each.version]
+    running_versions = [
+        each.version.get("gitVersion") for each in (seen.fleet.servers if seen.fleet else ())
+    ]
+    were_new = all(can_compress(ApiServerStatus(version=each)) for each in stored_versions)
     return (
-        bool(before)
+        bool(stored_versions)
         and were_new
-        and not set(filter(None, now)) <= set(before)
+        and not set(filter(None, running_versions)) <= set(stored_versions)
         and has_old_server(seen)
     )

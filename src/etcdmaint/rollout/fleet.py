@@ -203,6 +203,7 @@ class FleetObserver:
         self._every = every
         self._due = 0.0
         self._restart_marks = frozenset[str]()
+        # The addresses of the API servers behind a gateway. None until `converged` has probed this `fleet`.
         self._behind: list[str] | None = None
         self.fleet = Fleet()
 

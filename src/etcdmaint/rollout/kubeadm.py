@@ -3,6 +3,8 @@
 kubeadm writes their manifests anew from the ConfigMap kubeadm-config. An API server without the file stores
 each object that it writes uncompressed, so etcd grows. One with a missing file or gateway does not start.
 
+A *gateway* is a proxy in front of etcd that compresses values for API servers before Kubernetes 1.38.
+
 The *file* is the compression policy, which FILE_FLAG names. VERSION_FLAG is --min-compatibility-version.
 `fleet` is the running API servers, and `fleet.files` the files that they have loaded. `settings` is what
 kubeadm-config says, and `settings.fault` why that is not known.
