@@ -126,6 +126,7 @@ async def _first_poll(
 ) -> CompactionEvidence:
     """Find out whether etcd keeps many revisions, and whether it keeps all. At most one read is refused."""
     kept = head
+    # Try the revision just over MANY_REVISIONS back, and then the very first.
     for revision in sorted({max(head - MANY_REVISIONS - 1, 1), 1}, reverse=True):
         if not await _is_readable(member, key, revision):
             return CompactionEvidence(revision=revision + 1, kept=kept, since=now, head=head)

@@ -4,6 +4,10 @@ A *fill* is the writes that etcd accepts until NOSPACE. That alarm stops a write
 disk or the memory, and no compaction shortens that log: only a raft snapshot does. So whatever lets the writer
 go on (a rescue, an early compaction) asks here first. All sizes are in bytes.
 
+A *rescue* compacts and defragments a full etcd, and disarms NOSPACE. An *early compaction* drops old revisions
+before they fill it. Quota *protection* does both without a person, unless it is on *hold*: it then lets etcd
+fill, so that NOSPACE stops the writer.
+
 The *action* is that rescue or early compaction. The log lies on the disk in *segments*. etcd allocates
 `OPEN_SEGMENTS` in advance, and never trims the log below `STEADY_LOG` bytes. Of a `RaftLog`:
 - `counted` follows the last snapshot for certain, and `at_most` perhaps. `released` came before it, and may
@@ -226,7 +230,11 @@ def _as_measured(disk: Disk, log: RaftLog) -> RaftLog:
 
 
 def _fills_volume(disk: Disk, log: RaftLog, quota: int, fill: NextFill) -> bool:
-    """Return whether the file and the log could fill the volume during this fill."""
+    """Return whether the file and the log could fill the volume during this fill.
+
+    The cases, in order: a log that stays within `STEADY_LOG`; a volume with room for the longest predicted log;
+    an early compaction whose refusal would not help; and else the need after `fill.writes`.
+    """
     assumed = log.forecast.assumed
     longest = _longest_log(log, fill)
     expected = log.at_most if assumed == math.inf else min(assumed, log.at_most + fill.writes)

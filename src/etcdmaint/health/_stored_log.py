@@ -5,7 +5,8 @@ counters show what was logged after a count, so one write serves until the next 
 lease, and expires once nothing protects the cluster.
 
 A count `is_of` a reading if both come from the same etcd process. `pace.size` is the usual bytes of an entry of
-the log, and `let_in` what was logged since protection first let a writer go on.
+the log, and `let_in` what was logged since protection first let a writer go on. *Protection* is
+etcdmaint's service that compacts before etcd is full, and makes a full etcd writable again.
 """
 
 from __future__ import annotations

@@ -3,6 +3,9 @@
 Status is not atomic, and a healthy member may lag, so only what raft rules out counts as a difference:
 a linearizable read that is behind one that was answered before it began, or two answers for one revision.
 A difference is reported when it shows twice. A member that does not answer is not checked.
+
+A *linearizable* read is confirmed by a majority, so it sees every write that was answered before it began.
+`LOCK_KEY` is the key of etcdmaint's lock, and kube-apiserver writes compact_rev_key for each compaction.
 """
 
 from __future__ import annotations
@@ -237,6 +240,7 @@ class _Reads:
         # After this read each has applied every change that another had listed. etcd 3.4 has no
         # linearizable MemberList.
         await self._ask(self._read)
+        # So lists that are still the same as before differ for good, and not because a member has lagged.
         return replace(split, reason=SPLIT_CLUSTER) if await self._ask(listed) == first else None
 
     async def _keys(self, revision: int) -> Difference | None:

@@ -58,7 +58,7 @@ class Measurement:
     reads_fail: bool = False
     """Whether a linearizable read was tried and failed."""
     flood: FloodSource | None = None
-    """The source of the flood that `protected` reports."""
+    """The source of the flood (new objects of one resource that fill etcd) that `protected` reports."""
 
     @property
     def checks_passed(self) -> Condition:

@@ -3,6 +3,9 @@
 `observe` asks the members, and `judge` decides without any request. It goes by what etcd itself says, not by
 Kubernetes objects: under NOSPACE every Pod of an etcd is NotReady, so a check of readiness would refuse exactly
 the clusters that need help (D10).
+
+NOSPACE is the alarm with which a full etcd refuses writes. A *run* is one pass of defragmentation over the
+members, and a member's *backend* is its database file.
 """
 
 from __future__ import annotations
@@ -133,8 +136,10 @@ async def observe(
     members = tuple(member for member in cluster.members if member not in down)
     incomplete = any(member.id in unanswered for member in members)
     metrics: dict[int, MemberMetrics | None] = {}
+    # A member may give no status because it is being defragmented, which its /metrics can show.
     if incomplete or metrics_timeout is not None:
         metrics.update(await find_defragmenting(cluster, first_statuses, metrics_timeout))
+    # `judge` objects to a member without a status anyway, so the second poll is left out.
     if incomplete:
         return Observation(
             members=members, statuses=first_statuses, metrics=metrics, names=names, down=down
@@ -258,6 +263,7 @@ def _agreement(observation: Observation, desired: Collection[DesiredMember] | No
 
 def leadership_objections(seen: Observation) -> Objections:
     """Yield objections if the voters have no quorum, or do not agree on one leader and term."""
+    # `judge` gets here only if all of `seen.voters` have answered. Those accepted as down are not among them.
     answering = len(seen.voters)
     voters = answering + sum(not member.is_learner for member in seen.down)
     if 2 * answering <= voters:
