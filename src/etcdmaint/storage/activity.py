@@ -3,6 +3,9 @@
 `follow` keeps one watch on one member, and feeds an `Activity`. If counting takes more than a quarter of a
 core, the watch pauses, and begins anew at the newest revision if it is too far behind. `Activity.share` then
 says how much was seen, which is known because revisions are numbered without gaps.
+
+A *group* is the objects of one resource, namespace and writer. The *writer* is the client that wrote an object
+last, as the object itself shows.
 """
 
 from __future__ import annotations
@@ -99,6 +102,7 @@ class Activity:
         """The newest revision that was counted or skipped."""
         self._keys = 0
         self._mean_size = 0.0
+        # `_revisions` are all that were written meanwhile, seen or skipped.
         self.counted = self._revisions = 0.0
         self._grouper = Grouper(keyspace, By.WRITER, decrypt_for)
 
@@ -152,6 +156,7 @@ class Activity:
             group = self._grouper.group(entry)
             if version == 0:
                 group = Group(group.resource, group.namespace, DELETED)
+            # Once `_MAX_GROUPS` are known, all further groups are counted together.
             if (count := self.groups.get(group)) is None:
                 group = group if len(self.groups) < _MAX_GROUPS else _OTHERS
                 count = self.groups.get(group) or self.groups.setdefault(group, GroupWrites())

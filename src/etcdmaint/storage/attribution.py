@@ -2,6 +2,9 @@
 
 `groups` calls this for every revision of a file, so nothing else of an object is parsed. Built-in objects are
 stored as protobuf, and custom resources as JSON or CBOR. What is not printable in a name is escaped.
+
+A *plaintext* is a stored value, decrypted and decompressed. One in protobuf begins with four bytes of *magic*,
+and has the object in the field `raw`.
 """
 
 from __future__ import annotations
@@ -140,6 +143,7 @@ class AttributionReader:
             self._renew()
         managers = self._managers
         owners = self._owners
+        # The lists still have the entries of earlier objects. This one's are appended from here on.
         first_manager = len(managers)
         first_owner = len(owners)
         try:

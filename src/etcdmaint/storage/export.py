@@ -2,6 +2,9 @@
 
 Every selected key ends as a manifest, as a counted omission or as a failure. Nothing is written here, so that
 the caller can refuse an incomplete export.
+
+A `Location` is an object's API group, resource, namespace and name. `part` returns a nested mapping of a
+document, or an empty one. A *frame* is a compressed value.
 """
 
 from __future__ import annotations
@@ -125,6 +128,7 @@ class Export:
     def finish(self) -> None:
         """Read the CRDs of what was collected, and add the dependencies. Raises KmsUnavailable."""
         self._leave_out_finished()
+        # The CRD that each object would have. A built-in resource has none in `_dependencies`.
         needed = {
             Location(*DEFINITIONS, "", f"{location.resource}.{location.group}")
             for location in self._manifests
@@ -153,6 +157,7 @@ class Export:
                     definitions[location.name] = Definition.of(manifest)
                 if self.selection.dependencies:
                     self._manifests[location] = json.dumps(manifest)
+        # With the CRDs read, give each selected object a version that is served.
         for location in self._selected.keys() & self._manifests.keys():
             with self._recording_failure(self._selected[location]):
                 self._convert(location, definitions.get(named(location.group, location.resource)))

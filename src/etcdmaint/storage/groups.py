@@ -108,8 +108,9 @@ class Heaviest(Generic[K]):
 
     def _drop_half(self) -> None:
         counts = self.counts
-        slots = len(self.counts) // 2
-        min_bytes = sorted([count.bytes for count in counts.values()])[-slots]
+        free_slots = len(self.counts) // 2
+        # The bytes of the lightest name that stays.
+        min_bytes = sorted([count.bytes for count in counts.values()])[-free_slots]
         heavier = {}
         lighter = []
         for each in counts.items():
@@ -119,10 +120,10 @@ class Heaviest(Generic[K]):
                 lighter.append(each)
         # To rank by name takes long, so it only decides among those at the limit.
         tied = _ranked([each for each in lighter if each[1].bytes == min_bytes])
-        slots -= len(heavier)
-        heavier.update(tied[:slots])
+        free_slots -= len(heavier)
+        heavier.update(tied[:free_slots])
         self.counts = heavier
-        self._absorb([each for each in lighter if each[1].bytes < min_bytes] + tied[slots:])
+        self._absorb([each for each in lighter if each[1].bytes < min_bytes] + tied[free_slots:])
 
     def _absorb(self, dropped: list[tuple[K, ValueCount]]) -> None:
         """Add dropped counts to `others`. A subclass may keep them in another way."""
@@ -155,6 +156,10 @@ class Grouper:
     """Finds the group of an entry, and counts the groups of those that it is given.
 
     `decrypt_for` takes an API group and a resource, and returns how to decrypt its values, or None.
+
+    `_attribution` reads the owner or writer from a value, and is None when grouping only by resource or
+    namespace. `_resources.row` gives the name under which a key's resource is reported. `_by_prefix` and
+    `_namespaces` are caches.
     """
 
     def __init__(

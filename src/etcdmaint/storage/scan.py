@@ -3,6 +3,9 @@
 A scan reads at one revision as long as etcd has it, and then at the newest, as `ScanProgress` records. It
 waits while another client holds the cluster's lock, keeps to a fixed rate, pauses while etcd's latency is
 doubled, and goes to another member when the one that it reads from fails.
+
+The *lock* is a key in etcd that lets only one defragmentation run work on it at a time. `source.reader()`
+chooses the member to read from, and is asked again after each failure.
 """
 
 from __future__ import annotations
@@ -116,8 +119,10 @@ class Scanner:
         self._clock = clock
         self._lock = lock
         self._rate = bytes_per_second
+        # When the rate allows the next chunk, and when the lock and the latency are next checked.
         self._paid_at = clock.monotonic()
         self._lock_due = self._latency_due = 0.0
+        # The client of the member at which `_usual_latency` was measured.
         self._measured_client: object = None
         self._usual_latency = 0.0
         self._latency_reader: RangeReader | None = None

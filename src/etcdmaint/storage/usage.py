@@ -43,7 +43,8 @@ def size_of(entry: KeyValue) -> int:
 class _WideningCounts(Heaviest[Group]):
     """Joins light groups instead of dropping them, so that each resource keeps its total.
 
-    The joined group has OTHERS for its namespace, for its writer, or for both.
+    The joined group has OTHERS for its namespace, for its writer, or for both. The base class keeps `counts` by
+    group. When these are too many, it takes the lighter half out, and passes it to `_absorb`.
     """
 
     __slots__ = ()
@@ -67,7 +68,12 @@ class _WideningCounts(Heaviest[Group]):
 
 
 class Usage:
-    """Sums the values and their bytes in the file, by group and by subtree, in bounded memory."""
+    """Sums the values and their bytes in the file, by group and by subtree, in bounded memory.
+
+    `groups` counts the Kubernetes objects. `_tree` counts each other key for every folder on its path. Both are
+    a `Heaviest`, which keeps only the names with the most bytes. `_grouper.names_of` gives an object's
+    resource, namespace and writer, and None for another key.
+    """
 
     def __init__(
         self, keyspace: Keyspace, decrypt_for: Callable[[str, str], Decrypt | None]

@@ -124,7 +124,9 @@ async def sample_live(
 class Sampling:
     """Takes one sample: call `count`, then `refine`. Both raise EtcdError.
 
-    `resources` can be used even if either is cut short.
+    `resources` can be used even if either is cut short: the finder, the reader's `whole` and `divide`, and the
+    `split_at_` functions change it and its parts in place. A part has the exact `count` of its keys, the
+    entries that were `read` with their `sizes`, and from these an estimated `size` in bytes.
     """
 
     def __init__(self, reader: RangeSampler) -> None:
@@ -165,6 +167,7 @@ class Sampling:
         counts = {span: sum(part.count for part in parts) for span, parts in parts_by_span.items()}
         sizes = {span: sum(part.size for part in parts) for span, parts in parts_by_span.items()}
         shares = self._shares(counts, sizes)
+        # How many values may be read of each span. A span without an entry in `shares` gets the whole number.
         values = {
             span: max(round(VALUES_PER_RESOURCE * shares.get(span, 1)), FIRST_VALUES)
             for span in parts_by_span
