@@ -10,7 +10,8 @@ A *segment* is one file of the log, of 64 MB. An *interval* is the entries betwe
 - `logged` is all that was ever counted, and `counted` the part after the last snapshot.
 - `unplaced` may lie before or after that snapshot. `at_most` is `counted` and `unplaced` together.
 - `released` lies before it, and may still be on the disk.
-- `let_in` was logged since quota protection first let a writer go on after that snapshot.
+- `let_in` was logged since quota protection first let a writer go on after that snapshot. *Quota protection*
+  is etcdmaint's service that compacts before etcd is full, and makes a full etcd writable again.
 """
 
 from __future__ import annotations
@@ -101,7 +102,15 @@ class LogCheckpoint:
 
 
 class LogCounter:
-    """Counts the log of one member, also through its restarts. `log` is the latest result."""
+    """Counts the log of one member, also through its restarts. `log` is the latest result.
+
+    `note` takes each reading: it detects a restart or a restore, narrows `_interval`, measures the pace, adds
+    the new bytes, and forecasts. `count` and `adopt` carry the state from one etcdmaint process to another.
+
+    `_is_pace_known` is False while the size of an entry cannot be trusted: if the member had taken snapshots
+    before our first reading, and at the start of a burst of large entries. There is no forecast then. The next
+    measurement of the pace sets the flag anew.
+    """
 
     def __init__(self) -> None:
         self.log = RaftLog()
@@ -138,6 +147,7 @@ class LogCounter:
 
     def note(self, reading: LogReading, now: float, put_bytes: int | None = None) -> RaftLog:
         """Record a reading, and return the log. `put_bytes` are those of its puts, if they are known."""
+        # `is_first`: the reading is the first of this etcd process, or the process is still replaying its log.
         last = self._last or LogReading()
         log = self.log
         is_first = self._last is None

@@ -97,6 +97,7 @@ class Session:
         try:
             async with asyncio.timeout_at(deadline), self._lock:
                 if not self.current:
+                    # A refusal that came while this call waited for the lock counts; an earlier one does not.
                     if self._refusal is not earlier_refusal and self._refusal is not None:
                         raise self._refusal
                     self.current = await self._authenticate(deadline - _now())
@@ -279,6 +280,7 @@ class Caller:
         check = accept or (lambda answer: self._verify_answer(rpc, answer))
         code = "OK"
         send_once = channel is not None
+        # An expired token is renewed once. A request that is sent only once gets no such renewal.
         has_renewed_token = send_once
         try:
             channel = channel or await self._connection.ready(begun + to_connect, to_connect)
@@ -315,6 +317,7 @@ class Caller:
                 except BaseException as failure:
                     if answers:
                         answers.cancel()
+                    # etcd drops a proposal during a change of leader, before it has had any effect.
                     if isinstance(failure, ProposalDropped) and not send_once:
                         if _now() + _LEADER_CHANGE >= end:
                             raise
@@ -391,6 +394,7 @@ class Caller:
         if sender.cluster_id == 0 or sender.member_id == 0:
             raise self.fault(rpc, NOT_ETCD)
         self._proven = True
+        # Without an `identity`, any member may answer.
         wanted = self.identity or sender
         if sender == wanted:
             return

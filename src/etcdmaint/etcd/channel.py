@@ -43,6 +43,11 @@ class MemberConnection:
 
     Each attempt gets a new channel, because gRPC waits ever longer before it reconnects an old one. `bounded`
     limits the size of an answer with keys or with a lease.
+
+    `_endpoint` is the address as given, and `_dialled` what the address map or a tunnel makes of it. A *tunnel*
+    is a port-forward to the member's Pod. `ready` cancels `_connect` at the deadline, so `_connect` leaves what
+    it has learned in `_timeout_reason` and `_tunnel_fault`, for the error. `_handshakes` can keep the channel
+    of such an attempt for a later one.
     """
 
     def __init__(

@@ -74,7 +74,17 @@ _MOVE_LEADER = Rpc("/etcdserverpb.Maintenance/MoveLeader", pb.MoveLeaderResponse
 
 
 class MemberClient(Caller):
-    """The RPCs of one member."""
+    """The RPCs of one member.
+
+    The base class `Caller` has the connection, the login and the default `timeout`. It provides:
+
+    - `unary`: sends a request, verifies who has answered, and returns the answer.
+    - `open`: returns the stream of further answers, and the first one. A given `accept` replaces that
+      verification, so it calls `verify` itself. An `endless` call has a deadline only for its first answer.
+    - `send_prepared`: sends a request once, over the connection on which the member was last verified.
+    - `_unary_unbounded`: is `unary` over a second channel, which takes larger answers.
+    - `fault` and `not_sent`: build the error for a call that was sent, and for one that was not.
+    """
 
     # Maintenance
 

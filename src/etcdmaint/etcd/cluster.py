@@ -38,7 +38,17 @@ T = TypeVar("T")
 
 
 class ClusterClient:
-    """The connections to all members. Make it with `connect`; `async with` closes every channel at its end."""
+    """The connections to all members. Make it with `connect`; `async with` closes every channel at its end.
+
+    After a `refresh`, each of `_members` has either a client in `_clients`, or the reason for none in
+    `_faults`. A refresh asks the connected members for the member list, and the seeds only if none gives one.
+    It then connects to each listed member without a client.
+
+    `_vacant` and `_last_seen` come from `access`, so changes to them outlast this connection. Vacant seeds are
+    not waited for. `_absence_monitor` shortens the wait for members that a person accepts as down. With
+    `_tunnels`, members are reached through port-forwards to their Pods, and not at the URLs that they
+    advertise.
+    """
 
     def __init__(
         self,
@@ -302,7 +312,10 @@ class ClusterClient:
         ]
 
     async def _ask_seeds(self, clients: Sequence[MemberClient]) -> MemberLists:
-        """Ask the seeds and the remembered members for the member list. Raises as `LastSeen.judge` does."""
+        """Ask the seeds and the remembered members for the member list.
+
+        Raises ClusterNotHealthy (`MixedClusters`) if the answers conflict with the cluster that was last seen.
+        """
         # A login sends the password before the IDs can be checked, and a remembered address may be another's by
         # now. So with a login, ask the seeds alone first, unless all of them are vacant.
         seeds_first = self._logs_in and not self._vacant.issuperset(self._seeds)
@@ -310,6 +323,7 @@ class ClusterClient:
         unawaited = self._unawaited | self._absence_monitor.endpoints
         answers = await discovery.member_lists(first, self._timeout / 2, unawaited)
         if (last_seen := self._last_seen) is not None:
+            # The answers may all be another cluster's. Wait for the remembered members before accepting it.
             if not any(map(last_seen.is_member, answers.values())):
                 not_yet_answered = (
                     c for c in clients if c not in answers and c.endpoint in last_seen.urls

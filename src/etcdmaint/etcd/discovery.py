@@ -1,6 +1,7 @@
 """Finds out who is at some addresses: asks them all at once, and compares their member lists.
 
-`cluster` calls it, and remembers the results. Nothing here has state.
+`cluster` calls it, and remembers the results. Nothing here has state. The *seeds* are the endpoints that the
+user gave. A *learner* is a member without a vote.
 """
 
 from __future__ import annotations

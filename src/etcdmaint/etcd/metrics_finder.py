@@ -16,7 +16,12 @@ from etcdmaint.etcd.metrics import MemberMetrics, read_metrics
 
 
 class MetricsFinder:
-    """Reads each member's /metrics, and remembers where they were. `port` replaces the client URLs' port."""
+    """Reads each member's /metrics, and remembers where they were. `port` replaces the client URLs' port.
+
+    `_found_at` has the address that is tried first for each member. `access.kept_pages` are HTTP connections
+    that stay open between scrapes. `access.metrics_listeners` are the addresses at which this host's etcd
+    serves /metrics.
+    """
 
     def __init__(self, access: Access, port: int | None) -> None:
         self._access = access

@@ -118,6 +118,7 @@ class RangeReader:
         """Read pages. They stay small for the next `refused` keys, which were too large for one answer."""
         window = Window(start, end, _PART_KEYS)
         max_bytes, max_keys = self._page
+        # `keys` is what the next request asks for. `key_limit` bounds it by the member's distance.
         key_limit = _USUAL_PAGE_KEYS
         keys = _FIRST_PAGE_KEYS
         now = asyncio.get_running_loop().time

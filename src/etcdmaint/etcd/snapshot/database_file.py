@@ -5,6 +5,10 @@ Nothing is written, and no lock is kept. `bolt_tree` finds the pages, and `mvcc`
 A file that `may_change` is read while its etcd runs. bbolt writes no page in place, so the tree stays whole
 until a later transaction uses its freed pages again. Those then look damaged, and the reader has to ask
 `has_changed`.
+
+*bbolt* is etcd's storage library. Its file is a tree of pages, in named *buckets*; the bucket `key` has the
+revisions. Each of the first two pages is a *meta page*, which names the root of the tree. A `BoltTree` adds the
+pages that it cannot read to `damaged`, and counts the bytes of those that it reads in its `in_use`.
 """
 
 from __future__ import annotations
