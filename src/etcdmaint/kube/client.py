@@ -378,7 +378,8 @@ class KubeApi:
         # A replica must stay ready, and be scraped, while a full etcd refuses its Lease.
         self.reachable = status < 500 or b"database space exceeded" in data
         # After a server error, let the next request close its connection: only a new connection may lead to
-        # another API server behind the Service. One that has timed out is closed anyway.
+        # another API server behind the Service. One that has timed out is closed anyway. If this request has
+        # just closed its own, the next one has a new connection already.
         self._close_next_connection = not (self.reachable or self._close_next_connection)
         self._record_server_time(response.headers)
         return response, data

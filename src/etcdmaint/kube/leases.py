@@ -3,7 +3,7 @@
 Another replica counts as alive while its Lease *changes*, measured on this process's own monotonic clock. So
 the election never compares the clocks of two machines. A holder stops acting at its renew deadline, well before
 others may take the Lease. A process can still be suspended between `assert_held` and its action. The lock in
-etcd keeps that case safe.
+etcd, a key that lets only one defragmentation run work on that etcd at a time, keeps that case safe.
 """
 
 from __future__ import annotations
@@ -74,7 +74,10 @@ def own_identity() -> str:
 class Elector:
     """Acquires, renews and releases the Lease. Implements `defrag.run.LeadershipCheck`.
 
-    `changed` is called with True when this process begins to lead, and with False when it stops.
+    A term of leadership is `acquire`, then `hold`, and `release` at a stop. `_renewed_at` alone decides
+    `leading`: each successful write sets it, and a loss or a release clears it. `_token` is drawn anew at each
+    `acquire`, for `epoch`. `changed` is called with True when this process begins to lead, and with False when
+    it stops.
     """
 
     def __init__(
