@@ -4,6 +4,10 @@ The command `diagnose` first takes a *survey*: every member's status and /metric
 measures what one member stores, watches the writes for some seconds, and runs the health checks on the result.
 A measurement that fails or takes too long is listed in `Facts.unknown`, and the others go on. `conclusions.py`
 turns the facts into findings.
+
+A *rescue* compacts and defragments a full etcd, and disarms its alarm NOSPACE. *Quota protection* compacts
+early, and rescues by itself. A *brake* makes the API server deny new objects of one resource for a while. A
+*gateway* is the proxy that compresses values between an API server and etcd.
 """
 
 from __future__ import annotations

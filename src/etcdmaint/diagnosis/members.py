@@ -8,6 +8,8 @@ cluster at all. A *silent* member does not answer from here, which does not prov
   them is known to run, or if half of the voters are silent.
 - `facts.majority`: whether a read that needs a majority was answered; None if that is not known.
 
+A *rescue* compacts and defragments a full etcd, and disarms its alarm NOSPACE.
+
 A step's `Role` decides its position in the plan: a preparation comes before every cure, and a follow-up after
 it. Its `Effect` lets the plan fit it to other findings' steps.
 """

@@ -3,6 +3,9 @@
 `conclusions.py` calls `full`. This file chooses the state and the summary. What takes the space decides what
 helps: `_planning/causes.py` finds the cause, and `_planning/space_steps.py` the steps.
 
+A *rescue* compacts, defragments, and disarms the alarm NOSPACE. *Quota protection* compacts early, and rescues
+by itself. A *flood* is a stream of new objects that fills etcd.
+
 The rules ask a `SpaceAnalysis` of the fullest member:
 
 - `armed`: NOSPACE is armed. `is_nearly_full`: the file takes over 80 % of the quota.

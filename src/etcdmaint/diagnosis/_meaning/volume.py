@@ -4,6 +4,8 @@ A member whose volume is full exits. A compaction and a defragmentation both nee
 free any, so the steps that make room have to come first. `conclusions.py` and `space.py` pass their findings
 through here for that. *Leftovers* are the files of a defragmentation that has not finished.
 
+A *rescue* compacts and defragments a full etcd, and disarms its alarm NOSPACE.
+
 A `Disk` is a member's volume. If it is not `measured`, it is estimated from the size that was given for it.
 `facts.directory_disk` is the volume of a data directory that was read as a file.
 """

@@ -58,7 +58,18 @@ class _Candidate(NamedTuple):
 
 
 class DeletionSampler:
-    """Call `find_folders` once, and `sample` for each round. Raises EtcdError."""
+    """Call `find_folders` once, and `sample` for each round. Raises EtcdError.
+
+    `_kept` is the history that etcd has kept, from the revision `oldest` to `head`. Each `KeyRange` remembers
+    what earlier visits have shown, and steers the effort by it:
+
+    - `weight` is 4 once old revisions were found in it, and else 1.
+    - `plan` divides some requests into a number of visits and of searches, by their costs so far.
+    - `lives_from(age)` gives the lives of followed keys that got at least so old, or else twice the age.
+
+    Any positive weights keep the estimate unbiased, since `WeightedRows.draw` returns each drawn item with the
+    number that it stands for.
+    """
 
     def __init__(self, live: LiveKeys, history: KeyHistory) -> None:
         self._index = KeyIndex(live)
@@ -84,7 +95,8 @@ class DeletionSampler:
         A small trial then shows how long their keys live, which makes the rounds far more precise.
         """
         revisions = [self._kept.oldest, *self._kept.draw(_SURVEY_VISITS, self._history.random)]
-        # Each count of a wider range would pass all keys of a large resource again.
+        # etcd counts a range by walking through its keys. So cut the largest resources out first, or each count
+        # of a range that contains one would be slow.
         by_keys = sorted(self._index.live.sampled, key=lambda each: -each.values)
         resources = by_keys[:_LARGE_RESOURCES]
         await self._link.each(self._add_resource, resources)
@@ -101,7 +113,8 @@ class DeletionSampler:
         """Add the ranges of a sampled resource, in which most keys that a search meets are still alive.
 
         So the part that has just lost keys is a range of its own. The rest is left out if the resource shows no
-        new keys, and has no fewer than before: a search there finds nothing, with the longest counts of all.
+        new keys, and has no fewer than at the oldest revision. A search there would find nothing, and its
+        counts would be the slowest, since etcd walks through every key of a span to count it.
         """
         start, end = resource.span
         oldest = self._kept.oldest
@@ -154,6 +167,7 @@ class DeletionSampler:
         found: Found = []
         if hits and self._folders < _MAX_FOLDERS:
             self._folders += 1
+            # One unknown key is enough to name a folder, and the smallest surplus has the fewest to search.
             revision, surplus = min(hits, key=lambda hit: hit[1])
             found = await self._search(whole, span, revision, surplus)
         if not found:

@@ -207,6 +207,7 @@ class UpdateSampler:
         """Return a drawn key's old revisions, scaled to all keys that it stands for."""
         key, stands_for = drawn
         name = key.entry.key
+        # A light key's sample is reused in later rounds. A heavy key is read anew in each.
         is_heavy = self._guess(key) > _HEAVY_SHARE * self.guessed_bytes
         if is_heavy or name not in self._looked_up:
             last: KeyValue | None = key.entry

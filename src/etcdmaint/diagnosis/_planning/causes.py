@@ -2,7 +2,8 @@
 
 `space.py` and `host_steps.py` call `cause_of`. It tries the special cases in `_CAUSES`, each of which returns
 None if it does not apply. Otherwise it blames a *part* of the file, such as live data, old revisions or free
-pages. A *rescue* compacts, defragments, and disarms the alarm NOSPACE.
+pages. A *rescue* compacts, defragments, and disarms the alarm NOSPACE. A *flood* is a stream of new objects
+that fills etcd. A *ticket* is the key that replaces the lock while etcd refuses writes.
 
 The rules ask a `SpaceAnalysis` of the fullest member:
 

@@ -4,6 +4,9 @@
 person sees the steps follows from their `Role`: a cure comes before a follow-up, and that before prevention. So
 most rules here only choose a role.
 
+A *rescue* compacts, defragments, and disarms NOSPACE. A *flood* is a stream of new objects that fills etcd, and
+a *brake* makes the API server deny them for a while. *Quota protection* compacts early, and rescues by itself.
+
 `facts.held` means that quota protection is *on hold*: it leaves NOSPACE armed, because more writes would add
 more raft log than the members have disk or memory for.
 
