@@ -164,7 +164,7 @@ class _Term:
     """Builds and connects the controllers that need the leader Lease, for one period of holding it.
 
     `begun` is False while the replica still waits for the Lease. `protections` are the controllers of quota
-    protection for EtcdConnections and for EtcdClusters, in this order. They, `compactors` and `deps.precedence`
+    protection for EtcdConnections and for EtcdClusters, in this order. They and `deps.precedence`
     outlast the term, so each new term replaces the callbacks that the last one has set on them.
     """
 

@@ -77,7 +77,8 @@ class Ticket:
     run, and no part of its state.
 
     `RunQueue` decides `crowded` and `unlocked`, sets `running` in `start`, and ends `idle` in `take_place`.
-    `Admission` reports the rest: what a waiting run gives up, and whether its etcd is full.
+    `Admission` sets the rest, and clears `running`, `idle` and `crowded` when the run leaves its etcd to
+    others.
     """
 
     name: str

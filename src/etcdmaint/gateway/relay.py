@@ -177,7 +177,8 @@ class _Member(_Side):
     def begin(self, call: Call) -> None:
         """Send the headers of a call."""
         # Accept no gRPC compression, which would hide the values. Replace the header :scheme (http or https)
-        # with that of the member's address: the client's describes only its connection to the gateway.
+        # with that of the member's address. Where etcd serves gRPC through Go's HTTP server, it sees the
+        # gateway's certificate, and so the user in it, only if that header says https.
         scheme = b":scheme", self._scheme
         headers = tuple(
             [

@@ -81,7 +81,7 @@ class Batches(Portions[PendingValue]):
         # The number of values that were sent, and whether etcd was defragmented since the last of them.
         self._done = 0
         self._is_defragmented = False
-        # False if the last defragmentation has not shrunk the file. None is then made only to save batches.
+        # False if the last defragmentation has not shrunk the file. Only a lack of room then causes another.
         self._defragmenting_helps = True
         self._reset_batch()
 

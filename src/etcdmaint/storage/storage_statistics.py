@@ -153,7 +153,8 @@ class StorageStatistics:
             row.key_bytes += len(key) * times
             row.writes += version * times
             content = form[0]
-            # An ordinary value needs no further check, unless a compression rule applies to it.
+            # An ordinary value needs nothing further, unless a compression rule applies, it is stale or near
+            # the size limit, or the top values are wanted.
             if (
                 content in _ORDINARY
                 and row.rule is None

@@ -9,8 +9,8 @@ Job (--values), and `connect_statefulset` with --statefulset.
 `connection.place` is the *host profile*: what an installer such as kubeadm has configured on this host. Its
 `others` are separate etcds for single resources. `connection.pods` is set with --statefulset.
 
-With --policy, a new connection gets *quota protection*: the operator compacts early when history would fill
-etcd, and *rescues* an etcd that is full anyway, so that it accepts writes again.
+With --policy and no --statefulset, a new connection gets *quota protection*: the operator compacts early when
+history would fill etcd, and *rescues* an etcd that is full anyway, so that it accepts writes again.
 """
 
 from __future__ import annotations

@@ -310,8 +310,8 @@ def with_connection(
     - `files`: it can read a file instead. With `file_of_profile`, --profile may say whose file that is.
     - `without`: the names of the options that it does not get, separated by blanks.
 
-    The sources are tried in this order: --statefulset, --file, --connection, --profile, etcdctl's options and
-    variables, and last the installer that is detected on this host.
+    The sources are tried in this order: --statefulset, --file, --connection, --profile, and etcdctl's options
+    and variables. Without any, a read-only command uses the installer on this host, or else etcdctl's default.
     """
     no_pods = no_pods or (_NEEDS_OWN_API_SERVER if kubernetes and not pods else "")
 

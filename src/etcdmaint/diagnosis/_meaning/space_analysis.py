@@ -5,8 +5,8 @@ on space all read its answers, so they cannot disagree.
 
 The file is divided into *parts*: live data, old revisions (*history*), free pages, leases, and so on. Three
 shares of the quota matter. Above 80 % a file is *nearly full*, a remedy aims at 70 % (`TARGET_USAGE`), and
-NOSPACE is disarmed only below 90 % (`HEADROOM_LIMIT`). A *rescue* compacts,
-defragments, and disarms that alarm.
+NOSPACE is disarmed only below 90 % (`HEADROOM_LIMIT`). A *rescue* compacts, defragments, and disarms that
+alarm.
 
 A size that comes from a sample is a range: `least`, `likely` and `most`. `facts.largest` are the largest
 *groups* of objects, and `facts.growing` those that write the most now. `facts.other` has the bytes of leases,

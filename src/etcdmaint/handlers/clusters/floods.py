@@ -51,7 +51,7 @@ class FloodController(Controller[WatchedStore]):
 
     The base class calls `track` for a new object, keeps the result (`it`, `store`) in `_tracked` by UID, and
     calls `reconcile` repeatedly. Each such call is a *pass*. `watch.floods` has the floods of all resources,
-    and `watch.flood` is the fastest.
+    and `watch.flood` is the fastest, preferring those that are growing right now.
     """
 
     polls = True

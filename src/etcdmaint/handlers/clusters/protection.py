@@ -112,7 +112,8 @@ class ProtectionController(Controller[ProtectedCluster]):
 
     The base class calls `track` for a new object, and then `reconcile` in a task for each, again after each
     pause or on `changed.set()`. It calls `stop` when the object is gone, and `release` when the task ends. Its
-    `_is_wanted` tries to read the object anew, and says whether it still exists and is not paused.
+    `_is_wanted` tries to read the object anew, and says whether it still exists and is not paused. With
+    `same_spec`, it must not have been edited either.
     """
 
     polls = True
