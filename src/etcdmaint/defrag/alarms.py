@@ -8,7 +8,11 @@ out of this client's reach, and its full file raises the alarm again.
 
 `deps.presence` exists only in the rescue of a full etcd, which may take several runs. It remembers the members
 that come and go. A *hold* is when quota protection leaves etcd full on purpose, because more writes could
-exhaust a member's disk or memory.
+exhaust a member's disk or memory. Once etcd accepts writes, `end_hold` clears the record of a hold, except in
+an automatic rescue.
+
+The run's `lock` also leads to its other parts: `deps` has the request and the clock, `view` the connection, and
+`record` the progress. `record.alarm_left` says why NOSPACE is left armed, for the advice to a person.
 """
 
 from __future__ import annotations
@@ -183,31 +187,37 @@ async def _find_cut_off(
 
 
 async def _settle(lock: RunLock) -> bool:
-    """Disarm NOSPACE unless something forbids it. Return whether it is, or may be, still armed."""
+    """Disarm NOSPACE unless something forbids it. Return whether it is, or may be, still armed.
+
+    Three things forbid it, and are tried in this order: an obstacle (see `why_kept`), a hold, and members whose
+    data differs. After the disarming, the alarms are read again.
+    """
     view = lock.view
     await view.reach_somehow()
     observed = await view.observe()
-    counted = _with_returning_members(lock, observed)
-    may_be_running = _report_left_out(lock, counted)
-    client = view.client(prefer=counted.leader)
+    with_returning = _with_returning_members(lock, observed)
+    may_be_running = _report_left_out(lock, with_returning)
+    client = view.client(prefer=with_returning.leader)
     alarms: Collection[Alarm]
     try:
         alarms = await client.alarms(timeout=lock.deps.timing.rpc_timeout)
     except EtcdError:
         # The alarm RPC is a raft proposal and needs a quorum; Status knows the alarms without one.
-        alarms = counted.alarms
+        alarms = with_returning.alarms
     armed = {alarm.member_id for alarm in alarms if alarm.kind is AlarmKind.NOSPACE}
     if not armed:
         await end_hold(lock, client, observed)
         return False
     quotas = {
-        member.id: member_sizes(view.target, counted, member.id).quota
-        for member in counted.members
-        if counted.status(member.id) is not None
+        member.id: member_sizes(view.target, with_returning, member.id).quota
+        for member in with_returning.members
+        if with_returning.status(member.id) is not None
     }
     field = view.target.fields.quota
     share = lock.deps.request.disarm_below
-    obstacles = list(_obstacles(alarms, counted, quotas, field, _full_size(lock, armed), share))
+    obstacles = list(
+        _obstacles(alarms, with_returning, quotas, field, _full_size(lock, armed), share)
+    )
     if obstacles:
         _report_obstacles(lock, obstacles)
         return True
@@ -219,11 +229,11 @@ async def _settle(lock: RunLock) -> bool:
         return True
     # Raises MembersDiffer: writes must not resume on members whose data differs.
     await view.compare(observed)
-    all_disarmed = await _disarm(lock, client, counted, armed)
+    all_disarmed = await _disarm(lock, client, with_returning, armed)
     without_quota = [m.id for m in observed.voters if quotas.get(m.id) == UNKNOWN_QUOTA]
     # While an alarm remains, a test write shows nothing about the members that were left out.
     left_out = may_be_running if all_disarmed else set()
-    if not await _stays_disarmed(lock, client, counted, armed, without_quota, left_out):
+    if not await _stays_disarmed(lock, client, with_returning, armed, without_quota, left_out):
         return True
     lock.record.alarm_left = None  # A disarm whose answer was lost has worked.
     await end_hold(lock, client, observed)
@@ -288,6 +298,7 @@ def _report_obstacles(lock: RunLock, obstacles: Sequence[_Obstacle]) -> None:
     record = lock.record
     reason = "LearnerFull" if all(obstacle.of_learner for obstacle in obstacles) else "AlarmKept"
     record.note(f"NOSPACE stays armed: {obstacles[0].text}", reason)
+    # `Blocker` is ordered: a person deals with the lowest cause first.
     most_urgent = min(obstacles, key=lambda obstacle: obstacle.cause)
     record.alarm_left = AlarmLeft(
         _blocker_for_advice(most_urgent, record.state), f"NOSPACE stays armed: {most_urgent.text}"

@@ -122,7 +122,14 @@ _AREAS = {
 
 
 def findings_of(facts: Facts) -> tuple[Finding, ...]:
-    """Return what is wrong, the worst first. If nothing is, one finding says so."""
+    """Return what is wrong, the worst first. If nothing is, one finding says so.
+
+    The rules' findings are amended in stages. If a volume is full, the commands that need disk first get room.
+    Damage removes the steps of the rules' findings. A file's findings get what was checked in it. Then come
+    those that only inform, of compressed values and of past slowness, which do not displace "nothing is wrong".
+    For a file, `never_working` changes the state WORKS to CHECKED. Last, `reconcile_findings` sorts all, and
+    makes their steps fit together.
+    """
     rules = (
         members.silent,
         membership.stray_endpoint_findings,

@@ -74,7 +74,9 @@ class _Directory:
         if (free := _free(snap, self.process.stat().st_uid)) is None:
             return None
         copies = {self.database.with_name(name): size for name, size in _sizes(snap, "db.tmp.*")}
-        if copies:  # An open copy is that of a running defragmentation, which gives its room back.
+        # An open copy is that of a running defragmentation, which gives its room back. So it counts as free,
+        # and only the copies that are not open remain as leftovers.
+        if copies:
             free += sum(copies.pop(each, 0) for each in _open_files(self.process))
         is_same_volume = wal.stat().st_dev == snap.stat().st_dev
         log = sum(size for _, size in _sizes(wal, "*")) if is_same_volume else 0
@@ -95,6 +97,7 @@ class LocalDisks:
         self._proc = proc
         self._directories: dict[Path, _Directory] = {}
         self._searched_at = -math.inf
+        # The IDs of the members that were measured on this host before.
         self._local: set[int] = set()
 
     def measure(self, status: MemberStatus) -> MeasuredDisk | None:

@@ -7,6 +7,9 @@ Three reasons are special. `NO_SLOT`: the operator is at --max-concurrent-runs. 
 above a threshold, but a run would skip it for `minReclaim`. `UNDECIDED`: the next measurement decides, which is
 not worth a write. The *back-off* is the wait after failed runs. A *member's wait* keeps one member from
 triggering a run, as just after its defragmentation.
+
+A reason is a `Withheld`: its `text`, and `until`, the time at which it ends, if any. `situation.status` is the
+policy's stored status, and `status` the one that this decision has built.
 """
 
 from __future__ import annotations

@@ -29,7 +29,11 @@ from etcdmaint.health.quota import HEADROOM_LIMIT
 
 
 def trigger(situation: Situation, status: EtcdDefragPolicyStatus) -> Cause | Withheld | None:
-    """Return the cause of a run to create now, or why none is created, or None if no condition is met."""
+    """Return the cause of a run to create now, or why none is created, or None if no condition is met.
+
+    `status` is the one that this decision has built, and `situation.status` the stored one. A missing or
+    unhealthy sample triggers nothing. Otherwise NOSPACE is tried first, and then the thresholds.
+    """
     when = situation.policy.spec.when
     if when is None:
         return None

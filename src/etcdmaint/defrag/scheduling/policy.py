@@ -85,7 +85,14 @@ class Decision:
 def decide(it: Situation) -> Decision:
     """Return the policy's next status, and at most one run to create. `it` has all inputs.
 
-    A due tick comes first, then a condition in `spec.when`, and then the first run of a dry-run policy.
+    A policy that is refused, suspended or has an invalid schedule creates no run. Otherwise, the triggers are
+    tried in this order, until one gives a `_Choice` that is not open: a due tick, a condition in `spec.when`,
+    and the first run of a dry-run policy.
+
+    A run takes two decisions. The first asks for it, and leaves its tick due. The second gets the outcome as
+    `it.attempt`, and moves the schedule on. A tick that is skipped takes only one.
+
+    `it.status` is the stored status, and `status` the next one, which is built here.
     """
     active_before = find_condition(it.status.conditions, PolicyCondition.ACTIVE)
     edited = active_before is not None and active_before.get("observedGeneration") != it.generation
@@ -275,7 +282,8 @@ def _build_decision(
 ) -> Decision:
     """Build the conditions, the runs to delete, and the time until the next decision.
 
-    `refusal` is the condition Active of a policy that may not create runs.
+    `refusal` is the condition Active of a policy that may not create runs. Unlike `situation.refusal`, it also
+    covers a suspension and an invalid schedule. Ready equals Active, except that a suspended policy is Ready.
     """
     healthy = healthy_condition(situation, status, choice.told)
     active = refusal or active_condition(situation, status, choice.told)

@@ -4,7 +4,7 @@ A policy creates *runs* (EtcdDefrag objects), as a CronJob creates Jobs. The *ca
 the schedule, the NOSPACE alarm, or a threshold for quota usage or fragmentation in `spec.when` (a `share`).
 
 The controller collects all inputs in a `Situation`, which public functions call `it`. `policy.decide` calls the
-functions here.
+functions here. Their `status` is the one that the decision has built, while `it.status` is the stored one.
 """
 
 from __future__ import annotations

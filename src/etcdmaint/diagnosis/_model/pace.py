@@ -11,6 +11,8 @@ both ends of that range gets a deadline.
 A *round* is one scheduled compaction. kube-apiservers *elect* who makes it by writing the revision into the key
 compact_rev_key. So `report.history.key_version` counts their rounds, and `key_revision` is the latest one's
 revision. An `Activity` (`now`) is the watched writes, and its `scale` turns a count into a rate a second.
+
+`report.history.kept` is a number of revisions, while `Pace.kept` is the retention.
 """
 
 from __future__ import annotations
@@ -169,23 +171,23 @@ def pace_of(report: ClusterSummary, now: Activity, signs: GrowthSigns) -> Pace |
     ]
     if not sizes:
         return None
-    room, in_use, free = min(sizes)
+    room, in_use, free_bytes = min(sizes)
     watched_bytes, write_rate, live_rate, history_rate = _rates(now, signs, room)
     if (
         2 * signs.file_growth > write_rate > 0
         and signs.before.compactions == signs.after.compactions
     ):
         # The file grows although it has free pages. So those are too fragmented for these writes.
-        room = room - free
-        free = 0
+        room = room - free_bytes
+        free_bytes = 0
     # A compaction may have come between the survey and the count of old revisions.
     revisions = report.history.kept if report.history else 0
     # So also estimate history as the kept revisions, times the history that each watched write has left.
     by_revisions = revisions * history_rate / max(now.scale * now.counted, 0.001)
-    history = max(signs.old, min(by_revisions, in_use - signs.live))
+    history_bytes = max(signs.old, min(by_revisions, in_use - signs.live))
     # The history and the free pages, in seconds of the present writes.
     history_seconds, free_seconds = (
-        (history / history_rate, free / history_rate) if history_rate else (0.0, 0.0)
+        (history_bytes / history_rate, free_bytes / history_rate) if history_rate else (0.0, 0.0)
     )
     put_bytes = signs.before.put_bytes or 0
     start = signs.before.process_start
@@ -213,7 +215,7 @@ def pace_of(report: ClusterSummary, now: Activity, signs: GrowthSigns) -> Pace |
         room,
         live_rate,
         history_rate,
-        history,
+        history_bytes,
         retention,
         put_bytes / uptime,
         surge > 3 and not has_lasted,
@@ -262,18 +264,26 @@ def _irregular_retention(
     """Estimate the retention if the compactions show no regular interval.
 
     `history_seconds` and `free_seconds` are the history and the free pages, in seconds of the present writes.
+    The first of these cases decides:
+
+    1. Compactions have stalled, in an etcd that has had one or serves Kubernetes: both bounds are infinite.
+    2. It was never compacted, or the time of its last compaction is known: `most` is finite only while an API
+       server's next round is not overdue.
+    3. It was compacted at an unknown time: `most` assumes that history at most doubles.
     """
     last_compaction = signs.before.last_compaction
     history = report.history
     # etcd 3.4 counts its compactions, but does not tell when the last one was.
-    since = last_compaction or (None if signs.before.compactions else signs.before.process_start)
-    since_compaction = max(signs.at - since, 0) if since else 0.0
+    counted_from = last_compaction or (
+        None if signs.before.compactions else signs.before.process_start
+    )
+    since_compaction = max(signs.at - counted_from, 0) if counted_from else 0.0
     event = (
         "its last compaction was" if last_compaction else "it was not compacted since etcd started"
     )
     description = (
         f"{event} {_rough_seconds(since_compaction)} ago"
-        if since
+        if counted_from
         else "it is not known how often it is compacted"
     )
     # A compactor's interval is longer than writes have waited for it. etcd's own skips rounds without writes.
@@ -282,7 +292,7 @@ def _irregular_retention(
     most = 2 * max(since_compaction, history_seconds, 0 if free_seconds else USUAL_INTERVAL)
     least = waited + min(waited, HOUR)
     has_election = history and history.key_version
-    if never := not last_compaction and history and not history.compacted_revision:
+    if never_compacted := not last_compaction and history and not history.compacted_revision:
         # The first round drops nothing, and the second follows after as long again, or after an hour.
         least = (
             since_compaction
@@ -294,11 +304,11 @@ def _irregular_retention(
     if waited > STALLED_SECONDS and (last_compaction or signs.kubernetes):
         # After over an hour without a compaction, none is expected.
         return RetentionEstimate(math.inf, math.inf, description)
-    if never or last_compaction:
+    if never_compacted or last_compaction:
         # An API server's next round is not overdue yet: within 15 minutes, or 7.5 if none was elected so far.
         may_still_compact = (
             signs.kubernetes
-            and since
+            and counted_from
             and since_compaction < (3 if has_election else 1.5) * USUAL_INTERVAL
         )
         # An API server is taken to have its default, unless there were too few compactions for that.
@@ -342,6 +352,10 @@ def _regular_retention(
     Return None if the next compaction is overdue, or if the compactions may have been a person's.
     `history_seconds` and `free_seconds` are the history and the free pages, in seconds of the present writes.
     `surge` is the present write rate as a multiple of the mean, and `watched` the seconds of the watch.
+
+    It first bounds the interval between compactions. `max_interval` begins as the mean since the member's
+    start. A compaction during the watch replaces it with a measured one, and other signs can only lower it.
+    `min_interval` is the lower bound. The two then give the `most` and the `least` of the retention.
     """
     before = signs.before
     history = report.history
@@ -358,7 +372,9 @@ def _regular_retention(
     max_interval = _seconds_to_last_compaction(before) / (
         count + (elected and history.key_version == count + 1)
     )
-    # In revision mode a round leaves next to nothing, and the file holds just one interval.
+    # In revision mode a round leaves next to nothing, and the file holds just one interval. So `survived` is
+    # near 0, and the writes since the compaction plus the free pages are near one interval: each to within a
+    # quarter of the interval.
     is_revision_mode = (
         free_seconds > 0
         and not elected

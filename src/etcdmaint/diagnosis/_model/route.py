@@ -72,7 +72,12 @@ class Route:
         return self
 
     def etcdmaint(self, *words: str) -> str:
-        """Return an etcdmaint command for this etcd, and for its objects' API server if it asks that."""
+        """Return an etcdmaint command for this etcd, and for its objects' API server if it asks that.
+
+        A command that asks the API server gets `api_flags`, or for a guest the placeholder GUEST_KUBECONFIG. If
+        the user's `flags` cannot reach both, --endpoints and its credentials replace them. With --connection
+        and no guest, the user's `flags` suffice.
+        """
         etcd_flags = self.flags
         if words[:1] in (("defrag",), ("rescue",), ("diagnose",)):
             words += self.run_flags
@@ -107,7 +112,8 @@ class Route:
     ) -> Iterator[str]:
         """Yield the warnings for a step whose cluster or endpoints a person has to fill in or verify.
 
-        `command` and `through` are the step's fields.
+        `command` is the step's, or "". `through` says where the kubeconfig leads, if the step changes objects
+        with it and does not verify that; else it is None.
         """
         other = _OF_PODS if self.statefulset else "Your present kubeconfig is another cluster's."
         has_placeholder = GUEST_KUBECONFIG in command

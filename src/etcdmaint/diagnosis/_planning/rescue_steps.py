@@ -49,9 +49,10 @@ def rescue_steps(facts: Facts, flood: Evidence | None, gain: int | None = None) 
     call = advised_run(facts, Verb.RESCUE, accept_down=not (facts.restarted or facts.statefulset))
     if facts.is_stopped:
         yield from _plain_etcd(facts)
-    # A learner's file can shrink only once history is dropped.
-    compacted = all(has_room(each.db_size_in_use, each.quota) for each in learners)
-    yield from shrink_learners(facts, learners if compacted else [], Role.PREPARATION)
+    # A learner's file can shrink only once history is dropped. If the bytes in use leave room in the quota,
+    # the learners are shrunk first. Otherwise that follows the rescue, which compacts, and is then run again.
+    learners_can_shrink = all(has_room(each.db_size_in_use, each.quota) for each in learners)
+    yield from shrink_learners(facts, learners if learners_can_shrink else [], Role.PREPARATION)
     lead = "Make etcd accept writes again"
     # A sentence on why a rescue seems to be running, or "". Under NOSPACE, a *ticket* serves as its lock.
     sign_of_rescue = facts.rescuing or _LOCK_IS_HELD * facts.ticket_held
@@ -76,7 +77,7 @@ def rescue_steps(facts: Facts, flood: Evidence | None, gain: int | None = None) 
     # For Pods, the rescue reads the probe itself.
     if (facts.silent or facts.restarted or facts.is_stopped) and not facts.statefulset:
         yield replace(_PROBE, role=Role.DETAIL) if facts.is_stopped else _PROBE
-    if not compacted:
+    if not learners_can_shrink:
         yield from shrink_learners(facts, learners)
         again = "NOSPACE stays armed until that is done. Then:"
         yield facts.step(again, call)

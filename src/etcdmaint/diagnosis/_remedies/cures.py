@@ -10,6 +10,9 @@ No setting is advised where it is known to be on already, and no retention that 
 seconds of history that etcd keeps at its peak. `kept.regular` means that compactions show an interval, and
 `burst` that the writes have recently risen to over three times their mean. `facts.file` is set if a database
 file was read instead of a running etcd, and `facts.measured` are the members that have reported their sizes.
+
+`files_of` gives each member's file size and quota, where known. `shared_quota` is the largest of those quotas
+that is plausible. An *installer* is what has set etcd up on its host, such as RKE2.
 """
 
 from __future__ import annotations
@@ -144,7 +147,9 @@ def regular_compaction_step(facts: Facts) -> Step:
 def history_steps(facts: Facts, *, is_pressing: bool) -> Iterator[Step]:
     """Yield the steps that keep history from filling etcd.
 
-    `is_pressing`: history has filled etcd, or will within minutes.
+    `is_pressing`: history has filled etcd, or will within minutes. Each step comes only where it applies, in
+    this order: a shorter retention, a larger quota, quota protection, and a new diagnosis after the rescue. If
+    a volume is the limit, the step that enlarges it replaces the last three.
     """
     pace = facts.pace
     retention = _advised_retention(facts)

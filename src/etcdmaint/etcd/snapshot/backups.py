@@ -1,4 +1,11 @@
-"""Opens a database as people keep it: as a file, in an archive, in a directory, or on standard input."""
+"""Opens a database as people keep it: as a file, in an archive, in a directory, or on standard input.
+
+`entry` is --file-entry: the path of the wanted database inside the archive or directory. The path "" is the
+source itself, as for a database that is only compressed.
+
+`ArchiveSearch.databases` yields the databases in one file or stream. Meanwhile it fills `faults` with the
+damage that it meets, and `skipped` with what it cannot look into, both by such paths.
+"""
 
 from __future__ import annotations
 

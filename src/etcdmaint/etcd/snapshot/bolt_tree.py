@@ -1,6 +1,11 @@
 """Walks the B+tree in a bbolt file, and goes on after damaged pages.
 
 Pages are read, not mapped: with a mapping, a bad sector or a file that shrinks would kill the process.
+
+bbolt is etcd's storage engine. A *bucket* is a named tree of keys. Its *entry* is its value in the tree at
+`root`, and begins with the number of its own root page, or 0 if it has none. A *branch* page lists the pages
+below it, and a *leaf* has the keys and values. Each page states its own number, and how many *overflow pages*
+continue it.
 """
 
 from __future__ import annotations
