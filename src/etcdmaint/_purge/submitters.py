@@ -4,6 +4,10 @@ Their controller writes each run last, and creates its Pods, so it looks like th
 only runs what a *submitter* asks for: a schedule, a trigger or a client. `diagnose` names that one instead.
 This chooses only the advice: a label can be copied, so it never decides what a purge takes.
 
+A *runaway* is a single unfinished run that by itself makes up a large part of the sample. An `Outline` has the
+facts that were read from a stored object. Its `certain_creator` is the field manager that has created it, or ""
+unless that is sure.
+
 Sources: workflow/common/convert.go, workflow/cron, workflow/creator and workflow/util in argo-workflows
 f016ad89; pkg/resources/create.go in tektoncd/triggers 08890297; the triggers of Argo Events.
 """
@@ -100,6 +104,9 @@ class WorkflowRuns:
 
     An entry is the run's submitter, or the Location of a run that still has to be read. `seen` counts the
     objects or writes from which the sample was drawn.
+
+    This class reads nothing. Its caller reads the `unread` runs, and passes them to `with_owners`. That can
+    leave new unread runs, one owner further up.
     """
 
     engine: WorkflowEngine
@@ -194,7 +201,6 @@ def runs_written_by(objects: Sequence[SampledObject], writer: str) -> WorkflowRu
     if runs is None or runs.engine.has_part_in_runs(writer):
         return runs
     are_many = len({each.at for each in objects}) > 1 and not runs.runaways
-    # `certain_creator` is the field manager that has created a run, or "" unless that is sure.
     creators = {each.outline.certain_creator for each in objects if each.outline}
     return runs if are_many and writer in creators else None
 
@@ -239,12 +245,14 @@ def _submitter_of(at: Location, run: Outline) -> Submitter:
     """Return who has submitted a run: by its owner, by a trigger's label, or else its creator."""
     controller = _ENGINES[at.group].managers[0]
     # `ending` is set once the run has finished.
-    name = "" if run.ending else f"{KINDS[at.group, at.resource]}/{escaped(at.name)}"
-    submitter = Submitter(named(at.group, at.resource), run=name)
+    run_name = "" if run.ending else f"{KINDS[at.group, at.resource]}/{escaped(at.name)}"
+    submitter = Submitter(named(at.group, at.resource), run=run_name)
     # A run whose creator has the controller's name cannot be distinguished from the controller's own work.
     if run.certain_creator != controller:
         submitter = submitter._replace(manager=run.certain_creator)
-    labels = {name: value for name, value in run.labels.items() if is_label_value(value) and value}
+    labels = {
+        label: value for label, value in run.labels.items() if is_label_value(value) and value
+    }
     users = (f"{label}={labels[label]}" for label in _USERS if label in labels)
     client = submitter._replace(user=next(users, ""))
     # `argo resubmit` copies the owners and the labels of the first run.

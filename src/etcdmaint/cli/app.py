@@ -149,6 +149,8 @@ class Commands(click.Group):
             parser = self.make_parser(ctx)
             for option in CONNECTION_OPTIONS:
                 option.add_to_parser(parser, ctx)
+            # The parser stops at the command's name. So `rest` begins with that, and `head` has the flags
+            # before it.
             _, rest, _ = parser.parse_args(list(args))
             head = args[: len(args) - len(rest)]
             if group_flags := [word for word in head if word in ("-h", "--help", "--version")]:
@@ -212,6 +214,7 @@ def run(arguments: Sequence[str] | None = None) -> int:
             return ExitCode.FAILED
         return _explain(root_error)
     finally:
+        # The command has recorded its flags, so that the advice in messages fits them. Forget them now.
         remember_statefulset_flags("")
         remember_source_flags()
     return int(result) if isinstance(result, int) else ExitCode.DONE

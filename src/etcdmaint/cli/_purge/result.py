@@ -49,6 +49,9 @@ class Purged(console.CommandResult):
     - `with_finalizers` and `with_dependents` count objects that stay, only with `in_etcd`.
     - `not_disposable` ones stay because --disposable deletes only what is known to set nothing off.
     - `no_match` says why none was matched.
+
+    `encrypted`, `damaged` and `spared` objects are not part of `matched`. The *count* is the scan of etcd that
+    finds the objects before anything is deleted.
     """
 
     resource: str

@@ -3,6 +3,10 @@
 A *brake* is an EtcdBrake object, which the chart's admission policy enforces. The command needs only the
 Kubernetes API. A brake's *scope* is its resource and its *narrowing*: a namespace, a user and a field manager,
 each optional.
+
+A brake that has *ended* denies nothing, but its object stays until it is deleted. To *lift* a brake is to
+delete its object. The *rescue* (`etcdmaint rescue`) makes a full etcd accept writes again, and can set a brake
+too.
 """
 
 from __future__ import annotations
@@ -162,6 +166,8 @@ def brake(
 
     result = run(work())
     console.show(result, style)
+    # Fail if the brake that was just set is not enforced. A mere list, without a RESOURCE, may show such
+    # brakes.
     is_void = resource and any(row.state == "NotEnforced" for row in result.brakes)
     return ExitCode.NOT_NOW if is_void else ExitCode.DONE
 
@@ -216,6 +222,7 @@ async def _set(
     from etcdmaint.clock import SystemClock
     from etcdmaint.kube.brakes import is_in_force, list_brakes, read_policy, set_brake
 
+    # Raises if such a brake would deny nothing.
     await replace(request, api_flags=kubernetes.flags).check(api)
     new = request.brake(api)
     scope = request.scope

@@ -92,7 +92,12 @@ class SeenRound(CommandResult):
 
 
 class _Rounds:
-    """Prints each change of compact_rev_key once, also when the watch is started again."""
+    """Prints each change of compact_rev_key once, also when the watch is started again.
+
+    `_follow` calls `on_read` before each watch, and `on_change` for each of its events. `has_begun` is set by
+    the first read. `_written_at` is the revision at which the key was last written, or 0 if there is no key.
+    `_seen_at` is the time of the last change, or None if that is not known.
+    """
 
     def __init__(self, style: str) -> None:
         self.has_begun = False

@@ -2,7 +2,7 @@
 
 The operator puts a finalizer on every unfinished EtcdDefrag, and only a running operator takes it off. The
 chart's uninstall hook runs this. An operator that still runs would put the finalizer back at once: so it is
-stopped first, unless it is deleted already, and waited for, as it may be in a member's turn.
+stopped first, unless it is deleted already, and waited for, as it may be defragmenting a member.
 """
 
 from __future__ import annotations
@@ -111,6 +111,7 @@ async def _uninstall(
         hook = await UninstallHook.read(api, ObjectRef(JOBS, job.namespace, job.name), deployment)
         if obstacle := await hook.obstacle(api):
             return f"Nothing was changed: {obstacle}"
+    # `stops_operator` is false for a post-delete hook, which gets here only if the Deployment is deleted.
     if hook is None or hook.stops_operator:
         with contextlib.suppress(NotFound):
             await api.merge(deployment, {"spec": {"replicas": 0}}, "scale")
@@ -119,7 +120,8 @@ async def _uninstall(
     if hook and (obstacle := await hook.obstacle(api)):
         return f"No finalizer was removed: {obstacle}"
     count = await strip(api, namespaces)
-    # The charts before 0.5.0 give the Job neither right.
+    # The charts before 0.5.0 give the Job the right for neither of the next two changes, so a refusal only
+    # warns.
     try:
         await mark_connections(api, namespaces)
     except Forbidden as error:

@@ -2,7 +2,9 @@
 
 A *gateway* is a proxy between an API server and etcd that compresses values. The operator copies the *policy*,
 which says what gateways compress, from the StorageCompressionConfiguration into etcd. A *frame* is a compressed
-value. The command can be interrupted at any time, and run again.
+value, and a *bare* one is uncompressed. The command can be interrupted at any time, and run again.
+
+`history` is the seconds of history that a compaction keeps. A `Scope` says which keys are read.
 """
 
 from __future__ import annotations
@@ -101,6 +103,7 @@ async def _disable(
             console.print_note(f"no compressed value of {empty} was found")
         quota = connection.target.quota_bytes
         usage = await measured_usage(etcd.cluster, quota) if growth else None
+    # `can_hold`: the bytes in use, plus the growth, stay within nine tenths of the quota.
     if usage and not can_hold(usage, growth):
         raise click.ClickException(
             f"a member of etcd would then use {usage.share(growth):.0%} of its quota: first raise "
@@ -144,7 +147,8 @@ async def _disable(
             f"compressed values of {listed} may be left: keep the API servers' flags"
         )
         return ExitCode.FAILED
-    # A `continue` token may read old revisions.
+    # A client that reads a list in pages has a `continue` token, for which the API server reads an old
+    # revision. Without a gateway, it could not decode a compressed value there.
     console.print_note(
         "old revisions may still have compressed values: waiting until they are compacted"
     )
@@ -192,6 +196,7 @@ async def _conclude(connection: ConnectionOptions, names: list[str], everything:
     if not why_keep and count.frames:
         why_keep = f"{count.frames} other values are compressed"
     # `unopened` values are encrypted. Only an API server can have compressed those.
+    # So if there are any, the messages claim only that no gateway has compressed a value.
     checked = " by a gateway" if count.unopened else ""
     if count.unopened:
         console.print_line(

@@ -3,6 +3,9 @@
 A *gateway* is a proxy between an API server and etcd that compresses values. Its *policy* comes from the
 StorageCompressionConfiguration, through the operator. To *verify* a value is to compress, decompress and
 compare it, and to store it uncompressed. A *frame* is a compressed value.
+
+Gateways have *converged* when they do what the policy says. `gateway` is the URL of a gateway, for the API
+server's flags. `history` is the seconds of history that a compaction keeps.
 """
 
 from __future__ import annotations
@@ -123,12 +126,15 @@ async def _enable(
             )
         with_frames = await _with_frames(connection)
         obj = await gateway_object.select(names, min_size, compress=compress)
+        # The printed flags must lead all of these through a gateway too, or an API server could not read their
+        # frames.
         others = [*selected(obj), *with_frames]
         show_flags = partial(print_flags, resources[0], gateway, others)
         try:
             await gateway_object.wait(obj, partial(_are_enabled, names), show_flags)
         except _Refused as refusal:
-            # Gateways may have compressed values of the others by now, and those would grow again.
+            # Restore only the refused resources. Gateways may have compressed values of the accepted ones by
+            # now, and those would grow again.
             await gateway_object.restore(refusal.names, before)
             if accepted := [name for name in names if name not in refusal.names]:
                 console.print_note(
@@ -220,6 +226,8 @@ def _are_enabled(names: list[str], status: StorageCompressionStatus) -> bool:
     message = str(condition.get("message"))
     if reason == "InvalidSpec":
         raise _Refused(message, names)
+    # The reason Encrypted means that the API server encrypts a resource, and encrypted values do not compress.
+    # `encryption_of` returns the part of the message that says so, if it names this resource.
     encrypted = [name for name in names if stored_text.encryption_of(name, message)]
     if reason == "Encrypted" and encrypted:
         raise _Refused(stored_text.encryption_of(encrypted[0], message), encrypted)

@@ -2,7 +2,7 @@
 
 A *gateway* is a proxy between an API server and etcd that compresses values, as a *policy* in etcd says.
 Gateways have *converged* when they do what it says. A *frame* is a compressed value. A resource is *marked* in
-etcd if it may have frames.
+etcd if it may have frames. The operator's *report* is the status of the StorageCompressionConfiguration.
 """
 
 from __future__ import annotations
@@ -227,6 +227,7 @@ async def _read_report(connection: ConnectionOptions) -> GatewaysResult:
     if obj and status.gateways and (outdated := _outdated(obj, status, now)):
         converged = False
         message = f"{outdated}: check that it runs. Its last report: {message}"
+    # If RBAC has refused the operator's check of the API servers, `with_grant` adds how to allow it.
     return GatewaysResult(converged, with_grant(message), gateways, resources=selected(obj))
 
 
@@ -273,8 +274,10 @@ async def _read_stored(
         compressing=keys.policy.compress,
         stopped=[name for name in keys.stopped if name in count.resources],
     )
-    # The default stands for an unknown quota.
+    # An empty `QuotaUsage()` means that no quota is known.
     if usage != QuotaUsage():
+        # `count.growth` is the values' own bytes. `file_growth` estimates the pages of etcd's file, which is
+        # what the quota limits.
         growth = max(count.file_growth, 0)
         fits = can_hold(usage, growth)
         stored = replace(stored, uncompressed=usage.in_use + growth, quota=usage.quota, fits=fits)

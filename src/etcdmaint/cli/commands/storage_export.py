@@ -185,6 +185,7 @@ def export(
         scope.chain.reads_kms_v1 = True
     plaintext = Decoder(scope.keyspace, scope.chain, show_secrets=False).plaintext
     exported = Export(selection, scope.keyspace, plaintext)
+    # The reader fills `exported`, and returns the revision at which it has read.
     reader = ExportReader(exported, plaintext, revision, deleted)
 
     async def read() -> int | None:
@@ -214,6 +215,7 @@ def _write(exported: Export, revision: int, folder: Path | None, style: str, *, 
     """
     from etcdmaint.cli.reports import export_output
 
+    # Prints what was left out, unreadable or missing. `exported.locations` are the objects that can be written.
     code = export_output.report_gaps(exported)
     if not exported.locations and not exported.failures:
         console.print_note(

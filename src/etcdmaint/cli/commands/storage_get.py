@@ -1,6 +1,7 @@
 """`etcdmaint storage get`: shows an object from etcd, now and at earlier revisions.
 
-It needs no API server: it reads from etcd, decrypts and decompresses.
+It needs no API server: it reads from etcd, decrypts and decompresses. A value's *layers* are the encryption and
+compression around the object, and its *form* names how it is stored.
 """
 
 from __future__ import annotations
@@ -97,11 +98,14 @@ def get(
     Without a name, list the objects of the TYPE. An object is shown as kubectl shows it, in the API version
     that it is stored in. To restore objects, use `etcdmaint storage export`.
     """
+    # Three cases: bytes are a whole key, a Location with a name is one object, and one without a name is a
+    # list.
     wanted = _parse(target, name, namespace)
     if (history or raw) and isinstance(wanted, Location) and not wanted.name:
         raise InvalidInput("NAME", "is required with --history and --raw")
 
     async def work() -> int:
+        # For a Location, this is the prefix of its resource, until the namespace is known below.
         key = (
             wanted
             if isinstance(wanted, bytes)

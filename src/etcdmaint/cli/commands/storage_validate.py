@@ -5,6 +5,10 @@ an encryption configuration, which contains keys.
 
 `oldest` is the value of --min-compatibility-version. The *draft* is the format that the KEP, Kubernetes' design
 proposal, had before the release. `reader.draft` is a field of that format, if the file has one.
+
+A *policy* says which resources are compressed. It is a file for API servers, or a custom resource from which
+the operator publishes such a file. A `Field` is a node of the YAML with its line, and a *root* is that of a
+whole document. Its methods record faults in a `Problems`; a new `Problems()` as the argument discards them.
 """
 
 from __future__ import annotations
@@ -201,6 +205,8 @@ def _check_policy(source: bytes | Field, stage: str | None, oldest: str, render:
     if problems := sorted([*reader.problems.all(), *(unreleased if render else ())]):
         return _Checked(_COMPRESSION, problems)
     warnings = [*Policy(selected=reader.selected).warnings, *map(str, unreleased)]
+    # API servers load a file in the released format as it is. For a draft or a custom resource, a file is
+    # rendered from the entries that were read (`reader.written`).
     if isinstance(source, bytes) and not reader.draft:
         return _Checked(_COMPRESSION, (), warnings, source)
     return _Checked(_COMPRESSION, (), warnings, policy_file.render(reader.written))

@@ -1,4 +1,9 @@
-"""`etcdmaint top`: shows who writes to etcd right now, and how much."""
+"""`etcdmaint top`: shows who writes to etcd right now, and how much.
+
+The task `follow` watches one member, and counts the writes in an `Activity`, by group: a resource, a namespace
+and a writer. `activity.fade(x)` multiplies all counts, and the seconds that they cover, by x. So the rates
+stay, but earlier writes weigh less against later ones. `fade(0)` starts anew.
+"""
 
 from __future__ import annotations
 
@@ -56,7 +61,7 @@ class WriterRow:
 class WritersReport(console.CommandResult):
     """The rates of the writes that were counted in `seconds`.
 
-    Without --duration, older writes fade after each interval, and `seconds` shrinks by the same factor.
+    Without --for, older writes fade after each interval, and `seconds` shrinks by the same factor.
     If `share_seen` is below 1, only that share of the writes was seen, and the figures are extrapolated.
     `fault` says why no member can be watched now, or is "".
     """
@@ -156,6 +161,7 @@ def top(
                 with hidden(), _Screen(sort) as screen:
                     while not screen.closed:
                         screen.draw(current_report(screen.sort))
+                        # A key or a new size only redraws. Fade only after a whole interval.
                         if not await wait_for_event(clock, interval, screen.touched):
                             activity.fade(_FADE_FACTOR)
                         screen.touched.clear()

@@ -97,6 +97,7 @@ async def verify_cluster(
         for server in servers:
             stack.push_async_callback(server.close)
         faults: Sequence[str] = await _faults_of_identity(scope, etcd, servers)
+        # If this branch is skipped, the function returns below, before `facts` is needed.
         if not faults:
             facts = [await server.facts() for server in servers]
             server_count = await servers[0].known_servers()
@@ -110,6 +111,7 @@ async def verify_cluster(
         if asked or not result.verified:
             return result
         # A claim about all resources must also cover those that an API server stores in another etcd.
+        # `framed` has the resources of which an API server has read or written frames.
         scanned = {each.resource for each in result.resources}
         faults = [
             f"{name} had frames, and are not stored in this etcd: see --etcd-servers-overrides"

@@ -31,6 +31,10 @@ class GatewayObject(CompressionObject):
     """The StorageCompressionConfiguration, as far as it controls gateways.
 
     A `resource` is one name, or several that change in one edit.
+
+    It inherits the client `_api` and three methods. `find` returns the object, or None. `_change` applies a
+    function to its spec and writes it: it creates the object if needed, and calls the function again after a
+    conflict. `newest` polls the object, and yields None while the API is unavailable.
     """
 
     async def select(
@@ -167,6 +171,7 @@ def _set(spec: Json, resource: str, entry: Entry | None, *, compress: bool) -> N
 
     A list that has the resource as wanted already keeps its order.
     """
+    # A shallow copy is enough: `_remove` replaces `resources` and `gateway`, and leaves the old ones unchanged.
     before = dict(spec)
     _remove(spec, resource)
     if entry is not None:

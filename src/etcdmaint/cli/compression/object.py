@@ -26,7 +26,11 @@ _STARTS_WITHIN: Final = 30.0
 
 
 class CompressionObject:
-    """The StorageCompressionConfiguration of an EtcdConnection, by default of `etcdmaint connect`'s."""
+    """The StorageCompressionConfiguration of an EtcdConnection, by default of `etcdmaint connect`'s.
+
+    `_connection` is the namespace and name of that EtcdConnection, and `_cluster` the spec.clusterRef that
+    refers to it.
+    """
 
     def __init__(self, api: KubeApi, connection: ObjectName | None) -> None:
         self._api = api

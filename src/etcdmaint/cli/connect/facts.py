@@ -2,7 +2,7 @@
 
 `connection.place` is the *host profile*: what an installer such as kubeadm has configured on this host.
 `maxTurn` limits one member's defragmentation. The *renew deadline* is the time after which the controller
-manager exits if it cannot renew its Lease.
+manager exits if it cannot renew its Lease. With `controlPlane.enforce`, it limits a defragmentation too.
 """
 
 from __future__ import annotations
@@ -118,6 +118,9 @@ async def _record_metrics(
     connection: ConnectionOptions, urls: dict[int, list[Endpoint]], facts: ConnectionFacts
 ) -> set[int]:
     """Record the port at which most members serve /metrics to other hosts, and return those members.
+
+    `urls` has the endpoints of each member that answers, by its ID. If `target.metrics_port` is set, it is the
+    only port tried. Otherwise the client port is first, and then each metrics listener that is not only local.
 
     If that leaves out a member, a sentence with the remedy is added to `facts`.
     """

@@ -40,7 +40,12 @@ _SHOWN_ELSEWHERE = (CheckName.ALARMS, CheckName.MEMBERS, CheckName.QUORUM)
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ClusterReport(ClusterSummary, CommandResult):
-    """The result of `status`."""
+    """The result of `status`. All its fields are those of `ClusterSummary`.
+
+    `alarms` has only the alarms that belong to no member. `lock` is the holder of the lock that a run of
+    defragmentations takes: None if there is none, or if `lock_error` says why that is not known. `read_error`
+    says why no linearizable read is answered. `compaction` is a sentence on how far history is compacted.
+    """
 
     @classmethod
     def of(cls, summary: ClusterSummary, forecast: ForecastStatus | None) -> ClusterReport:

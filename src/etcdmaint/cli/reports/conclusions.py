@@ -3,6 +3,9 @@
 The *facts* are all that was measured, and a *finding* is one conclusion from them, with its evidence and steps.
 The *plan* orders the steps in `parts`, which are always shown, and `details`, which need -o wide. Without that,
 `plan.also` sums the details up.
+
+A finding is *urgent* unless its state is one of CALM_STATES: BUSY, WORKS, or CHECKED for a file. The *bar*
+draws what the fullest member's file consists of, such as live data, old revisions and free pages.
 """
 
 from __future__ import annotations
@@ -129,14 +132,16 @@ class Diagnosis(console.CommandResult):
         The bar is scaled to the file instead if that is larger, or if no quota is known.
         """
         size = sum(self.space.values())
-        parts = sorted(self.space.items(), key=lambda each: each[0] == FREE)
-        symbols = [_SYMBOLS.get(name, _OTHER) for name, _ in parts]
+        file_parts = sorted(self.space.items(), key=lambda each: each[0] == FREE)
+        symbols = [_SYMBOLS.get(name, _OTHER) for name, _ in file_parts]
         bar = ""
-        for symbol, end in zip(symbols, accumulate(size for _, size in parts), strict=True):
+        for symbol, end in zip(symbols, accumulate(size for _, size in file_parts), strict=True):
             bar = bar.ljust(round(_BAR_WIDTH * end / max(size, self.quota)), symbol)
         share = f"{size / self.quota:.0%} of the quota" if self.quota else format_size(size)
         console.print_indented(f"[{bar:{_BAR_WIDTH}}] {share}")
-        legend = (f"{format_size(n)} {name} ({_SYMBOLS.get(name, _OTHER)})" for name, n in parts)
+        legend = (
+            f"{format_size(n)} {name} ({_SYMBOLS.get(name, _OTHER)})" for name, n in file_parts
+        )
         console.print_detail(", ".join(legend))
 
 
@@ -211,7 +216,8 @@ def without_connection(
 ) -> Diagnosis:
     """Return the diagnosis for an error that has prevented connecting to one cluster.
 
-    `way` is the source flag that names the etcd, such as --connection, or "" for etcdctl's flags.
+    `way` is the source flag that names the etcd, such as --connection, or "" for etcdctl's flags. `leaderless`
+    means that an endpoint's metrics show no leader, and `login` that the first call was a login.
     """
     finding = not_connected(error, leaderless=leaderless, login=login, way=way)
     failed = CheckName.SAME_DATA if finding.state is State.DAMAGED else CheckName.MEMBERS
