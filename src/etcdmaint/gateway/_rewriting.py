@@ -51,6 +51,10 @@ class MessageRewriter:
 
     Both passes go from front to back. The methods raise ValueError for bytes that are no message, and
     FrameError for a frame that may be healthy and cannot be read.
+
+    The first pass is `scan`, or `scan_field` and `omit` for single fields. The second is `copy_until`. The
+    passes may alternate, to send a long message in parts. Of a field's `Span`, message[at:start] is the *head*
+    (tag and length), and message[start:stop] the content.
     """
 
     __slots__ = ("_copied", "_edits", "_message", "_next_edit", "_paused_at", "_read", "_values")
@@ -131,6 +135,7 @@ class MessageRewriter:
             if number == _KEY:
                 key_start = start
                 key_stop = stop
+            # A frame begins with a zero byte.
             elif number == _VALUE and message.startswith(b"\0", start, stop):
                 frame = bytes(message[start:stop])
                 try:

@@ -43,6 +43,10 @@ class Budget:
     """Bounds the messages of a connection that do not fit into the window of their stream.
 
     Without a `loop`, no message ever counts as stalled.
+
+    A reservation first waits. Once it is granted (`allowed`), it counts as *small* (up to `HELD`) or as the one
+    *large* one. If it stalls, it keeps its grant, but no longer blocks those that wait. `release` ends it in
+    any of these states.
     """
 
     def __init__(self, loop: asyncio.AbstractEventLoop | None = None) -> None:
@@ -125,6 +129,9 @@ class MessageReader:
     """Collects the messages that arrive on a stream, and lets the peer send as much more as they need.
 
     They are forwarded on the stream `onward`, whose progress shows that they are not stalled.
+
+    Call `add` for received data, `taken` once for each message that was sent on, and `close` at the end. A
+    message begins with `PREFIX` bytes: a flag, and four for its length.
     """
 
     __slots__ = (
@@ -149,6 +156,8 @@ class MessageReader:
         self._connection = connection
         self._stream = stream
         self._budget = budget
+        # `_buffer` has the incomplete message. It must reach `_need` bytes: first the prefix, then the whole
+        # message.
         self._buffer = bytearray()
         self._need = PREFIX
         self._reservation: Reservation | None = None

@@ -178,11 +178,15 @@ async def make(
 
     `spec` is the policy's spec as it was written. The new EtcdDefrag is passed to `made` at once, because the
     watch may take a while to show it. Raises KubeError if the outcome is not known.
+
+    `run` is what the policy has decided to create, with its name and cause. A refusal is returned as an
+    `Attempt` too: STAMP_FAILED means that the EtcdDefrag could not be created.
     """
     try:
         if fault := await _cluster_fault(deps, policy):
             return Attempt(run, *fault)
         wanted = manifest(policy, spec, run)
+        # Only the operator's leading replica may write.
         deps.leadership.assert_held()
         try:
             created = await deps.api.create(

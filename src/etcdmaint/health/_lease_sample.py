@@ -63,7 +63,12 @@ class _SampledLease:
 
 
 class LeaseSampler:
-    """Samples one cluster. Each method takes at most `timeout` seconds, and raises EtcdError."""
+    """Samples one cluster. Each method takes at most `timeout` seconds, and raises EtcdError.
+
+    Call `sample` first, and `check_renewals` any number of times afterwards. `_sampled` has the leases that
+    were read, by ID. `_renewed` has those that were seen to be renewed, with the seconds by which their end has
+    moved, and is kept across samples. `_moved_at` is when we last moved the leader, if that is known.
+    """
 
     def __init__(self, clock: Clock, timeout: float) -> None:
         self._clock = clock
@@ -114,6 +119,7 @@ class LeaseSampler:
             # Those two are etcdmaint's own keys.
             elif ttl and keys not in ([LOCK_KEY], [LOG_KEY]):
                 count = len(keys)
+                # Read at most `values_per_lease` of its keys, evenly spaced.
                 keys = keys[:: math.ceil(len(keys) / values_per_lease) or 1]
                 leased_keys = await self._read_keys(leader, keys)
                 # For example, a lease with 100 keys of 2 kB on average that represents 5 leases counts as 1 MB.

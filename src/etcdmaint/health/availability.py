@@ -4,6 +4,9 @@
 
 `survey.silent` are the members that gave no status, and `survey.unmeasured` the same without learners that have
 never started. `unless_missing` passes a check, unless there are such members: it is then "not checked".
+
+`survey.answers()` yields (ID, name, status) of the members that gave a status. `survey.earlier` and
+`survey.latest` are two scrapes of /metrics. A failure that is not *urgent* can wait for working hours.
 """
 
 from __future__ import annotations

@@ -122,7 +122,8 @@ def traffic_of(member: Readings) -> Traffic:
         return max((latest or 0) - (earlier or 0), 0)
 
     requests = Counter(now.requests) - Counter(before.requests)
-    # The applied index goes on across restarts, unlike the counters.
+    # The applied index goes on across restarts, unlike the counters. So with only one reading, it would count
+    # too much, and the counters of `writes` replace it.
     writes = (member.now.puts, now.deletions, now.leases_granted, now.leases_revoked)
     applied = added(member.now.proposals_applied, member.before.proposals_applied)
     return Traffic(
@@ -132,6 +133,7 @@ def traffic_of(member: Readings) -> Traffic:
         applying={op: took - before.applying.get(op, 0) for op, took in now.applying.items()},
         sent_bytes=added(now.sent_bytes, before.sent_bytes),
         events=added(now.events, before.events),
+        # A snapshot that was under way at the earlier reading may have sent bytes since, too.
         snapshots=requests["Snapshot"] + (member.before.snapshot_streams or 0),
         deletions=added(now.deletions, before.deletions),
         ended_leases=added(now.leases_revoked, before.leases_revoked),
@@ -147,6 +149,8 @@ def raft_log_bytes(member: Readings, *, usual: bool = False) -> int:
     """Estimate the most memory that the raft log takes; `usual`: if its entries were of ordinary size."""
     now = member.now
     entry = (now.put_bytes or 0) // now.puts if now.puts else _USUAL_ENTRY
+    # Before etcd 3.6, all entries since the last raft snapshot stay in memory. That is also assumed without a
+    # version.
     keeps_all = not member.version or keeps_log_in_memory(member.version)
     entries = min(
         max(now.puts or 0, now.proposals_applied or 0), _KEPT_ENTRIES + keeps_all * _SNAPSHOT_COUNT

@@ -5,6 +5,9 @@ docs/reference/checks.md says where each limit comes from. One slow request is n
 A member's `Readings` are its latest metrics (`now`), and those from `seconds` earlier (`before`). With only one
 scrape, `before` is empty and `seconds` is 0. A `Load` is a kind of work that stands out, such as watches or
 large reads, with the memory that it can explain.
+
+`of_each` calls a check's `judge` for every member. The check fails if any member fails, and is otherwise "not
+checked" if `judge` has returned None for one. A failure that is not *urgent* can wait for working hours.
 """
 
 from __future__ import annotations
@@ -132,7 +135,11 @@ def _is_steady(member: Readings) -> bool:
 
 
 def memory(survey: Survey) -> Check:
-    """Check that no member takes much more memory than its data needs."""
+    """Check that no member takes much more memory than its data needs.
+
+    The *excess* is the memory beyond that need. If a load of clients can explain over a quarter of it, the
+    check fails. Otherwise an excess up to `_UNEXPLAINED_BYTES` passes.
+    """
     check = CheckName.MEMORY
 
     def judge(member: Readings) -> Check | None:

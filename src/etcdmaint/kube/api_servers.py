@@ -78,6 +78,9 @@ async def check_routes(
 
     The API servers are listed first, unless they are given as `known`. Raises KubeError if their number cannot
     be found out, and whatever `probes` raises.
+
+    Each API server ends in one of four ways: the gateways have counted all its probes (`passed`), they have
+    counted fewer (`direct`), it has forbidden the probe (`refusing`), or the request has failed otherwise.
     """
     known = known or await known_servers(api)
     # Where none is published, there is the one that this client knows.
@@ -101,6 +104,7 @@ async def check_routes(
                 direct.append(address)
                 faults.append(f"{label} does not read {name} through a gateway each time")
         except KubeError as error:
+            # Only an error that the API server has answered with has an HTTP status.
             erring = erring or bool(error.status)
             if error.status == HTTPStatus.UNAUTHORIZED:
                 faults.append(f"{label} does not accept the credentials")

@@ -15,6 +15,8 @@ frames. The fields of `seen` that decide most branches here:
   seen frames (`framed`).
 - `gateways`: the resources that the gateways' policy selects (`verified`), and those that are `compressed`.
 - `gateway_keys`: the resources with markers (`marked`), and a record of each running gateway.
+- `converged`, `survives_upgrade`, `fits`: conditions, or None. They say whether all API servers have loaded the
+  file, keep their flags at `kubeadm upgrade`, and whether etcd has room for what is stored uncompressed.
 - `namespaced`: the operator watches single namespaces, and so may not check the API servers.
 """
 
@@ -233,7 +235,11 @@ def _enable_advice(seen: Observation) -> str:
 
 
 def _write_back_advice(seen: Observation) -> str:
-    """Return how to decompress the resources that are no longer to be compressed, or "" if none is left."""
+    """Return how to decompress the resources that are no longer to be compressed, or "" if none is left.
+
+    Resources that still have a gateway's marker come first, and need `gateway disable`. Only then are those
+    named that have frames without one, which need `storage rewrite`.
+    """
     wanted = map(stored_name, seen.spec.gateway.compress if seen.spec.gateway else ())
     unwanted = sorted(seen.gateway_keys.marked.difference(wanted)) if seen.gateway_keys else ()
     if not unwanted:

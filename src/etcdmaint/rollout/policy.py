@@ -85,6 +85,7 @@ def render_policy(spec: StorageCompressionSpec) -> PolicyFile:
     else:
         count = "1 entry" if len(spec.resources) == 1 else f"{len(spec.resources)} entries"
         valid = Condition(True, "Valid", f"the policy has {count}")
+    # The draft, in the KEP's format, served only to validate. `data` is in the format that API servers load.
     data = render(entries)
     rendered, _ = judge(data, stage=spec.stage, min_compatibility_version=ANY_RELEASE)
     return PolicyFile(valid, spec, data, rendered.hash, rendered)
@@ -157,6 +158,9 @@ def load_refusal(
     """Why an API server of this version cannot apply the policy; None where it can.
 
     `server` is a Condition where it is not known whose release counts.
+
+    The condition is False if the policy is known not to load, and Unknown (None) if the release or its minimum
+    compatibility version is not known. A policy that compresses nothing needs neither.
     """
     if refusal := unreleased_field(spec):
         return refusal

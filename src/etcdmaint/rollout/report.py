@@ -84,7 +84,12 @@ def build_report(
     converged: Condition | None,
     migration: MigrationStatus | None,
 ) -> Report:
-    """Build the status. `gateways` and `converged` are Converged of the gateways and of the API servers."""
+    """Build the status. `gateways` and `converged` are Converged of the gateways and of the API servers.
+
+    `server` is the API server's release, or why it is not known. `published` says whether the ConfigMap has the
+    policy file. Ready is the first of Valid and the `needed` conditions that is not True, or else True. A
+    condition's status None stands for Unknown.
+    """
     file = seen.file
     etcd = seen.etcd
     fleet = seen.fleet

@@ -117,6 +117,7 @@ class Estimator:
         self._frame_size = frame_size
         self._on_frame = on_frame
         self._min_sizes = sorted({*MIN_SIZES, min_size})
+        # `_table.row(key)` returns the counts of the key's resource, which `make` creates at its first key.
         self._table = ResourceTable(keyspace, make)
 
     def _no_savings(self) -> dict[int, Saving]:
@@ -269,6 +270,9 @@ def forecast_file(
 
     `live`, `written` and `then` are the bytes of the live revisions now, of the frames, and of the live
     revisions afterwards. `values` is the number of frames, and `sizes` describes the stored values.
+
+    If the rewrite has no room as the file is now, the batches are counted for a compacted and defragmented
+    file. `has_room` also allows for the pages that the compaction after the writes copies.
     """
     # New values fill the file's free pages first. It grows only if they need more.
     peak = max(fill.used, fill.in_use + written)

@@ -1,6 +1,10 @@
 """Counts the values that an API server cannot read, or may soon be unable to write.
 
 It judges a value by `examine`, as a scan does. Only keys and sizes are kept, in bounded memory.
+
+`examine` returns a value's `Form`: its `content`, such as protobuf, a *frame* (a compressed value) or unknown
+bytes (OPAQUE), and the `provider` that has encrypted it, or "". `stale` says that it is not encrypted as the
+configuration would do it now.
 """
 
 from __future__ import annotations
@@ -66,7 +70,10 @@ class FaultyValues:
 
 
 def fault_of(form: Form, *, is_object: bool, with_keys: bool) -> Fault | None:
-    """Return why a value of this form cannot be read. Other applications may store any bytes."""
+    """Return why a value of this form cannot be read. Other applications may store any bytes.
+
+    `is_object`: it is under the key of a Kubernetes object. `with_keys`: encryption keys were tried on it.
+    """
     content = form.content
     if content is Content.ENCRYPTED:
         return Fault.NO_KEY if with_keys else Fault.NOT_DECRYPTED

@@ -2,6 +2,10 @@
 
 They are read from the newest to the oldest: the first revision of a key is what the key holds now, and all
 others are its history. Source: etcd's mvcc revision and KeyValue.
+
+A *leaf* is a page of the file that stores *records*: each is one revision, as a KeyValue in protobuf. A `Leaf`
+is (offset in the file, number of records, bytes). Leaves are *salvaged* if the bucket was lost, and they were
+collected from all pages, including free ones.
 """
 
 from __future__ import annotations
@@ -63,6 +67,7 @@ def revisions_in(
     decoder = _Decoder(prefix, damaged, salvaged=salvaged, skim=skim)
     keys_seen = set[int]()
     for batch in _batches(leaves):
+        # `together` is the fast path. It returns None for a batch that has to be decoded one by one.
         entries = None if skim or salvaged else decoder.together(batch)
         current, old = revisions = Revisions([], [])
         for entry in decoder.one_by_one(batch) if entries is None else entries:
@@ -152,6 +157,7 @@ class _Decoder:
             return None
         leases = columns.lease[:]
         revisions = columns.mod_revision[:]
+        # Keep what follows each 0. For two records, with the lease 7 and with none, 0 7 0 0 gives 7 0.
         leases = list(compress(leases[1:], map(not_, leases)))
         keys = columns.key[:]
         values = columns.value[:]
@@ -159,6 +165,7 @@ class _Decoder:
         fields = (keys, values, versions, columns.create_revision[:], revisions, leases)
         if not revision_keys or any(len(each) != len(revision_keys) for each in fields):
             return None
+        # Each revision key must be smaller than the one before it.
         if not all(map(gt, [self._last_revision_key, *revision_keys], revision_keys)):
             return None
         # A deletion takes its revision from its revision key. Every other record must agree with its own.

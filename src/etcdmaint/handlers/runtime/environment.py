@@ -49,7 +49,12 @@ _SPEC_FAULT_REASONS = (ClusterNotFound.reason, InvalidInput.reason)
 
 @dataclass(frozen=True, slots=True)
 class DefragEnvironment:
-    """Implements `defrag.run.Environment` and `EventRecorder` for one EtcdDefrag."""
+    """Implements `defrag.run.Environment` and `EventRecorder` for one EtcdDefrag.
+
+    `defrag` is the object as it was when this environment was made, and `ref` identifies it for new reads. Of
+    `deps`, `authority` decides whether this operator or another controller may act on it, and `clusters` turns
+    a clusterRef into addresses and credentials.
+    """
 
     deps: Dependencies
     ref: ObjectRef
@@ -194,6 +199,7 @@ async def write_record(
         return status
 
     try:
+        # `update_status` returns `known` itself if it had nothing to write.
         if known is not None and (obj := await deps.update_status(ref, known, wanted)) is not known:
             return obj
         # Where nothing was written, only a read shows what another client has done.

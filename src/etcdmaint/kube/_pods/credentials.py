@@ -58,6 +58,8 @@ class Credentials:
         """Return the login, or None without a password. Unless one is set, read root's from the Pod."""
         if self.password is None:
             ref = await pod.key_at(reader, pod.variables.get(f"{_PASSWORD}_FILE", ""))
+            # In this order: the file that ETCD_ROOT_PASSWORD_FILE names, the key that ETCD_ROOT_PASSWORD comes
+            # from, and that variable's literal value.
             if ref := ref or pod.origins.get(_PASSWORD):
                 if ref.optional and ref.key not in await reader.data(ref.resource, ref.name):
                     return None
@@ -87,6 +89,7 @@ class Credentials:
         ):
             self.pair = await _mounted_pair(reader, pod)
         self.ca = self.ca or await _find_ca(reader, pod, client_secret)
+        # `validate` names the faulty field. `parts` leads from that name to the credential, for its source.
         parts = dict(zip(("ca", "certificate", "key"), (self.ca, *(self.pair or ())), strict=False))
         certificate, key = (each.value for each in self.pair) if self.pair else (None, None)
         tls = Tls(self.ca.value, certificate, key)
@@ -110,7 +113,11 @@ async def certified_names(reader: NamespaceReader, pod: EtcdPod) -> list[str]:
 
 
 def name_to_verify(host: str, certified: Sequence[str]) -> str:
-    """Return a name that both gRPC and Python's ssl find in the certificate, if possible the host."""
+    """Return a name that both gRPC and Python's ssl find in the certificate, if possible the host.
+
+    `certified` is the result of `certified_names`. Any label matches a wildcard, so `*.db.svc` gives
+    `etcd.db.svc`.
+    """
     names = list(filter(_VERIFIABLE.fullmatch, certified)) or certified
     wildcards = set(filter(_WILDCARD.fullmatch, names))
     if not names or host in names or re.sub(r"^[a-z\d-]+", "*", host) in wildcards:

@@ -18,6 +18,7 @@ from etcdmaint.kube.client import Forbidden
 from etcdmaint.kube.resources import CONFIG_MAPS, SECRETS
 
 _SOURCES = (("secret", SECRETS), ("configMap", CONFIG_MAPS))
+# The kubelet expands `$(NAME)`, and `$$` to `$`. A shell expands `${NAME}` and `$NAME`.
 _KUBELETS_VARIABLE = re.compile(r"\$\(([\w.-]+)\)|\$(\$)")
 _SHELLS_VARIABLE = re.compile(r"\$\{(\w+)\}|\$(\w+)")
 # The host may be a variable that only the running container knows.
@@ -68,6 +69,7 @@ class EtcdPod:
     def listener(self) -> Endpoint | None:
         """Where etcd listens for a forwarded connection; None if not on the loopback address."""
         if urls := self.urls("listen-client-urls"):
+            # Prefer a URL that listens on all addresses, and then one with TLS.
             urls.sort(key=lambda each: (not each.is_unspecified, not each.secure))
             # A host that is empty or has an unexpanded variable may be local, so it is tried too.
             return next((each for each in urls if each.is_local or "$" in (each.host or "$")), None)
@@ -111,6 +113,8 @@ class EtcdPod:
                         posixpath.normpath(i["path"]): i["key"]
                         for i in reference.get("items") or ()
                     }
+                    # With `items`, only the listed keys are mounted, at their paths. Otherwise a file's name is
+                    # its key.
                     if key := keys.get(inner) if keys else inner:
                         refs.append(
                             KeyRef(
@@ -134,6 +138,7 @@ class EtcdPod:
         pod.variables["HOSTNAME"] = pod.name
         for entry in (*(container.get("envFrom") or ()), *(container.get("env") or ())):
             try:
+                # Only an entry of `env` has a name.
                 await (pod._add_env if "name" in entry else pod._add_env_from)(reader, entry)
             except Forbidden as error:
                 pod.unread.append(str(error))

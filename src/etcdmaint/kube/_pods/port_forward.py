@@ -1,5 +1,8 @@
 """Forwards one local port to a Pod, over one WebSocket of the API server for each TCP connection.
 
+Such a WebSocket is a *tunnel*. The local client only sees its connection close if a tunnel fails, so the reason
+is recorded in the `PortForward`, where `tunnels` reads it.
+
 The first byte of a message is its channel: 0 for data, 1 for an error. Each channel begins with the port.
 """
 

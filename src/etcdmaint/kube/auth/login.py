@@ -30,6 +30,10 @@ class KubeconfigLogin:
     """Reads credentials again each minute, when they expire, and when the API server rejects them.
 
     The context, the server and the impersonated user stay those of the start.
+
+    `load` is called once at the start, and `refresh` before each request. `reject` makes the next `refresh`
+    renew at once. A renewal reads the kubeconfig again, and then calls `load`, which runs the exec plugin only
+    if its last credential is expired or was dropped.
     """
 
     def __init__(self, files: Sequence[Path], context: str, configuration: Configuration) -> None:
@@ -125,6 +129,7 @@ class KubeconfigLogin:
         self.context = new
 
     def _token(self) -> str:
+        """Return the token in the user's token file. Without a readable one there, return the inline token."""
         user = self.context.user
         if not user.token_file:
             return user.token
@@ -139,6 +144,7 @@ class KubeconfigLogin:
         raise InvalidInput("tokenFile", f"{user.token_file} is empty")
 
     async def _authorization(self, token: str) -> str:
+        """Return the Authorization header from the token, the password or an auth-provider; empty for none."""
         user = self.context.user
         if token:
             return f"Bearer {token}"

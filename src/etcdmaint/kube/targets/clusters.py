@@ -63,6 +63,8 @@ class Clusters:
     handshakes: Handshakes | None = field(default=None, compare=False, repr=False)
     is_operator: bool = True
     """Whether `api` has the rights that the chart grants, and not a person's."""
+    # What the Targets of one cluster share: the members last seen, the counts of their raft logs, and where
+    # their /metrics could be read. The references are weak, so an entry goes once nothing uses it.
     _seen: WeakValueDictionary[object, LastSeen] = field(
         default_factory=WeakValueDictionary, init=False, compare=False, repr=False
     )
@@ -148,7 +150,11 @@ class Clusters:
         return last_seen
 
     def _restricted(self, access: Access, resource: Resource, obj: Json) -> Access:
-        """Add the check for this cluster's own etcd, unless the object's namespace may use that."""
+        """Add the check for this cluster's own etcd, unless the object's namespace may use that.
+
+        The check keeps a tenant from using the etcd of this Kubernetes cluster without credentials. It runs
+        later, for each member that is dialled.
+        """
         metadata = obj["metadata"]
         allowed = self.control_plane_namespaces
         if allowed is None or metadata["namespace"] in allowed:

@@ -2,7 +2,9 @@
 
 A *folder* is a key prefix that ends in a slash. Folders are to such an application what resources are to
 Kubernetes, so a value should not represent the keys of another folder. A *span* is a range of keys, and `found`
-maps each span to its sampled parts.
+maps each span to its sampled parts. A *part* (`SampledRange`) is `count` neighbouring keys before its `end`.
+Those that were `read`, with their `sizes`, represent all of them. `reader.part` counts a range and reads its
+first values, with one request. It returns None for an empty range.
 
 One request from the end of a folder on shows how many keys the folder has, and which folder is next. If there
 is none, etcd has counted nothing.
@@ -43,6 +45,7 @@ async def split_at_folders(
 
     `found` covers every key at all times, so the caller may cancel this and still use it.
     """
+    # For the limits: the keys that etcd has counted so far, and the splits at folders with a name of their own.
     counted = splits = 0
 
     async def split(span: Span) -> list[Span]:
@@ -50,6 +53,7 @@ async def split_at_folders(
         nonlocal counted, splits
         start, end = span
         (part,) = found[span]
+        # The folder is the widest range around the last read key that ends before the span does.
         inner = (
             each for each in _ranges_around(part.read[-1].key) if end == _NO_END or each[1] < end
         )
@@ -84,6 +88,7 @@ async def split_at_folders(
         return [*parts]
 
     while spans:
+        # Split the results again until none is left, the spans with the most keys first.
         spans = sorted(spans, key=lambda span: -found[span][0].count)
         spans = [span for some in await reader.link.each(split, spans) for span in some]
 
@@ -129,6 +134,7 @@ def _cut(parts: list[SampledRange], span: Span, places: range) -> list[SampledRa
     """Return these neighbouring parts, cut down to a span. `places` are its keys' indexes among theirs."""
     start, end = span
     cut_parts = list[SampledRange]()
+    # As indexes among all keys: where the current part ends, and up to where `cut_parts` count the keys.
     passed = 0
     taken = places.start
     for part in parts:
