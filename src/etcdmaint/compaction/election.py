@@ -168,7 +168,8 @@ async def run_round(
             with contextlib.suppress(RevisionCompacted):
                 await member.compact(1, timeout=timeout)
             state = replace(state, barred=False)
-        # No key has the version -1. The answer still shows NOSPACE, a restore and another compactor.
+        # No key has the version -1, so a `keyless` transaction fails its comparison, and only reads the key.
+        # The answer still shows NOSPACE, a restore and another compactor.
         answer = await member.txn(*request(State(-1) if keyless else state), timeout=timeout)
     except SpaceExceeded as refusal:
         outcome = await _without_election(member, others, state, refusal, timeout, require_room)
@@ -176,7 +177,8 @@ async def run_round(
     except EtcdError as error:
         return Round(Result.ERROR, state, error=error)
     outcome = decide(state, answer)
-    # Without a key, nobody else contends.
+    # `decide` takes the failed comparison for a loss. But if the key is still absent (version 0), nobody else
+    # contends, and the round is won unless the store was restored.
     if keyless and not (outcome.new_world or outcome.state.version):
         outcome = replace(outcome, result=Result.WON)
     if outcome.result is not Result.WON:
@@ -278,6 +280,7 @@ async def _without_election(
     if head < state.revision:
         return Round(Result.ERROR, State(), new_world=True, error=refusal)
     outcome = _round_after_read(Result.RAW, kv, head)
+    # Before the first round, or after a restore, there is no revision of one interval ago to compact to.
     if state.revision == 0:
         return replace(outcome, result=Result.ERROR, error=refusal)
 

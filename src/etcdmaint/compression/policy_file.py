@@ -87,6 +87,10 @@ class PolicyReader:
     `draft` is set if the file has the draft format, to a top-level field that shows it. `written` has the
     entries, so that they can be rendered again. `unreleased` has the settings that the released format cannot
     express. Raises InvalidInput for a malformed `min_compatibility_version`.
+
+    The reader begins with the draft's rules. `read` switches `_entries_field` to the released format, and
+    `_beta` off, unless the file is a draft. It may also lower `_ceiling` before it parses the entries. The
+    imported function `written`, unlike the attribute, returns a selector's text.
     """
 
     def __init__(self, stage: CompressionStage, min_compatibility_version: str) -> None:

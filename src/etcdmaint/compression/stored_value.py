@@ -6,6 +6,9 @@ decrypts a value if the caller passes a function for that.
 
 `identify` also finds the kind and name of one value, but neither inflates nor decrypts. It is for display,
 never for deciding how to read a value. No bytes make either function raise.
+
+A *frame* is the compressed form of a value, and begins with a zero byte. An *envelope* is the protobuf message
+after `PROTOBUF_MAGIC`: its field 1 has the object's type, and field 2 the object.
 """
 
 from __future__ import annotations
@@ -171,10 +174,10 @@ def examine(
         return (_PLAIN_PROTOBUF, value, False) if _is_envelope_intact(value) else _BROKEN_ENVELOPE
     provider = name = ""
     stale = False
-    plaintext = value
+    decrypted = value
     if decrypt is not None:
         try:
-            plaintext, stale, provider, name, _ = decrypt(value, key)
+            decrypted, stale, provider, name, _ = decrypt(value, key)
         except DecryptionFailed:
             return _form_from_prefix(value, Content.UNDECRYPTABLE), None, False
         except EncryptionKeyMissing:
@@ -186,14 +189,14 @@ def examine(
             provider = ""
     elif value.startswith(ENCRYPTED_MAGIC):
         return _form_from_prefix(value, Content.ENCRYPTED), None, False
-    if plaintext[:1] == b"\x00":
-        content, plain = _examine_frame(plaintext)
+    if decrypted[:1] == b"\x00":
+        content, plaintext = _examine_frame(decrypted)
     else:
-        content = _classify(plaintext)
-        plain = None if content is Content.ENVELOPE else plaintext
+        content = _classify(decrypted)
+        plaintext = None if content is Content.ENVELOPE else decrypted
     return (
         (Form(content, provider, name) if provider else _UNENCRYPTED_FORMS[content]),
-        plain,
+        plaintext,
         stale,
     )
 
@@ -295,7 +298,8 @@ def encryption_prefix(value: bytes) -> tuple[str, str, str, int]:
     provider, version, name, rest = parts
     start = len(ENCRYPTED_MAGIC) + len(provider) + len(version) + 2
     end = start + len(name) + 1
-    # The name of a KMS v2 plugin has no colon; all others may.
+    # `end` is now after the first colon that could end the name. The name of a KMS v2 plugin has no colon.
+    # All others may, so their real end can be at a later one, within `letters`.
     if version == b"v1" and (letters := _NAME_LETTERS.match(rest)):
         # aescbc writes whole blocks, so its name must end at a colon (0x3A) that leaves whole blocks.
         ends = range(end + (len(value) - end) % _AES_BLOCK, end + letters.end() + 1, _AES_BLOCK)

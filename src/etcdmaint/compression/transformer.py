@@ -79,6 +79,10 @@ class Transformer:
     `resource` is the label of the metrics, such as `deployments.apps`. Errors and logs show the etcd key, but
     that of a Secret only up to its namespace. `redact` replaces that default: it returns the text to show for a
     key.
+
+    `limiter` bounds how many frames are inflated at once: each takes one of its *slots*, or waits for one.
+    `_unframed_metrics` counts the values without a frame. It is `_metrics`, or None if the rule is `inert`,
+    which marks a process without a policy file.
     """
 
     __slots__ = (

@@ -1,4 +1,7 @@
-"""Writes the manifests of `storage export`, and says what was left out."""
+"""Writes the manifests of `storage export`, and says what was left out.
+
+An `Export` has the collected objects. A `Location` is an object's group, resource, namespace and name.
+"""
 
 from __future__ import annotations
 
@@ -107,6 +110,7 @@ def report_gaps(export: Export) -> int:
         console.print_note(
             f"{named(location.group, location.resource)}/{location.name} was not found"
         )
+    # The lowest code of the failures counts. Only without any does a named object that is missing set the code.
     otherwise = ExitCode.NO_SUCH_KEY if export.missing else ExitCode.DONE
     return min(map(code_for, export.failures.values()), default=otherwise)
 
@@ -116,6 +120,7 @@ def report_written(export: Export, revision: int) -> None:
     locations = export.locations
     counts = Counter(named(location.group, location.resource) for location in locations)
     console.print_note(f"exported from revision {revision}: {_counted(counts)}")
+    # These are Jobs and the like, which start anew without their status.
     if restarting := export.starting_again:
         again = _counted(
             Counter(named(location.group, location.resource) for location in restarting)
@@ -126,6 +131,8 @@ def report_written(export: Export, revision: int) -> None:
         console.print_note(
             f"warning: {again} lose their status, and may run again when applied: {names}"
         )
+    # `stored`, `served` and `successor` are apiVersions. A converted object has a new one, and a superseded
+    # object keeps its own.
     for (resource, stored, served), number in sorted(export.converted.items()):
         console.print_note(
             f"converted {resource} ({number}) to {served}, because {stored} is no longer served"

@@ -183,7 +183,11 @@ def advise(result: RunResult, rule: Rule, *, full: bool = False, waited: bool = 
 def _describe_trouble(result: RunResult, *, waited: bool) -> str:
     """Return why the run did not succeed, and the next step.
 
-    For a run that is done, return the advice for the obstacles that a dry run has found, or "".
+    For a run that is done, return the advice for the *obstacles* that a dry run has found, or "". Those are
+    what would stop the real run.
+
+    Otherwise the ending's advice comes first, and then that for the run's reason. The reasons that are tested
+    after that add to this advice, or replace it.
     """
     state = result.state
     ending = result.ending
@@ -195,8 +199,8 @@ def _describe_trouble(result: RunResult, *, waited: bool) -> str:
     elif ending is Ending.ALARM_LEFT:
         text = state.alarm_notes or text
     # A run that has lost its lock ends as HELD too, but at once.
-    ran_out = waited and (ending is Ending.DEFERRED or state.reason == LockHeld.reason)
-    by_ending = _ADVICE | _AFTER_WAITING if ran_out else _ADVICE
+    wait_ran_out = waited and (ending is Ending.DEFERRED or state.reason == LockHeld.reason)
+    by_ending = _ADVICE | _AFTER_WAITING if wait_ran_out else _ADVICE
     advice = by_ending.get(ending) or advice_for(state.reason) or next_step(state.reason)
     if ending is Ending.DEFERRED and state.reason in {*UNREACHABLE, DEFRAGMENTING}:
         advice = f"{advice}; {next_step(state.reason)}"
@@ -218,6 +222,7 @@ def _before_real_run(reason: str) -> str:
 
 
 def _none_is_due(rows: Collection[MemberRow]) -> bool:
+    # Whether the rule has selected no voter. Learners do not count, because they are never defragmented.
     return all(row.reason == "BelowThreshold" for row in rows if row.role != Role.LEARNER)
 
 

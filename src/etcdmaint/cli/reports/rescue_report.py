@@ -174,7 +174,11 @@ def result_of(
     profile: str = "",
     flags: str = "",
 ) -> RescueResult:
-    """Return the result of a rescue that has begun, with the advice for how it ended."""
+    """Return the result of a rescue that has begun, with the advice for how it ended.
+
+    `largest` has the resources that fill etcd most. `with_brake`: a brake was asked for. `profile` names the
+    host profile, which shows how etcd was installed. `flags` are as for `refused`.
+    """
     from etcdmaint.cli.reports.outcome import CODES, REASONS, DefragResult
     from etcdmaint.defrag.record import Ending
 
@@ -222,6 +226,7 @@ def _diagnose(flags: str) -> str:
 
 
 def _next_step(ending: Ending, reason: str, flags: str) -> str:
+    """Return the advice for this ending and reason. It adds a rescue's cases to the general `next_step`."""
     from etcdmaint.cli.reports.outcome import UNREACHABLE
     from etcdmaint.defrag.record import Ending
 
@@ -261,7 +266,11 @@ def _files(rescued: Rescued) -> Files:
 
 
 def _other_cause_advice(rescued: Rescued) -> str:
-    """Say what to do if something other than live data keeps NOSPACE armed; else ""."""
+    """Say what to do if something other than live data keeps NOSPACE armed; else "".
+
+    The causes, in this order: a member is cut off; the last run has left no file without headroom, so a
+    learner or what the rescue's message names is at fault; the members' quotas differ.
+    """
     from etcdmaint.defrag._presence import CUT_OFF_REMEDY
 
     # A member that this command cannot reach arms NOSPACE again.
@@ -329,9 +338,10 @@ def show_plan(
         return
     print_line(f"NOSPACE is armed for {', '.join(findings.full)}: etcd takes no writes.")
     print_line()
-    first = [row for row in findings.rows if row.reason == "WouldDefragment"]
+    # These members are defragmented before history is dropped. The column FIRST marks them.
+    before_compaction = [row for row in findings.rows if row.reason == "WouldDefragment"]
     columns: tuple[str, ...] = ("MEMBER", "ROLE", "DB SIZE", "IN USE", "QUOTA")
-    columns += ("FIRST",) if first else ()
+    columns += ("FIRST",) if before_compaction else ()
     print_table(
         columns,
         [
@@ -341,12 +351,12 @@ def show_plan(
                 "-" if row.db_size_before is None else format_size(row.db_size_before),
                 "-" if (used := row.db_size_in_use_before) is None else format_size(used),
                 "-" if row.quota_bytes is None else format_size(row.quota_bytes),
-                f"defragment: {row.message}" if row in first else "-",
+                f"defragment: {row.message}" if row in before_compaction else "-",
             )[: len(columns)]
             for row in sorted(findings.rows, key=lambda row: row.name)
         ],
         numbers=frozenset({"DB SIZE", "IN USE", "QUOTA"}),
-        reason="FIRST" if first else "",
+        reason="FIRST" if before_compaction else "",
     )
     print_line()
     if findings.holder:
@@ -368,12 +378,17 @@ def show_plan(
     print_line("What will be done, one member at a time, each step only if still needed:")
     percent = f"{float(100 * share):g}"
     steps = [
-        *(["defragment the members marked above, whose copies fit their volumes"] if first else []),
+        *(
+            ["defragment the members marked above, whose copies fit their volumes"]
+            if before_compaction
+            else []
+        ),
         history,
         f"defragment every member, and disarm NOSPACE once all are below {percent} % of their quota",
         "tell any other compactor how much history was dropped",
     ]
     if unsafe := findings.unsafe_versions:
+        # The rescue stops after it has dropped history, so this replaces the last two steps.
         steps[-2:] = [
             f"stop, because defragmenting etcd {', '.join(unsafe)} can lose data: {_unsafe_advice(unsafe)}"
         ]

@@ -171,18 +171,18 @@ class ScanReport(console.CommandResult):
             console.print_line(self.history)
         if self.db_size is not None and self.db_size_in_use is not None:
             console.print_line(self._file(self.db_size, self.db_size_in_use))
-        key = ("key", "size", "writes", "form", *(("revision", "lease") if wide else ()))
-        old = ("name", "old_revisions", "bytes")
+        key_fields = ("key", "size", "writes", "form", *(("revision", "lease") if wide else ()))
+        old_fields = ("name", "old_revisions", "bytes")
         for title, rows, fields in (
-            ("Damaged values (at most 20 are listed):", self.damaged, key),
+            ("Damaged values (at most 20 are listed):", self.damaged, key_fields),
             (
                 "Values above 1 MiB (etcd takes 1.5 MiB in a request by default; at most 20 are listed):",
                 self.near_limit,
-                key,
+                key_fields,
             ),
-            ("Largest values:", self.largest, key),
-            ("Most written keys since their creation:", self.most_written, key),
-            ("Keys with the most old revisions:", self.most_old_revisions, old),
+            ("Largest values:", self.largest, key_fields),
+            ("Most written keys since their creation:", self.most_written, key_fields),
+            ("Keys with the most old revisions:", self.most_old_revisions, old_fields),
         ):
             if rows:
                 console.print_line()
@@ -269,12 +269,16 @@ class ScanReport(console.CommandResult):
             for each in row.forms:
                 form = Form(each.content, each.provider, each.key_name)
                 # `kms_calls` is None unless --encryption-config was given.
-                fault = fault_of(form, is_object=row.known, with_keys=self.kms_calls is not None)
-                numbers[fault] += each.values
-                if fault in (Fault.NO_KEY, Fault.WRONG_KEY):
+                value_fault = fault_of(
+                    form, is_object=row.known, with_keys=self.kms_calls is not None
+                )
+                numbers[value_fault] += each.values
+                if value_fault in (Fault.NO_KEY, Fault.WRONG_KEY):
                     key_names.add(shown(f"{each.provider} {each.key_name}".encode()))
         counts = ", ".join(
-            f"{numbers[fault]} {words}" for fault, words in _FAULTS.items() if numbers[fault]
+            f"{numbers[value_fault]} {words}"
+            for value_fault, words in _FAULTS.items()
+            if numbers[value_fault]
         )
         keys = f" ({', '.join(sorted(key_names)[:_MAX_KEY_NAMES])})" if key_names else ""
         return (
@@ -300,19 +304,21 @@ class Scanned:
         `redact` cuts the name of a key that belongs to no resource.
         """
         unknown = {row.name for row in self.statistics if not row.located}
+        # By group: `live` counts the current values, `old` their old revisions, and `earlier_bytes` has the
+        # sizes in the earlier scan.
         live = dict(self.groups.counts)
         if self.by is By.RESOURCE:
             live = {Group(row.name): row.total for row in self.statistics}
         old = self.past.groups.counts if self.past else {}
-        before = self.since or {}
+        earlier_bytes = self.since or {}
         # Release 0.1.0 grouped other applications' keys by top-level folder. Regroup ours, so that the two
         # compare.
-        if isinstance(before, TopLevelScan):
-            live = before.regroup(live)
-            old = before.regroup(old)
+        if isinstance(earlier_bytes, TopLevelScan):
+            live = earlier_bytes.regroup(live)
+            old = earlier_bytes.regroup(old)
         none = ValueCount()
         rows = []
-        for group in {**live, **old, **before}:
+        for group in {**live, **old, **earlier_bytes}:
             live_count = live.get(group, none)
             old_count = old.get(group, none)
             rows.append(
@@ -327,7 +333,7 @@ class Scanned:
                     old_bytes=old_count.bytes if self.past else None,
                     grown_bytes=None
                     if self.since is None
-                    else live_count.bytes - before.get(group, 0),
+                    else live_count.bytes - earlier_bytes.get(group, 0),
                 )
             )
         # To bound memory, the smallest groups may have been merged into `others`.

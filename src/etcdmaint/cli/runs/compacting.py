@@ -61,12 +61,15 @@ async def hold_round(connection: ConnectionOptions, interval: float) -> CompactR
             "clients can compact first and watchers can keep up"
         )
         steps = StepsBeforeRound(connection, cluster, state)
+        # `sample` measures etcd during the wait. After it, `take` compacts in steps until the rest fits into
+        # the round's one compaction, or warns that it may not fit.
         await asyncio.gather(asyncio.sleep(interval), steps.sample())
         # Members may have come and gone meanwhile.
         await cluster.refresh()
         await require_same_data(cluster, timeout=timeout)
         await steps.take()
         voters = list(voters_of(cluster).values())
+        # `once`: no round follows, so the election's key is not created in an etcd without Kubernetes.
         finished_round = await ask_until_sent(voters, state, timeout=timeout, once=True)
         # Under NOSPACE, the round itself has waited until the pages are free.
         if finished_round.revision and not (finished_round.error or finished_round.nospace):
@@ -76,7 +79,10 @@ async def hold_round(connection: ConnectionOptions, interval: float) -> CompactR
 
 
 def _after_steps(result: CompactResult, compacted: int) -> CompactResult:
-    """Return the result, corrected if the steps have compacted further than the round."""
+    """Return the result, corrected if the steps have compacted further than the round.
+
+    `compacted` is the revision that the steps have reached, or 0 if there were none.
+    """
     if compacted <= result.revision:
         return result
     message = result.message.replace("nothing was compacted", "nothing more was compacted")

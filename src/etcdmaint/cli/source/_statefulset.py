@@ -182,6 +182,8 @@ async def open_statefulset(
             )
         secure = bool(listener.secure or credentials.ca or credentials.pair or client_secret)
         try:
+            # Both calls also store what they find in `credentials`, from which `_sources` later names its
+            # origin.
             tls = await credentials.find_tls(reader, pod, client_secret) if secure else None
             login = await credentials.find_login(reader, pod)
         except Forbidden as error:
@@ -203,11 +205,13 @@ async def open_statefulset(
         statefulset, PodTunnels(api_access, statefulset, tls_names), credentials, names_by_pod
     )
     context.call_on_close(pods.tunnels.close)
+    # This opens a test tunnel, and raises Forbidden if port-forwarding is denied.
     await pods.tunnels.check()
     print_note(". ".join(_sources(pods, api.address, size, size_source)))
     for warning in _volume_warnings(pod, size):
         print_note(f"warning: {warning}")
-    # With this setting, the client port serves no /metrics.
+    # With this setting, the client port serves no /metrics. The host "::" means any address, so that these
+    # ports are tried at each member's own host.
     http = tuple(replace(each, host="::") for each in pod.urls("listen-client-http-urls"))
     # A password travels within the API server's TLS, and then on the Pod's loopback interface.
     access = Access(

@@ -37,7 +37,8 @@ def stored_value(
 ) -> tuple[bytes, bytes] | None:
     """Return the value and its key, or None if etcdctl found no key. Other input is the value itself.
 
-    `key` is that of --etcd-key, and `name` is the input's. Raises InvalidInput.
+    It tries the forms that mark where a value ends, and then `simple`. `decoder` only helps to recognize keys
+    and whole values. `key` is that of --etcd-key, and `name` is the input's. Raises InvalidInput.
     """
     try:
         pairs = _encoded(data)
@@ -131,6 +132,8 @@ def _simple(data: bytes, key: bytes, decoder: Decoder, name: str) -> Pairs | Non
     printed_key = line[1]
     value = data[line.end() :].removesuffix(b"\n")
     is_key = printed_key == key or decoder.keyspace.resource(printed_key)
+    # A first line that is no known key may be part of a bare value. It counts as a key only if a stored value
+    # follows: a binary one, or also JSON if the line begins with a slash.
     if not (is_key or value.startswith(_STORED if data.startswith(b"/") else _BINARY)):
         return None
     # `line[2]` is a carriage return after the key. Only JSON survives such line ends.
@@ -140,6 +143,7 @@ def _simple(data: bytes, key: bytes, decoder: Decoder, name: str) -> Pairs | Non
             "has CRLF line ends, so a terminal or an editor has altered the value: run kubectl exec, "
             "docker exec or ssh without -t, or use etcdctl -w json",
         )
+    # One value may contain bytes that look like a next key, so refuse only if it does not decode as a whole.
     if _NEXT_KEY.search(value) and not _is_whole(value, printed_key, decoder):
         raise InvalidInput(name, "has several keys: get one, or use etcdctl -w json and --etcd-key")
     return [(printed_key, value)]

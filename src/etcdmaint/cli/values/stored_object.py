@@ -126,8 +126,10 @@ class Decoder:
                 layers.append(_layer(value))
         except (frame.FrameError, DecryptionFailed, EncryptionKeyMissing) as error:
             return Decoded(layers, None, code_for(error), str(error))
+        # `value` is now the innermost layer.
         parsed = decoding.decode(value)
         if parsed is None:
+            # Neither the key nor the first bytes show that it should be an object, so this is no damage.
             if self.keyspace.resource(key) is None and not value.startswith(PROTOBUF_MAGIC):
                 return Decoded(layers)
             fault = "damaged: the value is not a complete Kubernetes object"

@@ -199,9 +199,13 @@ class _ConfigurationReader:
         return EncryptionEntry(selectors, providers)
 
     def _selectors(self, listed: Field) -> tuple[Selector, ...]:
-        """Parse an entry's resource names. Record a fault for duplicates, and for those a wildcard masks."""
+        """Parse an entry's resource names. Record a fault for duplicates, and for those a wildcard masks.
+
+        A wildcard *masks* the names that it matches in later entries: the loop checks that. Within this entry,
+        such an overlap is a fault in either order: the last test checks that.
+        """
         selectors: list[Selector] = []
-        wildcards: dict[Selector, Field] = {}
+        entry_wildcards: dict[Selector, Field] = {}
         for at in listed.items(Problems()):
             text = at.text(self.faults)
             resource, _, group = text.partition(".")
@@ -213,8 +217,8 @@ class _ConfigurationReader:
             if fault:
                 self.faults.add(at, fault)
             elif resource == "*":
-                wildcards[group, resource] = at
-        self._wildcards.update(wildcards)
+                entry_wildcards[group, resource] = at
+        self._wildcards.update(entry_wildcards)
         groups = [group for group, _ in selectors]
         if len(set(selectors)) < len(selectors):
             self.faults.add(listed, "the same resource is given twice")

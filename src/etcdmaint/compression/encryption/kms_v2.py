@@ -93,6 +93,7 @@ class _SingleFlight:
         with self.lock:
             if (cached_answer := cached()) is not None:
                 return cached_answer
+            # Another thread's call has ended while this one waited, and has found the plugin unavailable.
             if self._finished_calls != calls_before_wait and self._last_failure:
                 raise KmsUnavailable(self._last_failure)
             # This text remains only if the call ends with an unexpected exception.
@@ -109,7 +110,13 @@ class _SingleFlight:
 
 
 class KmsV2:
-    """One KMS v2 provider. It is thread-safe, and its methods may block on calls to the plugin."""
+    """One KMS v2 provider. It is thread-safe, and its methods may block on calls to the plugin.
+
+    It begins without a status (`_key_id` is ""). With a status it can read, and from the first write on it also
+    has a `_seed`. `_refresh_status` sets both, and two deadlines: `_status_due_at`, when to ask again, and
+    `_seed_until`, when the seed may no longer encrypt. `_unhealthy` is the plugin's last fault, so that it is
+    not logged again. Every change is made under the lock of `_plugin_calls`.
+    """
 
     def __init__(self, plugin: Plugin, clock: Clock) -> None:
         self.plugin = plugin
@@ -198,6 +205,8 @@ class KmsV2:
     def _current_key_id(self) -> str:
         """Return the key ID of values that are not stale. Refresh the plugin's status first if it is due."""
         if not self._key_id:
+            # Wait for a first status. The lambda gives True if another thread has fetched it meanwhile, and
+            # the plugin is then not asked again.
             self._plugin_calls.ask(
                 lambda: None if self._is_status_due() else True, self._refresh_status
             )

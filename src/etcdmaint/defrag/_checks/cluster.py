@@ -5,6 +5,9 @@
 `context.seen` has the members' answers. `request.unattended` is true for an EtcdDefrag, as opposed to a
 command, and `request.of_policy` if an EtcdDefragPolicy has created it. A member is *due* if the run's rule
 selects it.
+
+A *run* is one pass of defragmentation over the members. `context.view` asks the cluster and remembers the
+answers, `context.record` has the run's progress, and `context.deps` its request, clock and time limits.
 """
 
 from __future__ import annotations
@@ -46,6 +49,7 @@ async def same_data(context: CheckContext) -> RunCheckResult:
 
     A thorough comparison delays writes, so one that has passed is repeated only after a minute.
     """
+    # `compare` sets `counted_at` whenever a thorough comparison passes.
     began = context.deps.clock.monotonic()
     try:
         await context.view.compare(
@@ -60,6 +64,8 @@ async def same_data(context: CheckContext) -> RunCheckResult:
 
 def pages_read(context: CheckContext) -> RunCheckResult:
     """Wait for a few more tries if a member's /metrics were readable, and have now timed out."""
+    # `awaited` counts this try. It returns no member after the last try, under an alarm, or in a rescue of a
+    # full etcd. The run then goes on without those metrics.
     late = context.view.late_pages.awaited(context.seen, context.view.target.access.readable_pages)
     if not late:
         return GO

@@ -136,7 +136,8 @@ def predict(member_id: int, size: int, run: Sequence[Turn], kept: Sequence[Turn]
     kept = [turn for turn in kept if not turn.doubtful]
     large = [turn for turn in kept if turn.size >= TELLING_SIZE]
     usual_rate = median([turn.rate for turn in large if not turn.restarted] or [ASSUMED_RATE])
-    # One that was cut short can show that etcd is slower than that, never that it is faster.
+    # A turn that a restart cut short did not finish, so its `rate` is too high. It can show that etcd is slower
+    # than usual, never that it is faster.
     rates = [t.rate for t in large if not t.restarted or t.rate < usual_rate][-TELLING_TURNS:]
     rate = 0.0
     if sum(turn.size for turn in run):
@@ -150,7 +151,7 @@ def predict(member_id: int, size: int, run: Sequence[Turn], kept: Sequence[Turn]
 
 
 def _exits_with_controllers(probes: Probes, controllers: Controllers | None) -> bool:
-    """Whether the member has no probe, and may share a process with the controllers, as on k3s."""
+    """Whether the member has no known probe, and may share a process with the controllers, as on k3s."""
     return (probes.api_server or controllers is not None) and not probes.found
 
 
