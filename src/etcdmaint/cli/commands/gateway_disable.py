@@ -2,7 +2,7 @@
 
 A *gateway* is a proxy between an API server and etcd that compresses values. The operator copies the *policy*,
 which says what gateways compress, from the StorageCompressionConfiguration into etcd. A *frame* is a compressed
-value, and a *bare* one is uncompressed. The command can be interrupted at any time, and run again.
+value, and a *bare* value is uncompressed. The command can be interrupted at any time, and run again.
 
 `history` is the seconds of history that a compaction keeps. A `Scope` says which keys are read.
 """

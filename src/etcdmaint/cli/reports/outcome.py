@@ -186,8 +186,8 @@ def _describe_trouble(result: RunResult, *, waited: bool) -> str:
     For a run that is done, return the advice for the *obstacles* that a dry run has found, or "". Those are
     what would stop the real run.
 
-    Otherwise the ending's advice comes first, and then that for the run's reason. The reasons that are tested
-    after that add to this advice, or replace it.
+    Otherwise the advice is that for the run's ending or, if there is none, that for its reason. A few special
+    reasons then add to this advice, or replace it.
     """
     state = result.state
     ending = result.ending
