@@ -1,8 +1,11 @@
 """Finds the fields that a person or another tool has set in the chart's objects. Pure.
 
 Those are the *other owners*, by `metadata.managedFields`. The chart's Job leaves their settings alone, or
-reports a conflict. Only the mode `off` overrides them, and it gives them back when it ends. `it` is the object,
-and `last` the record of the last Job.
+reports a conflict. Only the mode `off` (the chart's value connect.mode) overrides them, because it promises
+that etcd is not changed. It gives them back when it ends.
+
+`it` is the object: `it.before` as the API server has it now, and `it.live` the fields of that spec by path.
+`last` is the record in which the last Job has stored what it applied.
 
 The Job writes as CHART_MANAGER, and `etcdmaint connect` as FIELD_MANAGER. `last.inherited` is what the latter
 had set before the first record. A *patch* is another owner's setting from after the Job applied a value.
@@ -43,8 +46,10 @@ def other_owners(it: WantedObject, last: AppliedValues) -> dict[str, set[str]]:
 def _other_owners(path: str, value: object, managers: set[str], last: AppliedValues) -> set[str]:
     """Return those of a field's managers that count as other owners.
 
-    Earlier Jobs wrote under the same manager's name as a person's `etcdmaint connect`, and also applied other
-    owners' fields. So that name counts only for a setting that it alone has made since the first record.
+    FIELD_MANAGER may be a person's `etcdmaint connect`. But the Jobs of earlier releases wrote under that name
+    too, also to other owners' fields. So it counts only if it is the field's sole manager, and the value is not
+    `inherited` from before the first record. It never counts for the endpoints, which the Job takes from the
+    host again.
     """
     if managers == {FIELD_MANAGER} and last.inherited.get(path) != value and path != "endpoints":
         return managers
@@ -62,6 +67,8 @@ def displaced_by_rule(it: WantedObject, kept: Fields, fields: Fields) -> Fields:
     """Return the fields of a rule that must stay unset, because a patch in `kept` has replaced them.
 
     `rule.all` and the thresholds exclude each other, so a patch that sets one has removed the other.
+    `fields` are the settings that the values ask for and that yield to a patch. `kept` are those of them that
+    another owner has set differently.
     """
     removed = [path for path in fields if is_below(path, "rule") and path not in it.live]
     patched = [path for path in kept if is_below(path, "rule")]

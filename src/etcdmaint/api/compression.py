@@ -5,6 +5,8 @@ form a valid policy. The status counts stored values by their form, such as prot
 deliberately has no field that would show how well one resource compresses.
 
 A *gateway* is a proxy between an API server and etcd that compresses and decompresses values.
+
+`readable(Model, key)` validates a list of rows. It drops those that are invalid, or repeat an earlier `key`.
 """
 
 from __future__ import annotations
@@ -67,6 +69,7 @@ class EntrySpec(Spec):
     algorithm: str
     min_size: Annotated[int | str, BeforeValidator(_min_size)] | None = None
     rewrite: str | None = None
+    """Eager or OnWrite: whether a change of policy is to reach the values that are stored already."""
 
 
 class AuditSpec(Spec):
@@ -97,6 +100,7 @@ class StorageCompressionSpec(Spec):
 
     cluster_ref: ClusterRef | None = None
     stage: Word[CompressionStage] = CompressionStage.ALPHA
+    """The maturity stage of KEP-6264, which decides the fields that the policy file may have."""
     resources: Annotated[tuple[EntrySpec, ...], AS_TUPLE, Field(max_length=MAX_ENTRIES)] = ()
     audit: AuditSpec = Field(default_factory=AuditSpec)
     gateway: GatewaySpec | None = None
@@ -243,9 +247,12 @@ class MigrationStatus(Status):
     written_at: Time | None = None
     migrated_revision: Int64 | None = None
     selected: dict[str, bool] | None = None
-    """What API servers may have compressed since the last plan: see rollout/_selected.py."""
+    """By selector, such as `*.apps`, whether a policy has had its resources compressed.
+
+    It covers the policies since `pending` was last planned.
+    """
     unverified: Annotated[tuple[str, ...], AS_TUPLE] | None = None
-    """The encrypted resources that this migration stores uncompressed."""
+    """The encrypted resources that this migration stores uncompressed. The operator cannot verify that."""
 
     @property
     def receipt(self) -> str:

@@ -6,6 +6,10 @@ needs etcdmaint's admission policy in the cluster. `examination.py` looks for th
 
 `facts.brake_policy` says whether that policy is installed, and is None where no brake could be set. A scope
 that `lacks_user` would be too wide without the writer's user name, so its command has the placeholder USER.
+`scope.advised` puts that in. `scope.is_exempt` means that the policy never denies this resource or namespace.
+
+`route.for_objects` words a command for the Kubernetes cluster that stores its objects in this etcd.
+`route.identity` says whether the user's kubeconfig leads there. A step gets it as `through`, for a warning.
 """
 
 from __future__ import annotations
@@ -62,7 +66,8 @@ def brake_now(facts: Facts, cause: Evidence) -> Iterator[Step]:
     lead = "If you cannot stop the writer, deny" if facts.brake_policy else "Then deny"
     objects = _describe_denied(cause, scope)
     text = f"{lead} {objects} for an hour.{_REPLACE_USER if scope.lacks_user else ''} Nothing is deleted:"
-    # The command's checks can run in advance only if the policy is installed.
+    # With a `call`, `diagnose` runs the command's checks in advance, and warns if it would refuse to begin.
+    # That is possible only if the policy is installed.
     call = AdvisedCall(Verb.BRAKE, brake=scope) if facts.brake_policy else None
     role = Role.ALTERNATIVE if call else Role.SEQUEL
     command = route.for_objects("etcdmaint", "brake", scope.resource, *scope.advised.flags())
@@ -113,6 +118,7 @@ def _scope_of(facts: Facts, cause: Evidence) -> BrakeScope | None:
     The cause must be Kubernetes objects of this cluster, and have over half of what was counted.
     """
     # `subtrees` are another application's keys. A "/" follows the prefix of another cluster in this etcd.
+    # "(" begins a label such as "(others)". A name that begins with "-" would be a flag in the command.
     is_object = not (
         cause.resource in facts.subtrees
         or "/" in cause.resource

@@ -124,11 +124,17 @@ _AREAS = {
 def findings_of(facts: Facts) -> tuple[Finding, ...]:
     """Return what is wrong, the worst first. If nothing is, one finding says so.
 
-    The rules' findings are amended in stages. If a volume is full, the commands that need disk first get room.
-    Damage removes the steps of the rules' findings. A file's findings get what was checked in it. Then come
-    those that only inform, of compressed values and of past slowness, which do not displace "nothing is wrong".
-    For a file, `never_working` changes the state WORKS to CHECKED. Last, `reconcile_findings` sorts all, and
-    makes their steps fit together.
+    `facts.file` is set if a database file was read instead of a running etcd. The findings pass these stages:
+
+    1. Where a step needs disk, a step that frees the volume is put first: if a defragmentation has filled a
+       member's volume (`after_failed_copy`), or if that of the file's data directory is full
+       (`on_full_directory`).
+    2. Damage removes the steps of the rules' findings.
+    3. For a file, a finding is added that lists what was checked in it.
+    4. Those that only inform are added, of compressed values and of past slowness. They do not displace
+       "nothing is wrong".
+    5. A file cannot show that etcd works, so `never_working` changes its state WORKS to CHECKED.
+    6. `reconcile_findings` sorts all, and makes their steps fit together.
     """
     rules = (
         members.silent,
@@ -168,6 +174,8 @@ def unknown_of(facts: Facts) -> Iterator[str]:
     checks_by_reason: dict[str, list[str]] = {}
     unchecked = _unchecked(facts)
     for check in facts.checks:
+        # This check is optional, so `_unchecked` omits it. Name it all the same for a Kubernetes etcd that has
+        # a majority.
         is_cache = check.name is CheckName.API_SERVER_CACHE and facts.kubernetes and facts.majority
         if is_cache and check.result is CheckResult.NOT_CHECKED:
             unchecked.append(check)
@@ -315,4 +323,5 @@ def _healthy(facts: Facts) -> Finding:
         text += facts.file_growth(HOUR)
     if facts.checks:
         text += _coverage(facts)
+    # `of_space`: the finding is about space, so the parts of the fullest member's file explain it.
     return Finding(State.WORKS, text, evidence=facts.largest, of_space=True)

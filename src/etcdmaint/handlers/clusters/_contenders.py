@@ -11,8 +11,9 @@ For each EtcdConnection or EtcdCluster:
 3. All participants of one object share a `Compactor`, which runs the rounds.
 
 In the leading replica, the controllers of `cluster_object.py` add a second participant, and report from the
-shared compactor. They join too, because they are public classes that must also compact in a program without
-these controllers. The leader still runs one round in an interval, but each participant first reads the object.
+shared compactor. They need their own participant because they are public classes: another program may run them
+without this module's controllers, and they must compact there too. Two participants still give one round in an
+interval. But each of them reads the object before that round.
 """
 
 from __future__ import annotations
@@ -47,12 +48,14 @@ class ContenderController(CompactingController[Contender]):
         super().__init__(deps)
         self._compactors = compactors
         self._intervals = intervals
-        self._installed = False  # the leader's controller logs a kind that is missing
+        # The base class logs a missing kind only if this was True. The leader's controller logs that already.
+        self._installed = False
 
     def track(self, ref: ObjectRef, obj: Json) -> Contender:
         """Return the state for a new object, without connecting yet."""
         etcd = EtcdMonitor(self._deps, ref, self._intervals)
         is_wanted = partial(self.may_compact, ref.uid)
+        # "" means that no reason of the condition Compacting is taken over from an earlier process.
         request = CompactionRequest(
             self._deps, self._compactors, ref, etcd, "", is_wanted, posts_events=False
         )

@@ -100,6 +100,8 @@ class ConnectionController(ClusterObjectController):
         interval = interval_of(self.resource, tracked.obj)
         measurement.compacting = await tracked.compaction.reconcile(tracked.obj, interval)
         if tracked.compaction.compactor is not None:
+            # The status's `clock` counts the compactors' elections: it is the version of their key in etcd.
+            # `awaited` says since when the operator waits for a compaction beyond a revision.
             progress = tracked.compaction.compactor.progress
             measurement.compaction = CompactionStatus(
                 revision=progress.outcome.revision or None,
@@ -171,6 +173,8 @@ def wanted_status(obj: Json, found: Measurement, now: datetime) -> Json | None:
     }
     if found.compacting is not None:
         conditions[ConnectionCondition.COMPACTING] = found.compacting
+        # The spec's interval is too short for an etcd with Kubernetes objects, and is refused. That is a fault
+        # of this object, so it is not Ready.
         if found.compacting.reason == TOO_SHORT:
             conditions[ConnectionCondition.READY] = ready(
                 found.reachable, found.healthy, found.compacting
@@ -183,6 +187,7 @@ def wanted_status(obj: Json, found: Measurement, now: datetime) -> Json | None:
     if found.certificate_expires is not None:
         ref = part_of(obj, "spec", "tls", "clientCertSecretRef")
         secret = f"{obj['metadata']['namespace']}/{ref.get('name')}"
+        # `connect` sets `certificateKey` only to refer to a StatefulSet's own Secret, which is no copy.
         expiring = _certificate_condition(
             found.certificate_expires, secret, now, copied="certificateKey" not in ref
         )
@@ -200,6 +205,7 @@ def wanted_status(obj: Json, found: Measurement, now: datetime) -> Json | None:
         # This measurement could not check the endpoints, so keep the stored condition.
         unchanged = Condition(True, stored["reason"], stored["message"])
         conditions[ConnectionCondition.ENDPOINTS_OUTDATED] = unchanged
+    # SUMMARIES are the conditions Reconciling and Stalled, which `write_status` maintains.
     kept_conditions = [
         each for each in old.conditions if each.get("type") in (*conditions, *SUMMARIES)
     ]

@@ -10,7 +10,8 @@ in etcd, because their own metrics are served on loopback only.
 
 Each running gateway has a *record* in etcd. `keys.stored` is the gateways' policy there, and `keys.marked` the
 resources with markers. A resource's *routes* say which API servers read it through a gateway, and which read it
-`direct`. Their `doubt` says what that check cannot rule out.
+`direct`. Their `doubt` says what that check cannot rule out: an API server that was not asked, or flags that
+kubeadm would drop. A resource is not `served` if the API server lacks it, as after its CRD was deleted.
 """
 
 from __future__ import annotations
@@ -144,6 +145,7 @@ class FrameController(Controller[FrameState]):
                     it.ref, Severity.WARNING, condition.reason, condition.message
                 )
         it.conditions = conditions
+        # `interval` is the short period (30 s by default), and `routes` the long one between checks of routes.
         return self._intervals.interval if it.used else self._intervals.routes
 
     async def _examine(
@@ -167,6 +169,7 @@ class FrameController(Controller[FrameState]):
         state.keys = keys
         if keys.stored and await self._object_is_gone():
             self._deps.leadership.assert_held()
+            # The 0 is the publisher's period for checking routes, which `withdraw` does not do.
             await GatewayPublisher(self._deps.api, self._deps.clock, prefix, 0).withdraw(cluster)
             keys = await read_keys(cluster, prefix)
         state.keys = keys = await self._update_markers(state, cluster, keys)
@@ -271,13 +274,16 @@ class FrameController(Controller[FrameState]):
         routes = await probe_routes(state.checker, cluster, sorted(names))
         direct = {address for each in routes.values() for address in each.direct}
         old = await old_servers(self._deps.api, direct) if direct else ()
+        # `reads_now`: each API server was seen to use a gateway, or is not `old` (before 1.38) and needs none.
+        # `stays_readable`: no served resource has a `doubt` either.
         reads_now = readable_condition(routes, old) is None
         stays_readable = reads_now and not any(
             each.served and each.doubt for each in routes.values()
         )
         if not (stays_readable or await self._api_servers_read_frames()):
             # Alerts match this status and reason, so they are also used if an API server is merely unproven.
-            # A route's `doubt` can advise copying the flags of the manifests. Show it only once those work.
+            # A `doubt` can advise giving kubeadm the flags of the API servers' manifests. Unless `reads_now`,
+            # those flags may be wrong, so show the faults instead.
             doubts = (each.doubt for each in routes.values() if each.doubt)
             faults = dict.fromkeys(doubts if reads_now else faults_of(routes.values()))
             message = f"etcd holds compressed values, and {'; '.join(faults)}"

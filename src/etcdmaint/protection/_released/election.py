@@ -1,6 +1,11 @@
 """How an earlier release started an early compaction, also without the election.
 
 An *early compaction* is one that quota protection starts ahead of the regular one, because the quota is near.
+Compactors *elect* one of them by a compare-and-swap on the *key* compact_rev_key. That write *announces* the
+compaction to the API servers.
+
+etcdmaint itself no longer calls this module. It stays for programs that use the released names, whose callers
+choose whether to `announce`.
 """
 
 from __future__ import annotations
@@ -16,7 +21,11 @@ from etcdmaint.protection._early_compaction import election
 
 
 class EarlyCompactor(election.EarlyCompactor):
-    """`moved.with_moved_methods` gives this method to the base class."""
+    """Only holds the released method `compact`, and is never instantiated.
+
+    `moved.with_moved_methods` puts a stand-in on the base class, which imports this method when it is asked
+    for. So `self` is an instance of the base class.
+    """
 
     async def compact(
         self,

@@ -6,8 +6,12 @@ maps each span to its sampled parts. A *part* (`SampledRange`) is `count` neighb
 Those that were `read`, with their `sizes`, represent all of them. `reader.part` counts a range and reads its
 first values, with one request. It returns None for an empty range.
 
-One request from the end of a folder on shows how many keys the folder has, and which folder is next. If there
-is none, etcd has counted nothing.
+One request counts the keys from the end of a folder to the end of its span. The folder's count follows by
+subtraction, and the values that were read show the next folder. If no key follows, the request is cheap.
+
+A key's `subtree` is the one of its folders under which reports group it. `keyspace.owner(key).root` is the
+prefix of the Kubernetes cluster that a key belongs to, or else that of the main cluster. `reader.link.each`
+calls a function for each item, several at once if round trips are long.
 """
 
 from __future__ import annotations
@@ -68,7 +72,9 @@ async def split_at_folders(
             part.count = max(part.count - behind.count, len(part.read))
         del found[span]
         part.end = high
-        # The folder is set apart from the keys before it if it has a name of its own, or if nothing follows it.
+        # `part` now ends with the folder. If that `is_apart`, `part` and `start` also move up to its beginning.
+        # A folder with an ID stays in one span with the keys that follow it. If there are none, it gets a span
+        # of its own, and the next split looks inside it.
         is_apart = is_named or not behind
         if is_apart and (keys_before := sum(entry.key < low for entry in part.read)):
             # The keys before the folder were all read, and represent only themselves.
@@ -170,6 +176,7 @@ def representative_key(key: bytes, span: Span) -> bytes:
     start, end = span
     if folder <= start < end <= prefix_end(folder):
         return key
+    # Digits add no folder, and a key without a folder is grouped by what precedes its digits.
     return (_enclosing_folder(span) or OTHERS.encode()).ljust(len(key), b"0")
 
 
