@@ -224,6 +224,28 @@ def test_the_credentials_of_another_etcd_do_not_hide_that_the_voters_answer(stag
     stage.play(story)
 
 
+def test_members_that_were_cut_off_are_probed_with_their_own_credentials(stage, monkeypatch):
+    async def story():
+        stage.api.serve("PATCH", CONNECTION, {"spec": {"compaction": None}})
+        at_work = await stage.fill_until("turn")
+        for member in stage.etcd.members:
+            stage.reroute(member, None)
+        stage.lead_astray(at_work)
+        stage._strangers.clear()
+        await stage.sleep(30)
+        for member in stage.etcd.members:
+            if member is not at_work:
+                stage.reroute(member, member)
+        await stage.sleep(30)
+        tls = Tls(ca=b"of the other etcd")
+        stage.refuse(tls)
+        stage.change_target(monkeypatch, tls=tls, seeds=(Endpoint.parse(at_work.url),))
+        await stage.sleep(Timing().settle_limit)
+        assert not stage.has_said(GIVES_UP)
+
+    stage.play(story)
+
+
 def test_a_renewed_certificate_is_no_choice_of_another_etcd(stage, monkeypatch):
     async def story():
         stage.api.serve("PATCH", CONNECTION, {"spec": {"compaction": None}})

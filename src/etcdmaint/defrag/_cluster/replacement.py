@@ -27,7 +27,7 @@ async def is_replaced(view: ClusterView, failure: BaseException | None, timeout:
     """
     if not view.connected or not (view.is_redirected or isinstance(failure, WrongMember)):
         return False
-    # The probes use the target's present credentials, which may be those of the other etcd.
+    # As long as a member answers on the run's connection, its etcd is not gone.
     with suppress(EtcdError, ClusterNotHealthy):
         await view.cluster.refresh()
         return False
@@ -73,11 +73,14 @@ async def _probe_voters(view: ClusterView, timeout: float) -> list[Unreachable |
 async def _probe(
     view: ClusterView, member: Member, endpoint: Endpoint, timeout: float
 ) -> Unreachable | None:
-    """Return why the member does not answer at this address, or None if it does."""
+    """Return why the member does not answer at this address, or None if it does.
+
+    The target's present credentials may be those of the other etcd, which the member would refuse.
+    """
     identity = MemberIdentity(view.cluster.cluster_id, member.id)
     try:
         async with MemberClient(
-            endpoint, view.target.access, timeout=timeout, identity=identity
+            endpoint, view.connected_access, timeout=timeout, identity=identity
         ) as client:
             # A member answers this call also while it defragments.
             await client.member_list(linearizable=False)

@@ -21,6 +21,7 @@ from etcdmaint.defrag.record import Ending, RunOver
 from etcdmaint.defrag.record_writer import RecordWriter
 from etcdmaint.defrag.run import RunDependencies
 from etcdmaint.errors import ClusterNotReady, EtcdmaintError, MemberUnreachable, WrongMember
+from etcdmaint.etcd.access import Access
 from etcdmaint.etcd.client import MemberClient, RpcObserver
 from etcdmaint.etcd.cluster import ClusterClient, voters_of
 from etcdmaint.etcd.types import AlarmKind, format_id
@@ -65,6 +66,12 @@ class ClusterConnection:
     def connected(self) -> bool:
         """Whether a cluster is connected."""
         return self._cluster is not None
+
+    @property
+    def connected_access(self) -> Access:
+        """The credentials that the connection was made with. Those of `target` may have changed since."""
+        access: Access = self._route[1]
+        return access
 
     def has_endpoints_of(self, target: Target) -> bool:
         """Return whether the connection was made with the endpoints of this target."""
