@@ -345,3 +345,18 @@ def test_the_sample_ends_if_its_counts_hold_up_writes_for_long():
     member.range = count_slowly
     assert examine(member).rows == ()
     assert len(counts) <= 7
+
+
+def test_a_burst_among_many_live_keys_is_not_blamed_on_a_smaller_writer():
+    still = Writer("cedar", "/registry/pods/web", "updates", 3000, 45_000, 0, batch=100)
+    member = member_with(Workload([still], Random(1)))
+    member.compact()
+    for number in range(1000):
+        key = b"/registry/pods/ci/job-%d" % number
+        member.write(key, bytes(100_000))
+        member.write(key, None)
+    for _ in range(2000):
+        member.write(b"/registry/configmaps/web/small", bytes(10_000))
+    result = examine(member)
+    assert "configmaps" not in str(result.rows[:1])
+    assert result.rows or "old revisions" in result.unknown
