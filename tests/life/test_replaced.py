@@ -246,6 +246,27 @@ def test_members_that_were_cut_off_are_probed_with_their_own_credentials(stage, 
     stage.play(story)
 
 
+def test_a_restore_with_another_ca_shows_with_the_new_credentials(stage, monkeypatch):
+    async def story():
+        await stage.fill_until("turn")
+        old = stage.etcd
+        tls = Tls(ca=b"of the restored etcd")
+        connect = stage.network._connect
+
+        async def connect_with_the_right_ca(call, now):
+            await connect(call, now)
+            if (call.caller._connection._tls is tls) == (call.member.etcd is old):
+                raise TLSFailed("the certificate is of another CA")
+
+        stage.network._connect = connect_with_the_right_ca
+        await stage.restore_at([member.name for member in old.members])
+        stage.change_target(monkeypatch, tls=tls)
+        assert await stage.until(stage.is_protected, NOTICED_WITHIN)
+        assert stage.has_said(GIVES_UP)
+
+    stage.play(story)
+
+
 def test_a_renewed_certificate_is_no_choice_of_another_etcd(stage, monkeypatch):
     async def story():
         stage.api.serve("PATCH", CONNECTION, {"spec": {"compaction": None}})

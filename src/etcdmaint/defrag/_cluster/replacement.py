@@ -13,11 +13,15 @@ from contextlib import suppress
 
 from etcdmaint.defrag._cluster.view import ClusterView
 from etcdmaint.errors import ClusterNotHealthy, EtcdError, WrongMember
+from etcdmaint.etcd.access import Access
 from etcdmaint.etcd.calls import MemberIdentity
 from etcdmaint.etcd.client import MemberClient
 from etcdmaint.etcd.endpoint import Endpoint
 from etcdmaint.etcd.reachability import Unreachable, why_unreachable
 from etcdmaint.etcd.types import Member
+
+_CONCLUSIVE = (None, Unreachable.OTHER_CLUSTER)
+"""The results of a probe that show who is at an address: the member itself, or another etcd."""
 
 
 async def is_replaced(view: ClusterView, failure: BaseException | None, timeout: float) -> bool:
@@ -75,13 +79,23 @@ async def _probe(
 ) -> Unreachable | None:
     """Return why the member does not answer at this address, or None if it does.
 
-    The target's present credentials may be those of the other etcd, which the member would refuse.
+    If the credentials have changed during the run, both are tried. The member may accept only the old
+    ones, and a restored etcd only the new ones.
     """
     identity = MemberIdentity(view.cluster.cluster_id, member.id)
+    found = await _ask(endpoint, identity, view.connected_access, timeout)
+    if found in _CONCLUSIVE or view.target.access == view.connected_access:
+        return found
+    found_anew = await _ask(endpoint, identity, view.target.access, timeout)
+    return found_anew if found_anew in _CONCLUSIVE else found
+
+
+async def _ask(
+    endpoint: Endpoint, identity: MemberIdentity, access: Access, timeout: float
+) -> Unreachable | None:
+    """Make one call with these credentials. Return why it fails, or None if the member answers."""
     try:
-        async with MemberClient(
-            endpoint, view.connected_access, timeout=timeout, identity=identity
-        ) as client:
+        async with MemberClient(endpoint, access, timeout=timeout, identity=identity) as client:
             # A member answers this call also while it defragments.
             await client.member_list(linearizable=False)
     except EtcdError as error:
