@@ -26,14 +26,14 @@ import signal, sys
 from etcdmaint.cli.start import main
 from etcdmaint.compaction._steps import SteppedCompaction
 
-steps, take = int(sys.argv.pop(1)), SteppedCompaction._take
+steps, take = int(sys.argv.pop(1)), SteppedCompaction._take_step
 
 async def take_and_freeze(self, *arguments):
     await take(self, *arguments)
     if self.steps == steps:
         signal.raise_signal(signal.SIGSTOP)
 
-SteppedCompaction._take = take_and_freeze
+SteppedCompaction._take_step = take_and_freeze
 main()
 """
 
