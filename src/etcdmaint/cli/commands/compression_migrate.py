@@ -37,7 +37,8 @@ def migrate(
 
     async def work() -> int:
         async with control_plane(connection, options) as plane:
-            fleet, existing = await plane.proven_fleet(), await plane.objects.require()
+            fleet = await plane.proven_fleet()
+            existing = await plane.objects.require()
             file = file_of(existing["spec"])
             # The policy is decided already, and a migration stops before etcd is full.
             await plane.show_effect(existing, file.policy, fleet, force=True, history=history)
