@@ -9,7 +9,7 @@ import sys
 
 from etcdmaint.moved import MovedModules
 
-__version__ = "0.11.0"
+__version__ = "0.12.0"
 
 # gRPC writes to stderr by itself, into JSON logs and over progress lines. It reads this once, when it is
 # imported by whichever module comes first; whoever sets the variable gets it all the same.

@@ -87,3 +87,7 @@ a8717abd:
   chart:
     - why: Not lost. This value is the chart's own version, and nobody sets it.
       gone: ["values | defaultsVersion=0.10.0"]
+a195d678:
+  chart:
+    - why: Not lost. This value is the chart's own version, and nobody sets it.
+      gone: ["values | defaultsVersion=0.11.0"]

@@ -273,4 +273,4 @@ extraEnv: []
 extraObjects: []
 
 # -- Do not set this. It tells the chart whether `helm upgrade --reuse-values` gave it older defaults.
-defaultsVersion: 0.11.0
+defaultsVersion: 0.12.0
