@@ -194,7 +194,7 @@ fuzz: install ## Fuzz everything that decodes what is stored: MINUTES=n
 	@$(BIN)/python -m tests.fuzz --minutes $(MINUTES)
 
 docs: install ## Generate the reference pages
-	@for page in cli_reference crd_reference metrics_reference requirements_table; do \
+	@for page in cli_reference crd_reference metrics_reference; do \
 		$(BIN)/python -m scripts.generate.$$page || exit; done
 
 .venv-site/.installed: requirements/site.txt

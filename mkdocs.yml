@@ -165,6 +165,5 @@ nav:
       - decisions/0600-publishing-a-policy.md
       - decisions/0700-a-relay-that-compresses.md
       - decisions/0800-an-ordinary-job.md
-      - reference/requirements.md
       - how-to/release.md
       - how-to/check-another-implementation.md

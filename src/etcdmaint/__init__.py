@@ -1,7 +1,7 @@
 """etcdmaint keeps etcd small, fast and alive: it compacts, defragments and compresses.
 
 Codes such as D32 and R116 in comments are the numbers of requirements. They are listed in
-docs/reference/requirements.md.
+tests/requirement_sentences.yaml.
 """
 
 import os

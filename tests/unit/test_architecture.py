@@ -1,4 +1,4 @@
-"""What holds for the whole house: who may import whom, and pages that are generated."""
+"""What holds for the whole house: who may import whom."""
 
 from __future__ import annotations
 
@@ -18,9 +18,3 @@ def test_no_room_imports_from_above() -> None:
     command = [Path(sys.executable).with_name("lint-imports"), "--no-cache"]
     done = subprocess.run(command, cwd=ROOT, capture_output=True, text=True, check=False)
     assert done.returncode == 0, done.stdout
-
-
-def test_the_table_of_requirements_is_current() -> None:
-    command = [sys.executable, "-m", "scripts.generate.requirements_table", "--check"]
-    done = subprocess.run(command, cwd=ROOT, check=False)
-    assert done.returncode == 0, "run `make docs`"

@@ -1,4 +1,8 @@
-# What each number that the source cites means. docs/reference/requirements.md is generated from this.
+# The requirements that the source cites by number. unit/test_requirements.py fails if a cited number is not
+# here, or if no test names one that is. To find the tests of a requirement, search tests/ for its number.
+# A test that cites any other number states that requirement in its own name.
+
+# Defragmentation
 D1: A run goes from Pending through Running to Complete or Failed, and a finished run never changes.
 D2: After a restart, the operator continues a run from its status and skips the members that have a result.
 D3: Runs on the same etcd execute one after another, within a namespace oldest first; runs on different clusters execute in parallel.
@@ -47,6 +51,8 @@ D61: The lock is taken after the health check, lasts longer than any member's ti
 D62: Replicas of an operator share the lock, and a new leader rewrites it so that the previous one stops.
 D63: The lock of a command is taken over only if its process is proven dead, or with `--break-lock`.
 D64: If NOSPACE prevents writing the lock, a run proceeds without it and stops when another client defragments.
+
+# Policies
 P1: A schedule has five cron fields, as robfig/cron v3 reads them, or is a shorthand such as `@daily`.
 P2: Time zones are read from the tzdata package, not from the host.
 P3: A fixed time of day runs exactly once when daylight saving time begins or ends.
@@ -76,9 +82,15 @@ P36: A policy reports its decisions as events and metrics.
 P37: The chart lets the operator read policies, write their status and create runs.
 P40: "`fragmentationAbove` selects a member when more than that share of its file, and at least `minReclaim`, is free."
 P41: Fragmentation is not part of the default rule, so the result suggests it when a member that is more than half empty is skipped.
+
+# Compaction
 C30: The revision in `compact_rev_key` is what a compactor announced, which etcd may not have compacted yet.
 C39: The compactor's connection uses the same keepalive settings as that of kube-apiserver.
+
+# Health probe
 H2: A linearizable read tests whether etcd serves requests, as in kube-apiserver's health check.
+
+# KEP-6264
 R116: A policy that compresses requires a minimum compatibility version of at least 1.38.
 R117: A policy that compresses nothing is valid for every compatibility version.
 R118: The minimum compatibility version defaults to the release before the emulated one, and is never later than the emulated one.
@@ -92,4 +104,6 @@ R148: Before a downgrade, compression is disabled on every API server, the objec
 R149: Rewriting objects removes no frames while their resource is still selected.
 R150: Verification passes only if a scan finds no frame and finds as many objects as expected.
 R151: The stored form is verified both after enabling and after disabling compression.
+
+# Choices that KEP-6264 leaves open
 A23: A KMS v2 data key in the format from before Kubernetes 1.29 is used only for reading, because writing would repeat nonces.
