@@ -220,11 +220,16 @@ class Advised(ExitStack):
 @pytest.fixture
 def start(etcd_cluster_factory, capsys, monkeypatch, request):
     """Each scene must follow the steps that tests/unit/diagnosis/steps.py says it does."""
+    whole_watch = diagnose.WATCHING_SECONDS
     if not request.node.get_closest_marker("soak"):
         monkeypatch.setattr(diagnose, "WATCHING_SECONDS", 1.0)
     scenes = []
 
     def start(quota=32, retention=None, size=1, arguments=(), **how):
+        if retention:
+            # Only a watch that includes a compaction shows an interval of a few seconds,
+            # because etcd rounds the time of its last compaction to a second.
+            monkeypatch.setattr(diagnose, "WATCHING_SECONDS", whole_watch)
         arguments = [*arguments, *[f"--auto-compaction-retention={retention}"] * bool(retention)]
         cluster = etcd_cluster_factory(
             size=size,
