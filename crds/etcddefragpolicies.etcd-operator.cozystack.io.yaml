@@ -142,7 +142,7 @@ spec:
                       maximum: 86400
                 when:
                   description: >-
-                    Create a run as soon as one of these conditions holds, regardless of the schedule. If unset,
+                    Create a run as soon as one of these conditions is true, regardless of the schedule. If unset,
                     only the schedule applies.
                   type: object
                   x-kubernetes-validations:
@@ -299,7 +299,7 @@ spec:
                 leaderTransfer:
                   description: >-
                     Whether leadership is moved to another voter before the leader is defragmented. With Always,
-                    clients keep their leases, but a few writes in flight may fail, and keys such as Events
+                    clients keep their leases, but a few ongoing writes may fail, and keys such as Events
                     expire up to one TTL later. Where those keys have no room, a policy's run skips the leader,
                     and any other warns. If no lease is short, Auto leaves leadership for a defragmentation of
                     up to 5 seconds, or if those keys have no room. Never always leaves it.

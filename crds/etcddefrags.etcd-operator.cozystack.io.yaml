@@ -188,7 +188,7 @@ spec:
                 leaderTransfer:
                   description: >-
                     Whether leadership is moved to another voter before the leader is defragmented. With Always,
-                    clients keep their leases, but a few writes in flight may fail, and keys such as Events
+                    clients keep their leases, but a few ongoing writes may fail, and keys such as Events
                     expire up to one TTL later. Where those keys have no room, a policy's run skips the leader,
                     and any other warns. If no lease is short, Auto leaves leadership for a defragmentation of
                     up to 5 seconds, or if those keys have no room. Never always leaves it.
@@ -322,7 +322,7 @@ spec:
                         type: string
                         format: date-time
                       keysExpireAt:
-                        description: For a skipped leader, when the keys that held it back are expected to have expired.
+                        description: For a skipped leader, when its expiring keys are expected to be gone.
                         type: string
                         format: date-time
                       finishedAt:

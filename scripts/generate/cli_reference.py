@@ -45,7 +45,7 @@ _CONNECTION = """\
 These flags include etcdctl's, and fall back to its variables. You can put them before or after the command.
 
 - An endpoint without a scheme is dialled with TLS where `--cacert`, `--cert`, `--key` or
-  `--insecure-transport=false` is given. `http://` beside those is refused. `https://` without `--cacert`
+  `--insecure-transport=false` is given. With those flags, `http://` is refused. `https://` without `--cacert`
   is verified by the CAs of this machine.
 - On a control-plane host, `--profile` finds the endpoints and certificates; `--endpoints` can be added.
   Without any flag or variable, a command that only reads detects the host's profile, and says so.

@@ -200,7 +200,7 @@ def measure(cluster, writer, options, *words):
     assert command.returncode == 0
     assert "NOSPACE" not in member.log_text()
     output = "".join(line for _, line in lines)
-    first_batch = next(at for at, line in lines if "in portions" in line and "migrating" in line)
+    first_batch = next(at for at, line in lines if "in batches" in line and "migrating" in line)
     announced = re.search(r"This takes (.*?)\. The members", output)
     files = samples.series["file"][0], max(samples.series["file"]), member.status().db_size
     load = samples.series["load"]

@@ -131,7 +131,7 @@ def test_the_operator_migrates_through_kills_a_stuck_and_a_failed_migration(
 
         said = it.change("disable", "widgets.example.com")
         assert "no frame of widgets.example.com is left" in said
-        assert "in portions" not in said
+        assert "in batches" not in said
         assert not any(is_framed(value) for _, value in it.stored("widgets"))
         assert all(is_framed(value) for _, value in it.stored("configmaps"))
         assert (it.contents("configmaps"), it.contents("widgets")) == before

@@ -30,7 +30,7 @@ def test_api_servers_of_1_38_compress_under_encryption_and_an_older_one_reads_al
     said = compression.follow(node, "2. Compress")
     assert len(re.findall(r":6443 .* current", said)) == 3, said
     assert re.search(r"Complete +2/2", said), said
-    assert "in portions" not in said
+    assert "in batches" not in said
     assert compression.stored_bytes(node) < size / 2
     assert compression.file_bytes(node) < file - size / 2
     assert compression.contents(node) == before

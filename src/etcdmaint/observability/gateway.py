@@ -24,7 +24,7 @@ CALLS: Final = Counter(
 )
 MESSAGE_SECONDS: Final = Histogram(
     "etcdmaint_gateway_message_duration_seconds",
-    "How long the gateway held messages with values: requests to look into them, answers until they had left.",
+    "How long the gateway kept messages with values: requests to inspect them, answers until they had left.",
     ["method"],
     buckets=(0.0001, 0.00025, 0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.5, 1.0, 10.0),
 )
@@ -43,7 +43,7 @@ POLICY_REVISION: Final = Gauge(
 
 BUFFERED: Final = Gauge(
     "etcdmaint_gateway_buffered_bytes",
-    "Bytes of large messages that the gateway holds until their receivers take them.",
+    "Bytes of large messages that the gateway keeps until their receivers take them.",
 )
 _COUNTERS: Final = {
     family: Counter(family.value, text, LABELS[family])

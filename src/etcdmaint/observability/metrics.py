@@ -246,7 +246,7 @@ POLICIES = StateGauge(
 )
 POLICY_NEXT_RUN = StateGauge(
     "etcdmaint_policy_next_run_timestamp_seconds",
-    "When the schedule of this EtcdDefragPolicy makes the next run, as Unix time; absent while it is held.",
+    "When the schedule of this EtcdDefragPolicy makes the next run, as Unix time; absent if there is none.",
     ["namespace", "name"],
 )
 POLICY_LAST_SUCCESS = StateGauge(
@@ -335,7 +335,7 @@ MEMBER_DB_SIZE = StateGauge(
 )
 MEMBER_DB_SIZE_IN_USE = StateGauge(
     "etcdmaint_member_db_size_in_use_bytes",
-    "Bytes of the database file that hold data; defragmentation gives the rest back.",
+    "Bytes of the database file that contain data; defragmentation gives the rest back.",
     _MEMBER,
 )
 MEMBER_VOLUME_USAGE = StateGauge(
@@ -410,8 +410,9 @@ PROTECTION_MAJORITY = StateGauge(
 )
 PROTECTION_HOLDS = StateGauge(
     "etcdmaint_quota_protection_holds",
-    "Whether this process leaves a writer to NOSPACE, because the raft log of further writes could fill a "
-    "member's disk or memory: 1 or 0. It is 0 while the quota is over five minutes away.",
+    "Whether quota protection is on hold in this process: 1 or 0. It then lets etcd fill, because the raft log "
+    "of further writes could fill a member's disk or memory. It is 0 while the quota is over five minutes "
+    "away.",
     _CLUSTER,
 )
 PROTECTION_LAST_ACTION = StateGauge(
@@ -474,13 +475,13 @@ COMPRESSION_PUBLISHES = Counter(
 _begin_at_zero(COMPRESSION_PUBLISHES, "created updated restored failed")
 GATEWAY_RESOURCES = StateGauge(
     "etcdmaint_storage_gateway_resources",
-    "Resources that gateways compress, or that still hold their compressed values, by EtcdConnection; "
+    "Resources that gateways compress, or that still have compressed values, by EtcdConnection; "
     "absent while the operator cannot watch them.",
     _CONFIGURATION,
 )
 GATEWAY_CONDITION = StateGauge(
     "etcdmaint_storage_gateway_condition",
-    "Compressing, Readable and Reversible, while etcd holds compressed values of a resource that gateways no "
+    "Compressing, Readable and Reversible, while etcd stores compressed values of a resource that gateways no "
     "longer compress; always 1.",
     [*_CONFIGURATION, "condition", "status", "reason"],
 )

@@ -26,9 +26,9 @@ def migrate(
 ) -> int:
     """Rewrite the stored objects that disagree with the StorageCompressionConfiguration.
 
-    Sets spec.migration.enabled, and follows the operator. Where the operator is blocked, this command migrates
-    with your rights, in batches that fit etcd's quota, and compacts between them. It lists the objects that
-    admission denies, or that a write would change, and then exits with 1. You can interrupt it, and run it
+    Sets spec.migration.enabled, and follows the operator. Where the operator cannot go on, this command
+    migrates with your rights, in batches that fit etcd's quota, and compacts between them. It lists the objects
+    that admission denies, or that a write would change, and then exits with 1. You can interrupt it, and run it
     again.
     """
     from etcdmaint.cli.compression.hosts import print_host_steps, warn_of_restarts

@@ -50,8 +50,8 @@ _OPTIONS = (
     ),
     option(
         "--allow-client-name",
-        "Where etcd has authentication on, also accept client certificates with this common name, beside that "
-        "of --cert. Such a client gets the gateway's rights. Can be repeated.",
+        "Where etcd has authentication on, also accept client certificates with this common name, besides "
+        "that of --cert. Such a client gets the gateway's rights. Can be repeated.",
         name="client_names",
         multiple=True,
         metavar="NAME",

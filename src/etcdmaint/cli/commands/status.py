@@ -28,7 +28,7 @@ def status(connection: ConnectionOptions, style: str) -> int:
     Of each member: sizes, what a defragmentation would give back, quota, role, raft lag, alarms, and
     whether it is being defragmented right now. -o wide adds its address, release and raft term, and lists
     every check; those that fail are always shown. With
-    --connection also when the database reaches its quota at its present pace.
+    --connection also when the database reaches its quota at its present growth rate.
 
     Exits 1 when a member gave no figures; the others are shown all the same.
     """

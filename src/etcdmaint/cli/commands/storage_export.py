@@ -110,7 +110,7 @@ _with_selection = grouped(
     option(
         "--include",
         "Also export these, separated by commas: secrets (needs --output-dir), owned (by a controller), "
-        "generated (by the cluster), finished (Jobs, Pods and other runs), terminating (being deleted).",
+        "generated (by the cluster), finished (Jobs, Pods and workflow runs), terminating (being deleted).",
         type=Parsed("list", _omissions),
         multiple=True,
     ),

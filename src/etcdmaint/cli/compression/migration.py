@@ -260,7 +260,7 @@ class Follower:
         work = Worklist(replace(plane.scope, resources=tuple(map(group_and_plural, served))).spans)
         await plane.plan(self._policy, status.compressed, since=since, work=work)
         what = f"{format_count(len(work.values), 'object')} of {format_list(served)}"
-        console.print_note(f"migrating {what} in portions")
+        console.print_note(f"migrating {what} in batches")
         async with reading_cluster(plane.connection, plane.scope) as etcd:
             objects = {
                 name: ObjectWriter(plane, etcd, resource, accept_changes=self.accept_changes)

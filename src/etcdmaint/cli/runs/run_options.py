@@ -177,7 +177,7 @@ _OPTIONS = (
     ),
     option(
         "--volume-size",
-        "Size of the volume that holds each member's data and write-ahead log. A member is skipped "
+        "Size of the volume with each member's data and write-ahead log. A member is skipped "
         "if the copy that a defragmentation writes would not fit. Default: the free space is measured for a "
         "member on this host.",
         type=SIZE,

@@ -149,7 +149,7 @@ CONNECTION_OPTIONS: tuple[click.Option, ...] = (
     ),
     option(
         "--client-secret",
-        "With --statefulset: the Secret beside it that has a client certificate and its key.",
+        "With --statefulset: the Secret in its namespace that has a client certificate and its key.",
         type=NAME,
     ),
     *KUBERNETES_OPTIONS,

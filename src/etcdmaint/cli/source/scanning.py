@@ -41,7 +41,7 @@ if TYPE_CHECKING:
 
 storage_prefix = option(
     "--storage-prefix",
-    "kube-apiserver's --etcd-prefix. If etcd holds objects below one other prefix only, that one is used.",
+    "kube-apiserver's --etcd-prefix. If etcd stores objects below one other prefix only, that one is used.",
     name="keyspace",
     type=KEYSPACE,
     default="/registry",

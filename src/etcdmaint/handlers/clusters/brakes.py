@@ -154,7 +154,7 @@ class AutomaticBrakes:
         if source.resource not in self.policy.automatic:
             return "The operator sets no brake, because the chart value brake.resources does not list them."
         for scope in (s for s in self.scopes(BrakeState.LIFTED) if s.resource == source.resource):
-            return f"A person has lifted the brake on {scope}, so no other is set in this incident."
+            return f"A person has lifted the brake on {scope}, so no other is set in this flood episode."
         return ""
 
     async def _observed(self, scope: BrakeScope, seconds: float) -> Creators:
@@ -282,7 +282,7 @@ class AutomaticBrakes:
         await self.store(review.records)
         self.ruled_out = [s for s in self.ruled_out if s in self.scopes(BrakeState.WITHDRAWN)]
         for scope in (s for s in self.scopes(BrakeState.LIFTED) if s not in lifted_before):
-            message = f"The brake on {scope} was lifted. It is not set again in this incident."
+            message = f"The brake on {scope} was lifted. It is not set again in this flood episode."
             self._deps.events.post(self._ref, Severity.NORMAL, "BrakeLifted", message)
         # If the policy lists no resource for automatic brakes, the operator has no right to delete any.
         for brake in review.delete if self.policy.automatic else ():

@@ -32,7 +32,7 @@ class SkipReason(StrEnum):
 
     NOT_DUE = "etcd has room"
     TOO_YOUNG = "too little history is known to be older than what must be kept"
-    OTHERS_TURN = "it is another compactor's turn"
+    OTHERS_TURN = "another compactor is due, or has just won a round"
     SNAPSHOT = "a snapshot is being read, so no page can be freed"
     NO_ROOM = "the pages that a compaction copies would not fit"
     INTERRUPTED = "NOSPACE or a stop came before an earlier compaction had ended"

@@ -58,7 +58,7 @@ class Turn(Enum):
 
     WAIT = auto()  # Nothing may be written: API servers differ, etcd is away, or it is paused.
     OPERATOR = auto()
-    COMMAND = auto()  # `etcdmaint compression migrate` rewrites the next resource, in portions.
+    COMMAND = auto()  # `etcdmaint compression migrate` rewrites the next resource, in batches.
     COMPACTOR = auto()  # Whoever compacts etcd. A command does not wait for that, and compacts.
     ADMINISTRATOR = auto()  # The message says what to repair.
     ENDED = auto()

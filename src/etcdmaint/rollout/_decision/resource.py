@@ -212,7 +212,7 @@ def _command(seen: Observation) -> str:
 
 
 def _by_hand(seen: Observation) -> str:
-    return f"run {_command(seen)}, which migrates in portions"
+    return f"run {_command(seen)}, which migrates in batches"
 
 
 def _lists_refused(seen: Observation) -> str:

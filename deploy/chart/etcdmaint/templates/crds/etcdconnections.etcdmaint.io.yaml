@@ -167,7 +167,7 @@ spec:
                           maxLength: 253
                           pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$
                         key:
-                          description: The key of the Secret that holds the certificates in PEM format.
+                          description: The key of the Secret that contains the certificates in PEM format.
                           type: string
                           minLength: 1
                           maxLength: 253
@@ -182,13 +182,13 @@ spec:
                       properties:
                         name: *secretName
                         certificateKey:
-                          description: The key of the Secret that holds the certificate. If unset, tls.crt.
+                          description: The key of the Secret that contains the certificate. If unset, tls.crt.
                           type: string
                           minLength: 1
                           maxLength: 253
                           pattern: ^[-._a-zA-Z0-9]+$
                         privateKeyKey:
-                          description: The key of the Secret that holds the private key. If unset, tls.key.
+                          description: The key of the Secret that contains the private key. If unset, tls.key.
                           type: string
                           minLength: 1
                           maxLength: 253
@@ -222,7 +222,7 @@ spec:
                       properties:
                         name: *secretName
                         passwordKey:
-                          description: The key of the Secret that holds root's password. If set, username is not read.
+                          description: The key of the Secret with root's password. If set, username is not read.
                           type: string
                           minLength: 1
                           maxLength: 253
@@ -238,7 +238,7 @@ spec:
                   maximum: 65535
                 volumeSize:
                   description: >-
-                    The size of the volume that holds each member's data. If set, a member is skipped when its
+                    The size of the volume with each member's data. If set, a member is skipped when its
                     volume has too little space for the copy and the write-ahead log. At most 1Ei.
                   x-kubernetes-int-or-string: true
                   maxLength: 64
@@ -275,7 +275,7 @@ spec:
                       message: maxTurn must be a duration such as 5m, from 1s to 24h
                 controlPlane:
                   description: >-
-                    Declares that Kubernetes controllers run beside the members, and lose their leader election
+                    Declares that Kubernetes controllers run on the members' hosts, and lose their leader election
                     during a long defragmentation. If unset, the operator warns when it finds an API server on a
                     member's host.
                   type: object
@@ -356,7 +356,7 @@ spec:
                             duration(self) >= duration('1s') && duration(self) <= duration('24h')
                           message: minHistoryWhenCritical must be a duration such as 75s, from 1s to 24h
                 kubernetesStorage:
-                  description: Set this if the etcd holds the objects of a Kubernetes API server.
+                  description: Set this if the etcd stores the objects of a Kubernetes API server.
                   type: object
                   properties:
                     prefix:
@@ -589,7 +589,7 @@ spec:
                             type: integer
                             format: int64
                 brakes:
-                  description: The automatic brakes of the present incident.
+                  description: The automatic brakes that the operator remembers, until their flood episode ends.
                   type: array
                   x-kubernetes-list-type: atomic
                   items:
@@ -611,7 +611,8 @@ spec:
                       state:
                         description: >-
                           Lifted means that a person has deleted it, and the operator does not brake this resource again in
-                          this incident. Withdrawn means that the flood went on, or etcd filled, under this user's brake.
+                          this flood episode. Withdrawn means that the flood went on, or etcd filled, under this
+                          user's brake.
                         type: string
                         enum: [InForce, Lifted, Withdrawn]
                 flood:
