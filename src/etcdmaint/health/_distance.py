@@ -106,7 +106,10 @@ def _round_trip(metrics: MemberMetrics | None, peer: int) -> float:
 
 
 def _fsync(metrics: MemberMetrics | None, earlier: MemberMetrics | None) -> tuple[float, float]:
-    """Return the usual seconds of a recent fsync, and the mean of all fsyncs; 0 if they were not measured."""
+    """Return the usual seconds of a recent fsync, and the mean of all fsyncs; 0 if they were not measured.
+
+    Recent fsyncs count first, since weeks of metrics hide a disk that has just become slow.
+    """
     if not (metrics and (total := metrics.wal_fsync) and total.count > 0):
         return 0.0, 0.0
     recent = total

@@ -11,6 +11,7 @@ from etcdmaint.health.result import Check, CheckName, CheckResult
 from etcdmaint.health.survey import Survey
 
 # A fall below this share counts as a compaction. The size in use also falls by a few pages between two commits.
+# Another client's compaction that frees less is overlooked until the next regular scrape.
 _IN_USE_AFTER_COMPACTION: Final = 0.95
 
 

@@ -15,6 +15,7 @@ from etcdmaint.health.survey import Survey
 
 RECENT_SECONDS = 900.0
 """The window of etcd's own alerts on raft."""
+# This and `_FAILED_A_SECOND` are the limits of the alerts in etcd's contrib/mixin.
 _LEADER_CHANGES = 4
 # Changes of leader since the start, and for each day. Together they are more than rolling restarts explain.
 _MANY_CHANGES = 20

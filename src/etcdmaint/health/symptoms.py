@@ -1,6 +1,8 @@
 """Checks what an overloaded member shows: slow answers, much memory, late watches, few files left. Pure.
 
-docs/reference/checks.md says where each limit comes from. One slow request is never a symptom.
+etcd gives 100 ms (--warning-apply-duration), 80 % of the file descriptors and the 128 responses of a watch
+stream. The alerts in its contrib/mixin give 1 % of the requests. The other limits are our own margins: one slow
+request is never a symptom.
 
 A member's `Readings` are its latest metrics (`now`), and those from `seconds` earlier (`before`). With only one
 scrape, `before` is empty and `seconds` is 0. A `Load` is a kind of work that stands out, such as watches or
@@ -30,7 +32,8 @@ _ENOUGH_SLOW = 10
 # Seconds. In a shorter time, the requests that one stall delays are over a hundredth of all.
 _LONG = 240.0
 # A member's expected memory is a base, four times its file, 512 bytes for each key, and its raft log.
-# It may exceed that by `_UNEXPLAINED_BYTES` if no load explains the excess.
+# The file counts four times because etcd maps it, and copies what it reads.
+# A member may exceed that by `_UNEXPLAINED_BYTES` if no load explains the excess.
 _BASE_BYTES = 128 * _MIB
 _UNEXPLAINED_BYTES = 384 * _MIB
 _FILES = 4
