@@ -67,6 +67,7 @@ class NextFill:
     """The bytes of `writes` that an action admits until NOSPACE, of which `anyway` would come without it.
 
     `copy` is the second file that a rescue then writes. `goes_on`: the writer is known to be still writing.
+    `writes` counts only what is stored, although etcd logs failed transactions too.
     """
 
     writes: int

@@ -96,7 +96,8 @@ class Growth:
         """Add a member's status that had arrived by `at`, and update the rates.
 
         `obscured`: a compaction or a snapshot has changed the bytes in use, so they do not show the growth.
-        It is then taken from `write_rate` (bytes a second), or else from the number of revisions.
+        It is then taken from `write_rate` (bytes a second), or else from the number of revisions. Without
+        /metrics, another client's compaction is not seen, and its copies can pass for a burst.
         """
         last = self._last
         seconds = max(at - self._at, 0.001)
@@ -235,7 +236,7 @@ class Growth:
         compacted = max(compacted, 1)  # the empty store: a compaction to it cannot be seen
         keep = retention.keep
         if not self.is_near(retention):
-            # There is time, so drop only what a regular compactor would have dropped by now.
+            # There is time, so begin only for history that a regular compactor would have dropped by now.
             keep = max(keep, _REGULAR_INTERVALS * retention.interval)
         cut = self._cut(float(NEARLY_FULL), keep, compacted, retention)
         if self._is_critical(retention, compacted, cut):
