@@ -1,6 +1,14 @@
 """Each function installs etcd on a `Host` as an installer does.
 
-kubeadm is the real program. The others are imitated: docs/reference/support-matrix.md names the sources.
+kubeadm is the real program. The others are imitated after these sources:
+
+- minikube: the constant GuestKubernetesCertsDir
+- k3s: pkg/etcd/etcd.go
+- RKE2: pkg/executor/staticpod/staticpod.go
+- k0s: pkg/component/controller/etcd.go
+- Talos: internal/app/machined/pkg/system/services/etcd.go
+- kubespray: roles/etcd/templates
+- kOps: pkg/model/components/etcdmanager
 """
 
 from __future__ import annotations

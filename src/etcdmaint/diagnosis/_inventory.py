@@ -39,6 +39,7 @@ from etcdmaint.storage.usage import Usage, file_bytes
 
 READ_WHOLE_BYTES = 128 << 20
 """Up to this size in use, every value is read, unless that takes too long."""
+# A whole read that takes longer gives way to a sample, which needs the rest of the count's time.
 _READ_SECONDS = 3.0
 
 Weighted = list[tuple[KeyValue, int]]

@@ -40,7 +40,11 @@ def without_minor_writers(facts: Facts, watch: Activity, measured: MeasuredWrite
 
 
 def _unexplained_rate(facts: Facts, watch: Activity, measured: MeasuredWrites) -> float:
-    """Return the measured bytes a second if the watch explains little of them, else 0."""
+    """Return the measured bytes a second if the watch explains little of them, else 0.
+
+    The watch must explain half of the bytes that etcd counts as put, and a tenth of the growth of the size in
+    use. These shares are choices, and not measurements.
+    """
     watched = facts.bytes_per_second * measured.seconds
     if measured.put is not None and measured.put > max(2 * watched, NOISE_BYTES):
         return measured.put / measured.seconds

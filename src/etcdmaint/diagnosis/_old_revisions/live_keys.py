@@ -30,6 +30,7 @@ FOLDS: Final = 4
 # Before 3.7, etcd loads the value of each key that it lists. So lists are limited by the values' sizes too.
 _PAGE_KEYS = 128
 _PAGE_BYTES = 4 << 20
+# A sample misses one busy key among thousands, so up to this many live keys are listed.
 _LISTED_KEYS = 40_000
 _LISTED_BYTES = 256 << 20
 # So few rewritten keys are all looked up.
