@@ -2,6 +2,9 @@
 
 It brings its own Python and glibc, so it needs nothing of the host but the kernel. The same sources and pins
 give the same bytes. Standard library only: it runs before any dependency is installed.
+
+The bundle has its own launcher, because PyInstaller would use the host's glibc, and pass its `LD_LIBRARY_PATH`
+on to exec plugins.
 """
 
 from __future__ import annotations
