@@ -138,12 +138,11 @@ def unsafe_warning(facts: Facts) -> list[Step]:
 
 
 def blocking(facts: Facts) -> str:
-    """Say whom a defragmentation stops, as the predicate of a sentence."""
-    if len(facts.voters) == 1:
-        return "stops every client"
-    # Take away the voters that do not answer (`silent`), and the one that is being defragmented.
-    keeps_majority = 2 * (len(facts.voters) - len(facts.silent) - 1) > len(facts.voters)
-    return "blocks one member at a time" if keeps_majority else "stops all writes"
+    """Say whom a defragmentation stops, as the predicate of a sentence.
+
+    A blocked member still votes, so writes go on through the others, also if it is needed for the majority.
+    """
+    return "stops every client" if len(facts.voters) == 1 else "blocks one member at a time"
 
 
 def defrag_duration(facts: Facts) -> str:

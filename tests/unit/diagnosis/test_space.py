@@ -185,15 +185,14 @@ def test_helms_history_is_purged_only_if_it_fills_etcd_and_the_step_says_where(
     assert where in purges[0] if where else not purges
 
 
-@pytest.mark.parametrize(
-    ("voters", "cost"), [(3, "stops all writes"), (5, "blocks one member at a time")]
-)
-def test_a_full_member_is_defragmented_while_another_is_down(voters, cost):
+@pytest.mark.parametrize("voters", [3, 5])
+def test_a_full_member_is_defragmented_while_another_is_down(voters):
+    """A blocked member still votes, as tests/etcd/test_cli_defrag.py shows, so not all writes stop."""
     lean = (replace(member(f"m{n}", 5, 5, quota=100), lag=0) for n in range(2, voters))
     gone = replace(down("m1"), unreachable=Unreachable.REFUSED)
     diagnosis = diagnosed(member("m0", 90, 88, quota=100), gone, *lean, live=5 * MIB)
     assert f"etcdmaint defrag --all --accept-down=m1 {FLAGS}" in commands(diagnosis)
-    assert f"and {cost}:" in texts(diagnosis)
+    assert "and blocks one member at a time:" in texts(diagnosis)
 
 
 @pytest.mark.parametrize("largest", [EVENTS, REPORTS])
