@@ -705,7 +705,7 @@ tests:
     exp_alerts:
     - exp_labels: {severity: critical, namespace: a, name: etcd, kind: EtcdConnection}
       exp_annotations:
-        summary: A client fills etcd a/etcd, and quota protection is on hold.
+        summary: A client fills etcd a/etcd, and quota protection has stopped making room.
         description: >-
           Its writes would fill a member's disk or memory. Stop the client first: the log of etcdmaint names it.
           Then run `etcdmaint rescue` if etcd is full.

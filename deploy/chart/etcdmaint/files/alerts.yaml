@@ -48,7 +48,7 @@ groups:
     labels:
       severity: critical
     annotations:
-      summary: A client fills etcd {{ $labels.namespace }}/{{ $labels.name }}, and quota protection is on hold.
+      summary: A client fills etcd {{ $labels.namespace }}/{{ $labels.name }}, and quota protection has stopped making room.
       description: >-
         Its writes would fill a member's disk or memory. Stop the client first: the log of etcdmaint names it.
         Then run `etcdmaint rescue` if etcd is full.

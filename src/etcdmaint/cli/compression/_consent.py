@@ -55,7 +55,7 @@ class ProposedRewrite:
         if not console.confirm(question, otherwise):
             return False
         if self.defragments and not console.confirm(
-            "A defragmentation blocks one member at a time. Defragment between the batches, where that helps?",
+            "A defragmentation blocks each member in turn. Defragment between the batches, where that helps?",
             "going on while anything fits",
         ):
             self.defragments = False

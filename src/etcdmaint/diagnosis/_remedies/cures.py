@@ -278,7 +278,7 @@ def _protection(facts: Facts) -> Step:
     # True if it was set up. None if etcd only shows that it has run here once.
     if facts.protected:
         return _prevention(
-            "Quota protection was set up for this etcd. Check that it runs: its log says what stops it.",
+            "Quota protection was set up for this etcd. Check that it runs: its log says what holds it back.",
             Effect.MEASURES,
         )
     lead = "Turn on quota protection"
