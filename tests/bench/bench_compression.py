@@ -298,9 +298,9 @@ def page(
             "Made by `python -m tests.bench.bench_compression --write docs/benchmarks/compression.md` "
             f"with etcdmaint {__version__}, "
             f"Python {platform.python_version()}, {versions['go']} and k8s.io/apiserver "
-            f"{versions['k8s.io/apiserver']}, on {os.cpu_count()} shared CPUs ({_processor()}) at a load "
-            f"average of {os.getloadavg()[0]:.0f}. Because other work shares the machine, all speeds except "
-            "those of threads are by CPU time. The objects are generated from a seed: Pods, Nodes and "
+            f"{versions['k8s.io/apiserver']}, on {os.cpu_count()} CPUs ({_processor()}). "
+            "Run it on an idle machine. All speeds except those of threads are by CPU time. "
+            "The objects are generated from a seed: Pods, Nodes and "
             "custom resources, and up to 1 KB Events, Leases and custom resources."
         ),
         "",
