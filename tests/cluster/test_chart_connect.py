@@ -7,6 +7,7 @@ import yaml
 
 from tests.cluster.chart import CHART, ROOT, helm, named, of_kind, pods, rendered, template
 from tests.cluster.chart_rights import rights
+from tests.compat import offered
 
 pytestmark = pytest.mark.cluster
 
@@ -83,9 +84,9 @@ def test_the_jobs_get_only_flags_and_fields_that_0_4_knows(tmp_path, roles):
         return [re.sub(r'"hash":"\w+"', "", " ".join(p["containers"][0]["args"])) for p in found]
 
     job, cron = arguments(CHART)
-    known = (ROOT / "tests/compat/releases/b230bc8f/commands.txt").read_text()
+    known = offered.load("commands", up_to="b230bc8f")["etcdmaint connect"]
     for flag in ("--dial-timeout", "--command-timeout"):
-        assert re.search(rf"(?m)^etcdmaint connect \|.* {flag} ", known)
+        assert flag in known
         job, cron = (each.replace(f" {flag}=15s", "") for each in (job, cron))
     assert [job, cron] == arguments(ROOT / "tests/compat/charts/b230bc8f.tgz")
 

@@ -7,19 +7,19 @@ from concurrent.futures import ProcessPoolExecutor
 from multiprocessing import get_context
 from pathlib import Path
 
-from tests.compat import python_names, surface
+from tests.compat import offered, python_names, surface
 
 
-def record_surface(root, folder):
+def record_surface(root, release):
     assert "etcdmaint" not in sys.modules
     sys.path.insert(0, str(root / "src"))
-    for name, read in {**surface.PARTS, "python": python_names.record}.items():
-        surface.save(folder / f"{name}.txt", read(root))
+    for part, read in {**surface.PARTS, "python": python_names.record}.items():
+        offered.add(part, release, read(root))
 
 
 def main():
     parser = argparse.ArgumentParser(prog="python -m tests.compat", description=__doc__)
-    parser.add_argument("name", help="the folder to write in tests/compat/releases")
+    parser.add_argument("name", help="its heading in record/, and its folder in releases/")
     parser.add_argument("checkout", nargs="?", type=Path, default=surface.ROOT)
     parser.add_argument(
         "--no-migrations", action="store_true", help="leave out what needs Kubernetes 1.38"
@@ -32,7 +32,7 @@ def main():
     folder.mkdir(exist_ok=True)
     # The checkout's package is imported in a child; the test helpers need the present one.
     with ProcessPoolExecutor(1, get_context("fork")) as child:
-        child.submit(record_surface, root, folder).result()
+        child.submit(record_surface, root, given.name).result()
     from tests.compat import recording
 
     with tempfile.TemporaryDirectory() as scratch:

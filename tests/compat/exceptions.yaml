@@ -1,93 +1,31 @@
-# What a release had and the present code has not, by release and part. Only two reasons count: a later
+# What a release had and the present code has not, by the parts of record/. Only two reasons count: a later
 # release contradicts it, or it was a wrong result. docs/how-to/upgrade.md tells users what to do.
-08d08ca:
-  commands:
-    - why: 3008eea keeps no history by default.
-      gone: ["etcdmaint rescue | --keep:default=5m"]
-    - why: Not lost. The variable is read when the kubeconfig is loaded, no longer by the flag.
-      gone: ["etcdmaint operator | $KUBECONFIG"]
-  exit_codes:
-    - why: 3008eea exits with 4, 3 and 1 in these cases, and calls code 3 NOT_NOW.
-      gone: ["exit | ALARM_LEFT=6", "exit | HELD=5", "exit | UNSAFE=4", "exit | DEFERRED=3"]
-  chart:
-    - why: 3008eea has other defaults.
-      gone: ["values | tolerations=[]", "values.image | registry=", "values.image | repository=etcdmaint"]
-    - &cpu-request
-      why: 0.7.0 requests more CPU, so that the operator works on a saturated node.
-      gone: ["values.resources.requests | cpu=20m"]
-    - &monitor
-      why: A wrong result. The default made alert rules that nothing fed. An explicit false renders as before.
-      gone: ["values.serviceMonitor | enabled=false"]
-  crds:
-    - why: 3008eea reports this in the condition Published.
-      gone: ["StorageCompressionConfiguration/v1alpha1 | column=Supported"]
-  json:
-    - why: 3008eea writes an object with `items` instead of a list.
-      gone:
-        - storage get configmaps {etcd} $[]
-        - storage get configmaps a -n default --history {etcd} $[]
-    - why: In 3008eea, `stale` is a number and `history` a string.
-      gone:
-        - storage scan --policy={policy} {etcd} $.resources[] | stale:dict
-        - storage scan --policy={policy} {etcd} $.resources[].stale
-        - storage scan --top=2 --history {etcd} $ | history:dict
-        - storage scan --top=2 --history {etcd} $.history
-3008eea:
-  chart:
-    - *cpu-request
-    - *monitor
-e0de46e: &named-0-2-0
-  chart:
-    - why: Not lost. This value is the chart's own version, and nobody sets it.
-      gone: ["values | defaultsVersion=0.2.0"]
-    - *cpu-request
-    - *monitor
-"772e5193": *named-0-2-0
-302b06fa: *named-0-2-0
-ba1b26f0:
-  chart:
-    - why: Not lost. This value is the chart's own version, and nobody sets it.
-      gone: ["values | defaultsVersion=0.3.0"]
-    - *cpu-request
-    - *monitor
-b230bc8f:
-  chart:
-    - why: Not lost. This value is the chart's own version, and nobody sets it.
-      gone: ["values | defaultsVersion=0.4.0"]
-    - *cpu-request
-    - *monitor
-e722134f:
-  chart:
-    - why: Not lost. This value is the chart's own version, and nobody sets it.
-      gone: ["values | defaultsVersion=0.5.0"]
-    - *cpu-request
-    - *monitor
-bff9b086:
-  chart:
-    - why: Not lost. This value is the chart's own version, and nobody sets it.
-      gone: ["values | defaultsVersion=0.6.0"]
-    - *cpu-request
-    - *monitor
-2d3708d7:
-  chart:
-    - why: Not lost. This value is the chart's own version, and nobody sets it.
-      gone: ["values | defaultsVersion=0.7.0"]
-    - *monitor
-19ea7f2c:
-  chart:
-    - why: Not lost. This value is the chart's own version, and nobody sets it.
-      gone: ["values | defaultsVersion=0.8.0"]
-    - *monitor
-85a96469:
-  chart:
-    - why: Not lost. This value is the chart's own version, and nobody sets it.
-      gone: ["values | defaultsVersion=0.9.0"]
-    - *monitor
-a8717abd:
-  chart:
-    - why: Not lost. This value is the chart's own version, and nobody sets it.
-      gone: ["values | defaultsVersion=0.10.0"]
-a195d678:
-  chart:
-    - why: Not lost. This value is the chart's own version, and nobody sets it.
-      gone: ["values | defaultsVersion=0.11.0"]
+commands:
+  - why: 3008eea keeps no history by default.
+    gone: ["etcdmaint rescue | --keep:default=5m"]
+  - why: Not lost. The variable is read when the kubeconfig is loaded, no longer by the flag.
+    gone: ["etcdmaint operator | $KUBECONFIG"]
+exit_codes:
+  - why: 3008eea exits with 4, 3 and 1 in these cases, and calls code 3 NOT_NOW.
+    gone: ["exit | ALARM_LEFT=6", "exit | HELD=5", "exit | UNSAFE=4", "exit | DEFERRED=3"]
+chart:
+  - why: 3008eea has other defaults.
+    gone: ["values | tolerations=[]", "values.image | registry=", "values.image | repository=etcdmaint"]
+  - why: 0.7.0 requests more CPU, so that the operator works on a saturated node.
+    gone: ["values.resources.requests | cpu=20m"]
+  - why: A wrong result. The default made alert rules that nothing fed. An explicit false renders as before.
+    gone: ["values.serviceMonitor | enabled=false"]
+crds:
+  - why: 3008eea reports this in the condition Published.
+    gone: ["StorageCompressionConfiguration/v1alpha1 | column=Supported"]
+json:
+  - why: 3008eea writes an object with `items` instead of a list.
+    gone:
+      - storage get configmaps {etcd} $[]
+      - storage get configmaps a -n default --history {etcd} $[]
+  - why: In 3008eea, `stale` is a number and `history` a string.
+    gone:
+      - storage scan --policy={policy} {etcd} $.resources[] | stale:dict
+      - storage scan --policy={policy} {etcd} $.resources[].stale
+      - storage scan --top=2 --history {etcd} $ | history:dict
+      - storage scan --top=2 --history {etcd} $.history

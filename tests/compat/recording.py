@@ -15,11 +15,11 @@ from tests.compat import (
     hold_stories,
     kubernetes_outputs,
     member_stories,
+    offered,
     outputs,
     restart_stories,
     setup_stories,
     stories,
-    surface,
 )
 from tests.controlplane.apiserver import ControlPlane
 from tests.controlplane.kubeapi import ApiError
@@ -43,7 +43,7 @@ def record(root, folder, scratch, *, migrations=True):
             values[provider] = (
                 run(f"storage encode {flags}") or run(f"storage encrypt {flags}")
             ).hex()
-    surface.save(folder / "json.txt", fields | kubernetes_fields(scratch) | connect_fields(scratch))
+    offered.add("json", folder.name, fields | kubernetes_fields(scratch) | connect_fields(scratch))
     with ControlPlane(scratch / "plane") as plane:
         stored = {"values": values, **_operated(root, plane)}
     if any(root.glob("src/etcdmaint/defrag/**/tickets.py")):

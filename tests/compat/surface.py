@@ -1,6 +1,7 @@
 """Reads the commands, exit codes, chart values, metrics and CRD fields of a checkout.
 
-Each part is a mapping from a subject to its facts, saved as one line a subject: `subject | fact fact`.
+Each part is a mapping from a subject to its facts, which `offered.py` adds to the record.
+This file also reads the data that each release has stored.
 """
 
 import copy
@@ -15,16 +16,6 @@ import yaml
 
 ROOT = Path(__file__).parents[2]
 RELEASES = Path(__file__).parent / "releases"
-
-
-def save(path, part):
-    lines = (f"{subject} | {' '.join(facts)}".rstrip() + "\n" for subject, facts in part.items())
-    path.write_text("".join(lines), encoding="utf-8")
-
-
-def load(path):
-    rows = (line.partition(" |") for line in path.read_text("utf-8").splitlines())
-    return {subject: facts.split() for subject, _, facts in rows}
 
 
 def releases():
@@ -51,24 +42,6 @@ def leaves(node, path=()):
         return {(path, node)}
     below = node.items() if isinstance(node, dict) else enumerate(node)
     return {leaf for key, each in below for leaf in leaves(each, (*path, key))}
-
-
-def vanished(then, now):
-    """The subjects and facts that are gone, without what was nested in such a subject."""
-    subjects = then.keys() - now.keys()
-    return {each for each in subjects if each.rpartition(".")[0] not in subjects} | {
-        f"{subject} | {fact}"
-        for subject in then.keys() & now.keys()
-        for fact in {*then[subject]} - {*now[subject]}
-    }
-
-
-def assert_explained(release, part, gone):
-    listed = _parsed(RELEASES.with_name("exceptions.yaml"))
-    entries = listed.get(release, {}).get(part, ())
-    explained = {each for entry in entries if entry["why"] for each in entry["gone"]}
-    assert gone <= explained, "\n".join([f"gone since {release}:", *sorted(gone - explained)])
-    assert explained <= gone, "\n".join(["needless exceptions:", *sorted(explained - gone)])
 
 
 def commands(root, also=()):
@@ -109,8 +82,14 @@ def exit_codes(root):
 
 
 def chart(root):
+    def fact(key, value):
+        # `defaultsVersion` is the chart's own version, so its value is no promise.
+        if isinstance(value, dict) or key == "defaultsVersion":
+            return key
+        return f"{key}={_word(value)}"
+
     def walk(path, node):
-        yield path, [k if isinstance(v, dict) else f"{k}={_word(v)}" for k, v in node.items()]
+        yield path, [fact(key, value) for key, value in node.items()]
         for key, value in node.items():
             if isinstance(value, dict) and value:
                 yield from walk(f"{path}.{key}", value)

@@ -7,7 +7,7 @@ import pytest
 
 from etcdmaint.cli import aliases
 from tests.cluster.objects import install_crds
-from tests.compat import kubernetes_outputs, outputs, surface
+from tests.compat import kubernetes_outputs, offered, outputs, surface
 from tests.compat.outputs import VALUE
 from tests.kms_plugin import KmsPlugin
 from tests.unit.compression.encryption.chains import v1_value
@@ -47,9 +47,7 @@ def test_json_has_every_field_of_every_release(etcdmaint, tmp_path, control_plan
                 assert said.out, f"{command}: {said.err}"
                 for subject, facts in outputs.fields(command, said.out).items():
                     now[subject] = [*facts, *(fact.partition(":")[0] for fact in facts)]
-    for release in reversed(surface.releases()):
-        then = surface.load(surface.RELEASES / release / "json.txt")
-        surface.assert_explained(release, "json", surface.vanished(then, now))
+    offered.assert_explained("json", offered.vanished(offered.load("json"), now))
 
 
 @pytest.mark.parametrize("release", surface.releases())
