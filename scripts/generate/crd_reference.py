@@ -126,7 +126,7 @@ def _row(path: str, node: dict[str, Any], required: bool) -> str:
     meaning = _meaning(node)
     if required:
         meaning = f"**Required.** {meaning}"
-    if "default" in node:
+    if node.get("default", "") != "":
         value = node["default"]
         meaning += f" Default: `{str(value).lower() if isinstance(value, bool) else value}`."
     return table_row(f"`{path}`", _type(node), meaning)
