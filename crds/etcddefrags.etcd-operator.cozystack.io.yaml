@@ -198,9 +198,9 @@ spec:
                 maxTurn:
                   description: >-
                     How long the defragmentation of one member may take, a duration such as 5m, from 1s to 24h:
-                    etcd answers nothing on that member meanwhile. A member that is expected to take longer is
-                    skipped. If unset, maxTurn of the EtcdConnection applies, and without that what the member's
-                    liveness probe allows.
+                    etcd answers nothing on that member meanwhile. A member is skipped if 1.5 times its
+                    expected time is longer. If unset, maxTurn of the EtcdConnection applies, and without that what
+                    the member's liveness probe allows.
                   type: string
                   maxLength: 32
                   x-kubernetes-validations:

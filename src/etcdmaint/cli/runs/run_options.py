@@ -184,8 +184,8 @@ _OPTIONS = (
     ),
     option(
         "--max-turn",
-        "How long the defragmentation of one member may take. A member that is expected to take longer "
-        "is skipped. Default: what the liveness probes allow, if this host's static Pods or "
+        "How long the defragmentation of one member may take. A member is skipped if 1.5 times its "
+        "expected time is longer. Default: what the liveness probes allow, if this host's static Pods or "
         "--connection tells them.",
         type=DURATION,
     ),

@@ -263,9 +263,9 @@ spec:
                 maxTurn:
                   description: >-
                     How long the defragmentation of one member may take, a duration such as 5m, from 1s to 24h:
-                    etcd answers nothing on that member meanwhile. A member that is expected to take longer is
-                    skipped. If unset, the limit follows from the liveness probes of etcd and of the API server
-                    on its host, provided that the operator can read their Pods.
+                    etcd answers nothing on that member meanwhile. A member is skipped if 1.5 times its
+                    expected time is longer. If unset, the limit follows from the liveness probes of etcd and of the
+                    API server on its host, provided that the operator can read their Pods.
                   type: string
                   maxLength: 32
                   x-kubernetes-validations:
