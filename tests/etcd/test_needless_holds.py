@@ -2,6 +2,7 @@
 
 import asyncio
 import math
+from itertools import count
 
 import pytest
 
@@ -48,6 +49,17 @@ def free_with_etcdctl(etcd):
     etcd.etcdctl("alarm", "disarm")
 
 
+def fill_with_live_data(etcd):
+    """Fill etcd so that no defragmentation makes room. One fill can leave over a tenth of the file free."""
+    numbers = count()
+    while True:
+        fill(etcd, lambda _: b"/mill/items/%d" % next(numbers))
+        etcd.etcdctl("defrag")
+        if etcd.members[0].status().db_size > 0.95 * QUOTA:
+            return
+        etcd.etcdctl("alarm", "disarm")
+
+
 @pytest.mark.parametrize("version", ["3.7", "3.5"])
 def test_writes_that_a_restarted_member_refuses_are_no_large_entry(version, etcd_cluster_factory):
     etcd = etcd_cluster_factory(size=1, version=version, quota_backend_bytes=QUOTA)
@@ -86,7 +98,7 @@ def test_a_hold_that_etcdctl_has_ended_does_not_bind_in_the_next_outage(
 def test_runs_that_fail_make_no_hold(etcd_cluster_factory, etcdmaint):
     etcd = etcd_cluster_factory(size=1, quota_backend_bytes=QUOTA)
     tickets(etcd, write)
-    fill(etcd, lambda number: b"/mill/items/%d" % number)
+    fill_with_live_data(etcd)
     spent = (b"etcdmaint.io/ticket/%020d" % (tickets(etcd).lowest + n) for n in (0, SUPPLY - 38))
     etcd.etcdctl("del", *map(bytes.decode, spent))
     for _ in range(4):
