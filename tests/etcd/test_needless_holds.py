@@ -2,7 +2,6 @@
 
 import asyncio
 import math
-from itertools import count
 
 import pytest
 
@@ -11,6 +10,7 @@ from tests.etcd.aged_twins import renew
 from tests.etcd.commandline import endpoints
 from tests.etcd.compacting import connect
 from tests.etcd.dialling import client_of
+from tests.etcd.live_data import fill_with_live_data
 from tests.etcd.protecting import QUOTA, fill, is_full
 
 pytestmark = pytest.mark.etcd
@@ -47,17 +47,6 @@ def free_with_etcdctl(etcd):
     compact(etcd)
     etcd.etcdctl("defrag")
     etcd.etcdctl("alarm", "disarm")
-
-
-def fill_with_live_data(etcd):
-    """Fill etcd so that no defragmentation makes room. One fill can leave over a tenth of the file free."""
-    numbers = count()
-    while True:
-        fill(etcd, lambda _: b"/mill/items/%d" % next(numbers))
-        etcd.etcdctl("defrag")
-        if etcd.members[0].status().db_size > 0.95 * QUOTA:
-            return
-        etcd.etcdctl("alarm", "disarm")
 
 
 @pytest.mark.parametrize("version", ["3.7", "3.5"])
@@ -98,7 +87,8 @@ def test_a_hold_that_etcdctl_has_ended_does_not_bind_in_the_next_outage(
 def test_runs_that_fail_make_no_hold(etcd_cluster_factory, etcdmaint):
     etcd = etcd_cluster_factory(size=1, quota_backend_bytes=QUOTA)
     tickets(etcd, write)
-    fill_with_live_data(etcd)
+    gateway = etcd.members[0].gateway
+    fill_with_live_data(etcd, lambda number: gateway.put(b"/mill/items/%d" % number, b"x" * 60_000))
     spent = (b"etcdmaint.io/ticket/%020d" % (tickets(etcd).lowest + n) for n in (0, SUPPLY - 38))
     etcd.etcdctl("del", *map(bytes.decode, spent))
     for _ in range(4):
