@@ -11,6 +11,7 @@ import subprocess
 from collections.abc import Iterator
 from dataclasses import dataclass
 from pathlib import Path
+from statistics import median_low
 
 import pytest
 
@@ -106,6 +107,12 @@ def read(path: Path) -> tuple[dict[bytes, KeyValue], list[KeyValue], DatabaseFil
     return current, old, file
 
 
+def leaf_offsets(path: Path) -> list[int]:
+    """Where the pages with revisions begin, the newest first."""
+    with DatabaseFile.open(path) as file:
+        return [offset for offset, *_ in file._revision_leaves(file._tree())]
+
+
 @pytest.mark.parametrize("name", ["db", "snapshot"])
 def test_a_file_holds_what_its_etcd_said(files: Files, name: str) -> None:
     current, old, file = read(getattr(files, name))
@@ -171,9 +178,7 @@ def test_a_lost_first_page_and_a_page_in_the_place_of_another_are_told(
         damaged.write_bytes(data[: page + 32] + bytes(8) + data[page + 40 :])
         assert f"1 pages are damaged, the first at byte {page}" in read(damaged)[2].fault()
     # A leaf in the place of another, with its number: the page alone looks right.
-    with DatabaseFile.open(files.db) as file:
-        leaves = [offset for offset, *_ in file._revision_leaves(file._tree())]
-    one, other = leaves[0], leaves[-1]
+    one, *_, other = leaf_offsets(files.db)
     damaged.write_bytes(data[: one + 8] + data[other + 8 : other + 4096] + data[one + 4096 :])
     with DatabaseFile.open(damaged) as file:
         list(file.revisions())
@@ -182,9 +187,8 @@ def test_a_lost_first_page_and_a_page_in_the_place_of_another_are_told(
 
 def test_a_file_that_ends_early_gives_what_is_left(files: Files, tmp_path: Path) -> None:
     cut = tmp_path / "cut.db"
-    data = files.db.read_bytes()
-    # Half of it is less than what the keys hold, wherever that lies.
-    cut.write_bytes(data[: len(data) // 2 // 4096 * 4096])
+    # Not at half of the file: either half may be all free pages, by the timing of etcd's compaction.
+    cut.write_bytes(files.db.read_bytes()[: median_low(leaf_offsets(files.db))])
     with DatabaseFile.open(cut) as file:
         found = {entry.key for current, _ in file.revisions() for entry in current}
         assert 0 < len(found & files.keys.keys()) < len(files.keys)
