@@ -17,6 +17,7 @@ from etcdmaint.diagnosis._remedies.writers import stop_writer_step
 from etcdmaint.diagnosis.findings import Facts, Role
 from etcdmaint.etcd._link import Link
 from tests.sampling import soak
+from tests.unit.compression import objects
 from tests.unit.defrag.pretended import now, timeless
 from tests.unit.storage.versioned_etcd import VersionedEtcd
 from tests.workloads import MIB, SHAPES, Workload, Writer, drawn
@@ -154,6 +155,18 @@ def test_a_struggling_member_needs_few_requests_to_show_one_busy_key():
         member.write(b"/shop/state/cart", bytes(100_000))
     (row,) = examine(uneven(member, 0.2, 0.4), round_trip=None).rows
     assert (row.name, row.sampled) == ("/shop/state/cart", False)
+
+
+@pytest.mark.parametrize("writes", range(100, 160, 3))
+def test_writers_that_took_long_turns_on_one_key_get_their_shares(writes):
+    writers = [("red", "blue")[number // 60 % 2] for number in range(writes)]
+    member = VersionedEtcd()
+    for writer in writers:
+        value = objects.protobuf(size=62_000, more=objects.managed(writer))
+        member.write(b"/registry/configmaps/default/state", value)
+    truth = {writer: 100 * number / writes for writer, number in Counter(writers).items()}
+    shares = {each.writer: each.percent for each in examine(member).rows}
+    assert shares == pytest.approx(truth, abs=6)
 
 
 def test_nobody_is_named_if_the_time_ends_before_the_error_is_known():
