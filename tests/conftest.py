@@ -2,6 +2,7 @@
 
 import gc
 import importlib
+import logging
 import os
 import pkgutil
 import signal
@@ -48,6 +49,14 @@ for _name in [name for name in os.environ if name.startswith("ETCDCTL_")]:
 # interrupt one would wait for ever.
 if threading.current_thread() is threading.main_thread():
     signal.signal(signal.SIGINT, signal.default_int_handler)
+
+
+def _is_not_about_a_closed_loop(record: logging.LogRecord) -> bool:
+    """A late answer to one test's gRPC call finds its loop closed, and would be in the log of the next."""
+    return not (record.exc_info and str(record.exc_info[1]) == "Event loop is closed")
+
+
+logging.getLogger("asyncio").addFilter(_is_not_about_a_closed_loop)
 
 
 @pytest.fixture(autouse=True)

@@ -24,15 +24,6 @@ from tests.etcd.pretending import Serve, a_member, grpc_server, listening, silen
 SECRET = b"hunter2"
 
 
-def logged_here(caplog):
-    """Return the log records, without those in which gRPC complains of an earlier test's closed loop."""
-    return [
-        record
-        for record in caplog.records
-        if not (record.exc_info and str(record.exc_info[1]) == "Event loop is closed")
-    ]
-
-
 async def web_server(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
     await reader.read(1000)
     writer.write(b"HTTP/1.1 400 " + SECRET + b"\r\nX: " + SECRET + b"\r\n\r\n" + SECRET)
@@ -170,7 +161,7 @@ async def test_a_grpc_server_that_answers_with_something_else_is_not_etcd(
             with pytest.raises(errors.NotEtcd) as told:
                 await call
             assert SECRET.decode() not in str(told.value)
-    assert logged_here(caplog) == []
+    assert caplog.records == []
 
 
 async def test_a_grpc_server_that_ends_well_and_answers_nothing_is_not_etcd(caplog) -> None:
@@ -197,7 +188,7 @@ async def test_a_grpc_server_that_ends_well_and_answers_nothing_is_not_etcd(capl
                 await anext(RangeReader(client, low_memory=True).read(b"\0", b"\0", 0))
     finally:
         await server.stop(None)
-    assert logged_here(caplog) == []
+    assert caplog.records == []
 
 
 @pytest.mark.parametrize(

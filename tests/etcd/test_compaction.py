@@ -305,9 +305,7 @@ async def test_a_user_without_rights_on_the_key_is_told_each_interval_and_heals(
         await until(lambda: len(rounds) >= 4, "four rounds")
         assert set(rounds) == {"error"}
         assert isinstance(compactor.progress.error, PermissionDenied)
-        # gRPC can still log through asyncio about the closed loop of an earlier test.
-        ours = [record for record in caplog.records if record.name.startswith("etcdmaint")]
-        assert len(rounds) - 1 <= len(ours) <= len(rounds) + 1
+        assert len(rounds) - 1 <= len(caplog.records) <= len(rounds) + 1
         assert "secret" not in caplog.text
         grant = {"user": "nobody", "role": "root"}
         member.gateway.post("/v3/auth/user/grant", grant)
