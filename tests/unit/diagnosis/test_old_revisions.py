@@ -157,16 +157,45 @@ def test_a_struggling_member_needs_few_requests_to_show_one_busy_key():
     assert (row.name, row.sampled) == ("/shop/state/cart", False)
 
 
-@pytest.mark.parametrize("writes", range(100, 160, 3))
-def test_writers_that_took_long_turns_on_one_key_get_their_shares(writes):
-    writers = [("red", "blue")[number // 60 % 2] for number in range(writes)]
+def shares_of_turns(*turns):
+    """Examine one key. A turn is a writer, its number of writes, and the other revisions after each."""
     member = VersionedEtcd()
-    for writer in writers:
+    for writer, writes, beats in turns:
         value = objects.protobuf(size=62_000, more=objects.managed(writer))
-        member.write(b"/registry/configmaps/default/state", value)
-    truth = {writer: 100 * number / writes for writer, number in Counter(writers).items()}
-    shares = {each.writer: each.percent for each in examine(member).rows}
-    assert shares == pytest.approx(truth, abs=6)
+        for _ in range(writes):
+            member.write(b"/registry/configmaps/default/state", value)
+            beat(member, beats)
+    return {each.writer: each.percent for each in examine(member).rows if each.writer}
+
+
+@pytest.mark.parametrize("more", range(0, 60, 5))
+def test_writers_that_took_long_turns_on_one_key_get_their_shares(more):
+    shares = shares_of_turns(("red", 60, 0), ("blue", 60, 0), ("red", more, 0))
+    blue = 100 * 60 / (120 + more)
+    assert shares == pytest.approx({"red": 100 - blue, "blue": blue}, abs=5)
+
+
+@pytest.mark.parametrize("beats", [4, 30])
+def test_a_slow_writer_is_not_blamed_for_the_burst_of_another_on_the_same_key(beats):
+    shares = shares_of_turns(("blue", 30, beats), ("red", 70, 0))
+    assert shares == pytest.approx({"red": 70, "blue": 30}, abs=6)
+
+
+def test_one_quick_answer_does_not_make_a_struggling_member_read_a_busy_key_for_long():
+    member = VersionedEtcd()
+    for _ in range(100):
+        member.write(b"/shop/state/cart", bytes(100_000))
+    result = examine(uneven(member, 0.02, 0.2, 0.4, 0.6), round_trip=None)
+    assert [each.name for each in result.rows] == ["/shop/state/cart"]
+    assert result.seconds < 7
+
+
+def test_a_busy_key_whose_earlier_values_were_large_is_read_at_few_points():
+    member = VersionedEtcd()
+    for value in [LARGE] * 100 + [b"small"]:
+        member.write(b"/shop/state/cart", value)
+    assert [each.name for each in examine(member).rows] == ["/shop/state/cart"]
+    assert sum(member.loads) < 32 * MIB
 
 
 def test_nobody_is_named_if_the_time_ends_before_the_error_is_known():

@@ -11,7 +11,6 @@ import asyncio
 import re
 from collections.abc import Sequence
 from contextlib import aclosing, suppress
-from functools import partial
 from itertools import pairwise
 from typing import Final, NamedTuple
 
@@ -39,9 +38,10 @@ _FEW_KEYS = 64
 # A round reads values of about this size in all, but at least `_MIN_DRAWS`.
 _ROUND_BYTES = 4 << 20
 _MIN_DRAWS = 8
-# A key with this share of all guessed bytes is read anew in each round, at no fewer points of its life.
+# A key with this share of all guessed bytes is *heavy*, and is read anew in each round.
 _HEAVY_SHARE = 0.1
-_MIN_HEAVY_READS = 2
+# Writers may have taken turns on a heavy key. So it is read at its share of so many points of its life.
+_HEAVY_READS = 24
 _LAST_WORD = re.compile(rb"[0-9A-Za-z]+\Z")
 
 
@@ -181,9 +181,9 @@ class UpdateSampler:
         """Return one round's estimate, from about so many keys."""
         affordable = max(int(_ROUND_BYTES / max(self._typical_size, 1)), _MIN_DRAWS)
         rows = self._folds[round_number % len(self._folds)]
-        draws = min(draws, affordable)
-        drawn = rows.draw(_FEW_KEYS if self.is_exact else draws, self._history.random)
-        samples = await self._history.reader.link.each(partial(self._look_up, draws), drawn)
+        count = _FEW_KEYS if self.is_exact else min(draws, affordable)
+        drawn = rows.draw(count, self._history.random)
+        samples = await self._history.reader.link.each(self._look_up, drawn)
         return [row for sample in samples for row in sample]
 
     def _fold(self, rewritten: list[LiveKey], fold: int) -> WeightedRows[LiveKey]:
@@ -205,30 +205,19 @@ class UpdateSampler:
         updates = max((entry.version - 1) * kept_share**0.5, 1)
         return float(key.number * updates * file_bytes(key.size))
 
-    def _heavy_reads(self, key: LiveKey, draws: int) -> int:
-        """Return at how many points of its life a heavy key is read, in a round of so many `draws`.
-
-        It gets its share of the draws, because two points cannot tell the shares of writers that took turns.
-        Each point takes two values, so the only key in a round of 24 draws is read at 12 points.
-        """
-        # The points are read one after the other, so a slow or distant member gets only a few.
-        if not self._history.reader.answers_quickly:
-            return _MIN_HEAVY_READS
-        share = min(self._guess(key) / self.guessed_bytes, 1)
-        return max(round(share * draws / 2), _MIN_HEAVY_READS)
-
-    async def _look_up(self, draws: int, drawn: tuple[LiveKey, float]) -> Sample:
+    async def _look_up(self, drawn: tuple[LiveKey, float]) -> Sample:
         """Return a drawn key's old revisions, scaled to all keys that it stands for."""
         key, stands_for = drawn
         name = key.entry.key
         # A light key's sample is reused in later rounds. A heavy key is read anew in each.
-        is_heavy = self._guess(key) > _HEAVY_SHARE * self.guessed_bytes
+        share = self._guess(key) / self.guessed_bytes
+        is_heavy = share > _HEAVY_SHARE
         if is_heavy or name not in self._looked_up:
             last: KeyValue | None = key.entry
             if key.entry.mod_revision > self._history.kept.head:
                 # Later writes are not in the size that is to be explained.
                 last = await self._history.reader.key(name, self._history.kept.head, keys_only=True)
-            reads = self._heavy_reads(key, draws) if is_heavy else 1
+            reads = round(share * _HEAVY_READS) if is_heavy else 1
             sample = await self._history.replaced_by_updates(last, reads) if last else []
             self._looked_up[name] = sample
         return scaled(self._looked_up[name], stands_for * key.number)
