@@ -230,10 +230,12 @@ def test_a_learner_is_promoted_where_that_gives_an_odd_number(start):
 
 
 def test_what_was_not_counted_is_measured_first(start, monkeypatch):
-    scene = start(quota=8, arguments=["--backend-batch-limit=1"])
-    numbers = count()
-    while scene.first.status().db_size_in_use < 6.6 * MIB:
-        create(60_000)(scene.first.gateway, next(numbers))
+    scene = start()
+    plant(scene.cluster, [(b"/mill/orders/%d" % n, b"x" * 60_000) for n in range(113)])
+    # The small quota comes last, because the free pages that these writes leave could exceed it.
+    scene.etcdctl("defrag")
+    scene.restart(scene.first, f"--quota-backend-bytes={8 * MIB}")
+    assert 0.8 < scene.first.status().db_size_in_use / (8 * MIB) < 0.9, "The scene is not set up."
     monkeypatch.setattr(diagnose, "COUNTING_SECONDS", 0)
     assert scene.diagnose() == "AT RISK"
     assert re.findall(r"etcdmaint (\w+)", scene.text) == ["storage"]
