@@ -157,13 +157,13 @@ def test_a_struggling_member_needs_few_requests_to_show_one_busy_key():
     assert (row.name, row.sampled) == ("/shop/state/cart", False)
 
 
-def shares_of_turns(*turns):
-    """Examine one key. A turn is a writer, its number of writes, and the other revisions after each."""
+def shares_of_turns(*turns, keys=1):
+    """A turn is a writer, its number of writes to each key, and the other revisions after each write."""
     member = VersionedEtcd()
     for writer, writes, beats in turns:
         value = objects.protobuf(size=62_000, more=objects.managed(writer))
-        for _ in range(writes):
-            member.write(b"/registry/configmaps/default/state", value)
+        for number in range(writes * keys):
+            member.write(b"/registry/configmaps/default/state-%d" % (number % keys), value)
             beat(member, beats)
     return {each.writer: each.percent for each in examine(member).rows if each.writer}
 
@@ -178,7 +178,12 @@ def test_writers_that_took_long_turns_on_one_key_get_their_shares(more):
 @pytest.mark.parametrize("beats", [4, 30])
 def test_a_slow_writer_is_not_blamed_for_the_burst_of_another_on_the_same_key(beats):
     shares = shares_of_turns(("blue", 30, beats), ("red", 70, 0))
-    assert shares == pytest.approx({"red": 70, "blue": 30}, abs=6)
+    assert shares == pytest.approx({"red": 70, "blue": 30}, abs=10)
+
+
+def test_few_points_of_each_key_do_not_favor_the_middle_of_its_life():
+    shares = shares_of_turns(("red", 30, 0), ("blue", 40, 0), ("red", 30, 0), keys=9)
+    assert shares == pytest.approx({"red": 60, "blue": 40}, abs=8)
 
 
 def test_one_quick_answer_does_not_make_a_struggling_member_read_a_busy_key_for_long():

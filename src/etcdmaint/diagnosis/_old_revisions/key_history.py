@@ -8,10 +8,8 @@ counted in revisions. A key's `version` counts its writes in this life, and is 0
 from __future__ import annotations
 
 import asyncio
-from bisect import insort
 from collections import Counter, defaultdict
 from dataclasses import dataclass, field
-from itertools import pairwise
 from math import isqrt
 from random import Random
 from typing import NamedTuple
@@ -19,17 +17,20 @@ from typing import NamedTuple
 from etcdmaint.diagnosis._model.deletions import DeletionHistory
 from etcdmaint.diagnosis._old_revisions.draws import KeptHistory
 from etcdmaint.diagnosis._old_revisions.past_reader import PastReader
+from etcdmaint.diagnosis._old_revisions.timeline import Timeline
 from etcdmaint.etcd.types import KeyValue
 
 Sample = list[tuple[KeyValue, float]]
 """Old revisions, each with the number of revisions that it stands for."""
 
-# The points of a key's life are read one after the other. After two, a slow member or large values end that.
-_MIN_POINTS = 2
-_POINTS_SECONDS = 0.15
-_POINTS_BYTES = 3 << 20
 # Of a key with larger values, one revision is read where otherwise two are.
 _LARGE_VALUE_BYTES = 128 << 10
+# A key is read at one point after the other. That stops at either limit, but not before two points.
+_MIN_POINTS = 2
+_KEY_SECONDS = 0.15
+_KEY_BYTES = 2 << 20
+# Steps of the golden ratio around a circle are spread evenly, however early they stop.
+_GOLDEN_STEP = 0.618034
 
 
 class Life(NamedTuple):
@@ -38,13 +39,6 @@ class Life(NamedTuple):
     last: KeyValue
     alive_at: int
     deleted_at: int | None
-
-
-class _Point(NamedTuple):
-    """A key's `version` at a `revision`."""
-
-    revision: int
-    version: int
 
 
 def scaled(sample: Sample, factor: float) -> Sample:
@@ -62,6 +56,8 @@ class KeyHistory:
     random: Random
     _last_versions: dict[tuple[bytes, int], int] = field(default_factory=dict)
     """How often each sampled key was written, by its name and the revision that created it."""
+    _timelines: dict[tuple[bytes, int], Timeline] = field(default_factory=dict)
+    """What earlier rounds have learned of each key, by its name and its last revision."""
 
     def stand_ins(self, sample: Sample) -> set[bytes]:
         """Return the keys that only represent many others in a sample, and so must not be blamed by name.
@@ -114,8 +110,7 @@ class KeyHistory:
         """Sample the kept revisions of a key before its `last` one, at up to `reads` points of its life.
 
         A key's version counts its writes, so their number is exact. Its values are read because they may have
-        grown, and because writers may have taken turns. Each point stands for the writes that are nearest to
-        it, since a quick writer has many writes within few revisions.
+        grown, and because writers may have taken turns.
         """
         self._last_versions[last.key, last.create_revision] = last.version
         start = max(last.create_revision, self.kept.oldest)
@@ -126,53 +121,33 @@ class KeyHistory:
             first = await self.reader.key(last.key, start, keys_only=True)
             first_version = (first or last).version
         updates = last.version - first_version
-        found = await self._read_points(_Point(start, first_version), last, min(reads, updates))
-        if not found:
-            return []
-        if updates == 1 and last.create_revision <= self.kept.oldest:
-            # That one update may only have marked the object as being deleted.
-            update = await self.reader.key(last.key, last.mod_revision)
-            self.deletions.add(found[0][0], update or last)
-        # Example: of the versions 1 to 100, 10 and 30 were read. They stand for 19.5 and 80.5 writes.
-        versions = [each[0].version for each in found]
-        middles = [(lower + upper + 1) / 2 for lower, upper in pairwise(versions)]
-        stretches = pairwise([first_version, *middles, last.version])
-        return [
-            (entry, (end - begin) / len(entries))
-            for entries, (begin, end) in zip(found, stretches, strict=True)
-            for entry in entries
-        ]
-
-    async def _read_points(self, first: _Point, last: KeyValue, reads: int) -> list[list[KeyValue]]:
-        """Read a key at random revisions from `first` on, each in the gap that has the most unread writes.
-
-        Return the value of each point, usually followed by that of a neighboring write. The oldest point is
-        first.
-        """
+        timeline = self._timelines.setdefault(
+            (last.key, last.mod_revision), Timeline(start, last.mod_revision, updates)
+        )
         clock = asyncio.get_running_loop().time
-        deadline = clock() + _POINTS_SECONDS
-        points = [first, _Point(last.mod_revision, last.version)]
-        found: list[list[KeyValue]] = []
-        for number in range(reads):
-            bytes_read = sum(len(entry.value) for entries in found for entry in entries)
-            if number >= _MIN_POINTS and (clock() > deadline or bytes_read > _POINTS_BYTES):
+        deadline = clock() + _KEY_SECONDS
+        offset = self.random.random()
+        entries: list[KeyValue] = []
+        for number in range(min(reads, updates)):
+            bytes_read = sum(len(entry.value) for entry in entries)
+            if number >= _MIN_POINTS and (clock() > deadline or bytes_read > _KEY_BYTES):
                 break
-            lower, upper = max(pairwise(points), key=lambda gap: gap[1].version - gap[0].version)
-            revisions = upper.revision - lower.revision
-            revision = lower.revision + int(self.random.random() * revisions)
+            revision = timeline.revision_at((offset + number * _GOLDEN_STEP) % 1)
             then = await self.reader.key(last.key, revision)
             if then is None:
                 continue
-            insort(points, _Point(revision, then.version))
-            before = None
-            has_neighbor = last.version - first.version > 1
-            if has_neighbor and (reads > 1 or len(then.value) < _LARGE_VALUE_BYTES):
+            timeline.add(revision, then.version - first_version)
+            entries.append(then)
+            if updates > 1 and (reads > 1 or len(then.value) < _LARGE_VALUE_BYTES):
                 # A write that another follows at once is hardly ever met by chance. So read the write
                 # before this one too. The first write takes the last one as its neighbor.
-                later = then if then.version > first.version else last
-                before = await self.reader.key(last.key, later.mod_revision - 1)
-            found.append([then, before] if before else [then])
-        return sorted(found, key=lambda each: each[0].version)
+                later = then if then.version > first_version else last
+                entries += filter(None, [await self.reader.key(last.key, later.mod_revision - 1)])
+        if updates == 1 and entries and last.create_revision <= self.kept.oldest:
+            # That one update may only have marked the object as being deleted.
+            update = await self.reader.key(last.key, last.mod_revision)
+            self.deletions.add(entries[0], update or last)
+        return [(entry, updates / len(entries)) for entry in entries]
 
     async def replaced_by_deletion(self, life: Life) -> Sample:
         """Return the last revision of a deleted key with its value, and the record of its deletion."""

@@ -38,10 +38,12 @@ _FEW_KEYS = 64
 # A round reads values of about this size in all, but at least `_MIN_DRAWS`.
 _ROUND_BYTES = 4 << 20
 _MIN_DRAWS = 8
-# A key with this share of all guessed bytes is *heavy*, and is read anew in each round.
+# A key with this share of all guessed bytes is read anew in each round, at so many points of its life.
 _HEAVY_SHARE = 0.1
-# Writers may have taken turns on a heavy key. So it is read at its share of so many points of its life.
-_HEAVY_READS = 24
+_HEAVY_READS = 2
+# A key with most of those bytes decides who is blamed. Two points cannot tell the shares of its writers.
+_DOMINANT_SHARE = 0.5
+_DOMINANT_READS = 12
 _LAST_WORD = re.compile(rb"[0-9A-Za-z]+\Z")
 
 
@@ -217,7 +219,8 @@ class UpdateSampler:
             if key.entry.mod_revision > self._history.kept.head:
                 # Later writes are not in the size that is to be explained.
                 last = await self._history.reader.key(name, self._history.kept.head, keys_only=True)
-            reads = round(share * _HEAVY_READS) if is_heavy else 1
+            heavy_reads = _DOMINANT_READS if share > _DOMINANT_SHARE else _HEAVY_READS
+            reads = heavy_reads if is_heavy else 1
             sample = await self._history.replaced_by_updates(last, reads) if last else []
             self._looked_up[name] = sample
         return scaled(self._looked_up[name], stands_for * key.number)
