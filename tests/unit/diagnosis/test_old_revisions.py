@@ -203,6 +203,17 @@ def test_a_busy_key_whose_earlier_values_were_large_is_read_at_few_points():
     assert sum(member.loads) < 32 * MIB
 
 
+@pytest.mark.parametrize("earlier", range(5))
+def test_a_key_that_has_grown_is_not_blamed_before_a_larger_writer(earlier):
+    member = VersionedEtcd()
+    beat(member, earlier)
+    for value in [bytes(2000)] * 80 + [bytes(1_100_000)] * 20:
+        member.write(b"/shop/state/cart", value)
+    for _ in range(280):
+        member.write(b"/mill/state/stock", bytes(100_000))
+    assert [each.name for each in examine(member).rows[:1]] in ([], ["/mill/state/stock"])
+
+
 def test_nobody_is_named_if_the_time_ends_before_the_error_is_known():
     result = examine(uneven(member_with(two_writers()), 0.2, 0.4), round_trip=None)
     assert result.seconds < 15

@@ -1,8 +1,8 @@
 """Estimates the old revisions of a member, in rounds, until it is clear who wrote most of them.
 
 etcd cannot list old revisions without loading them all into its memory. But each one belongs either to a live
-key (`live_keys.py`) or to a deleted key (`deleted_keys.py`). A *round* samples both, and adds them. Rounds are
-independent, so their spread shows how far their mean can be off.
+key (`live_keys.py`) or to a deleted key (`deleted_keys.py`). A *round* samples both, and adds them. Each round
+draws anew, so their spread shows how far their mean can be off.
 
 The *leader* is the writer with the most bytes of old revisions, and has nothing to do with raft. `live.sampled`
 lists the resources of which only some live keys are known. `link.allow` lengthens a time limit for a distant
@@ -87,7 +87,7 @@ class OldRevisionEstimate:
         """Add rounds: of live keys alone if those explain the history, and otherwise of deleted keys too."""
         clock = asyncio.get_running_loop().time
         began = clock()
-        updates = UpdateSampler(self._live, self._history)
+        updates = UpdateSampler(self._live, self._history, self._expected_bytes)
         is_costly = self._live.sampled or not self._link.is_known_near
         negligible = _NEGLIGIBLE_IF_COSTLY if is_costly else _NEGLIGIBLE_SHARE
         enough_bytes = (1 - negligible) * self._expected_bytes
@@ -104,7 +104,7 @@ class OldRevisionEstimate:
             revisions = min(revisions, self._history.kept.length)
             seconds = self._link.allow(_LISTING_SECONDS)
             await self._live.complete(self._history.reader, seconds, revisions)
-            updates = UpdateSampler(self._live, self._history)
+            updates = UpdateSampler(self._live, self._history, self._expected_bytes)
         deletions = DeletionSampler(self._live, self._history)
         listed = clock()
         await deletions.find_folders()

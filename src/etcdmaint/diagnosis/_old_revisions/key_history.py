@@ -2,7 +2,8 @@
 
 The samplers of live and of deleted keys use it. A *life* lasts from a key's creation to its deletion, and is
 counted in revisions. A key's `version` counts its writes in this life, and is 0 in the record of a deletion.
-`kept` is the revisions that can still be read, from `oldest` to `head`.
+`kept` is the revisions that can still be read, from `oldest` to `head`. A *point* is a revision at which
+an old value of a key is read.
 """
 
 from __future__ import annotations
@@ -25,12 +26,10 @@ Sample = list[tuple[KeyValue, float]]
 
 # Of a key with larger values, one revision is read where otherwise two are.
 _LARGE_VALUE_BYTES = 128 << 10
-# A key is read at one point after the other. That stops at either limit, but not before two points.
+# More points than two are read only as far as a trial stays within both limits.
 _MIN_POINTS = 2
-_KEY_SECONDS = 0.15
-_KEY_BYTES = 2 << 20
-# Steps of the golden ratio around a circle are spread evenly, however early they stop.
-_GOLDEN_STEP = 0.618034
+_TRIAL_SECONDS = 0.08
+_TRIAL_BYTES = 1 << 20
 
 
 class Life(NamedTuple):
@@ -57,7 +56,9 @@ class KeyHistory:
     _last_versions: dict[tuple[bytes, int], int] = field(default_factory=dict)
     """How often each sampled key was written, by its name and the revision that created it."""
     _timelines: dict[tuple[bytes, int], Timeline] = field(default_factory=dict)
-    """What earlier rounds have learned of each key, by its name and its last revision."""
+    """What earlier reads have shown of each key, by its name and its last revision."""
+    _tried_points: dict[bytes, int] = field(default_factory=dict)
+    """The results of `_affordable_points`."""
 
     def stand_ins(self, sample: Sample) -> set[bytes]:
         """Return the keys that only represent many others in a sample, and so must not be blamed by name.
@@ -120,23 +121,17 @@ class KeyHistory:
         if last.create_revision < start:
             first = await self.reader.key(last.key, start, keys_only=True)
             first_version = (first or last).version
-        updates = last.version - first_version
-        timeline = self._timelines.setdefault(
-            (last.key, last.mod_revision), Timeline(start, last.mod_revision, updates)
-        )
-        clock = asyncio.get_running_loop().time
-        deadline = clock() + _KEY_SECONDS
-        offset = self.random.random()
+        unread = Timeline(start, first_version, last.mod_revision, last.version)
+        timeline = self._timelines.setdefault((last.key, last.mod_revision), unread)
+        updates = timeline.updates
+        points = min(reads, updates)
+        if points > _MIN_POINTS:
+            points = await self._affordable_points(last.key, timeline, points)
         entries: list[KeyValue] = []
-        for number in range(min(reads, updates)):
-            bytes_read = sum(len(entry.value) for entry in entries)
-            if number >= _MIN_POINTS and (clock() > deadline or bytes_read > _KEY_BYTES):
-                break
-            revision = timeline.revision_at((offset + number * _GOLDEN_STEP) % 1)
-            then = await self.reader.key(last.key, revision)
+        for number in range(points):
+            then = await self._read_at(last.key, timeline, (number + self.random.random()) / points)
             if then is None:
                 continue
-            timeline.add(revision, then.version - first_version)
             entries.append(then)
             if updates > 1 and (reads > 1 or len(then.value) < _LARGE_VALUE_BYTES):
                 # A write that another follows at once is hardly ever met by chance. So read the write
@@ -148,6 +143,32 @@ class KeyHistory:
             update = await self.reader.key(last.key, last.mod_revision)
             self.deletions.add(entries[0], update or last)
         return [(entry, updates / len(entries)) for entry in entries]
+
+    async def _affordable_points(self, key: bytes, timeline: Timeline, wanted: int) -> int:
+        """Return how many points of a key a round can afford. The first call reads some on trial.
+
+        The trial's values are not counted. A sample that stops at a limit would mostly end with a large value,
+        and so overestimate the bytes.
+        """
+        if key not in self._tried_points:
+            clock = asyncio.get_running_loop().time
+            deadline = clock() + _TRIAL_SECONDS
+            points = 0
+            bytes_read = 0
+            while points < wanted and clock() < deadline and bytes_read < _TRIAL_BYTES:
+                then = await self._read_at(key, timeline, self.random.random())
+                points += 1
+                bytes_read += len(then.value) if then else 0
+            self._tried_points[key] = max(points, _MIN_POINTS)
+        return self._tried_points[key]
+
+    async def _read_at(self, key: bytes, timeline: Timeline, share: float) -> KeyValue | None:
+        """Read a key as it was after about this share of its updates, and note that in its timeline."""
+        revision = timeline.revision_at(share)
+        then = await self.reader.key(key, revision)
+        if then:
+            timeline.add(revision, then.version)
+        return then
 
     async def replaced_by_deletion(self, life: Life) -> Sample:
         """Return the last revision of a deleted key with its value, and the record of its deletion."""

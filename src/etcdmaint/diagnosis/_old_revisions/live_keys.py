@@ -41,8 +41,7 @@ _MIN_DRAWS = 8
 # A key with this share of all guessed bytes is read anew in each round, at so many points of its life.
 _HEAVY_SHARE = 0.1
 _HEAVY_READS = 2
-# A key with most of those bytes decides who is blamed. Two points cannot tell the shares of its writers.
-_DOMINANT_SHARE = 0.5
+# A key with over half of all old bytes is read at up to so many. Two cannot tell the shares of its writers.
 _DOMINANT_READS = 12
 _LAST_WORD = re.compile(rb"[0-9A-Za-z]+\Z")
 
@@ -152,10 +151,14 @@ class LiveKeys:
 
 
 class UpdateSampler:
-    """Draws live keys by a guess of their old bytes, and looks up the true ones. Raises EtcdError."""
+    """Draws live keys by a guess of their old bytes, and looks up the true ones. Raises EtcdError.
 
-    def __init__(self, live: LiveKeys, history: KeyHistory) -> None:
+    `expected_bytes` is the size of all old revisions, including those of deleted keys.
+    """
+
+    def __init__(self, live: LiveKeys, history: KeyHistory, expected_bytes: int) -> None:
         self._history = history
+        self._expected_bytes = expected_bytes
         self._looked_up: dict[bytes, Sample] = {}
         kept = history.kept
         rewritten = [
@@ -212,15 +215,15 @@ class UpdateSampler:
         key, stands_for = drawn
         name = key.entry.key
         # A light key's sample is reused in later rounds. A heavy key is read anew in each.
-        share = self._guess(key) / self.guessed_bytes
-        is_heavy = share > _HEAVY_SHARE
+        is_heavy = self._guess(key) > _HEAVY_SHARE * self.guessed_bytes
         if is_heavy or name not in self._looked_up:
             last: KeyValue | None = key.entry
             if key.entry.mod_revision > self._history.kept.head:
                 # Later writes are not in the size that is to be explained.
                 last = await self._history.reader.key(name, self._history.kept.head, keys_only=True)
-            heavy_reads = _DOMINANT_READS if share > _DOMINANT_SHARE else _HEAVY_READS
-            reads = heavy_reads if is_heavy else 1
+            reads = _HEAVY_READS if is_heavy else 1
+            if 2 * self._guess(key) > max(self.guessed_bytes, self._expected_bytes):
+                reads = _DOMINANT_READS
             sample = await self._history.replaced_by_updates(last, reads) if last else []
             self._looked_up[name] = sample
         return scaled(self._looked_up[name], stands_for * key.number)

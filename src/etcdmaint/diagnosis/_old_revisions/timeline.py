@@ -11,7 +11,7 @@ from bisect import bisect_right, insort
 from typing import NamedTuple
 
 
-class _Point(NamedTuple):
+class _Known(NamedTuple):
     """The key had so many `updates` by this `revision`."""
 
     updates: float
@@ -19,23 +19,26 @@ class _Point(NamedTuple):
 
 
 class Timeline:
-    """A key's `updates` from the revision `start` to `end`. Between two known points, they count as even."""
+    """The writes of a key from the revision `start` to `end`. Between known revisions, they count as even."""
 
-    def __init__(self, start: int, end: int, updates: int) -> None:
-        self._points = [_Point(0, start), _Point(updates, end)]
+    def __init__(self, start: int, first_version: int, end: int, last_version: int) -> None:
+        self.updates = last_version - first_version
+        self._first_version = first_version
+        self._known = [_Known(0, start), _Known(self.updates, end)]
 
-    def add(self, revision: int, updates: int) -> None:
-        """Note that the key had so many updates at a revision. On average, it was halfway to the next."""
-        insort(self._points, _Point(updates + 0.5, revision))
+    def add(self, revision: int, version: int) -> None:
+        """Note the key's version at a revision before the end."""
+        # The revision lies between that update and the next, so it counts as half an update more.
+        insort(self._known, _Known(version - self._first_version + 0.5, revision))
 
     def revision_at(self, share: float) -> int:
         """Return the revision by which the key had a share of its updates, from 0 to below 1.
 
         Example: of 100 updates, it had 30 by revision 1000, and all by 1070. Then it had half by 1020.
         """
-        updates = share * self._points[-1].updates
-        place = bisect_right(self._points, updates, key=lambda each: each.updates)
-        lower = self._points[place - 1]
-        upper = self._points[place]
+        updates = share * self.updates
+        place = bisect_right(self._known, updates, key=lambda each: each.updates)
+        lower = self._known[place - 1]
+        upper = self._known[place]
         part = (updates - lower.updates) / (upper.updates - lower.updates)
         return lower.revision + int(part * (upper.revision - lower.revision))
