@@ -152,9 +152,10 @@ async def test_a_compaction_may_take_more_than_half_of_the_rest_if_nothing_else_
 async def test_where_no_step_fits_nothing_is_compacted_until_nospace_is_armed(cluster):
     await fill(cluster, 0.7)
     (member,) = cluster.members
-    while (missing := int(0.98 * QUOTA) - committed_size(member)) > 0:
-        # A write copies the last page, so the values get smaller towards the end.
-        member.gateway.put(b"/other/%d" % missing, bytes(max(4000, min(missing // 30, 50_000))))
+    # The quota is lowered, since writes cannot bring a file so near to it without passing it by chance.
+    member.server.arguments.append(f"--quota-backend-bytes={int(member.status().db_size / 0.98)}")
+    member.stop()
+    member.start()
     with pytest.raises(ClusterNotHealthy, match="no room for the pages that a compaction copies"):
         await compact(cluster)
     assert len(compactions(member)) == 0
