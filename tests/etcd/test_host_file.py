@@ -213,18 +213,19 @@ def running(etcd_cluster_factory):
     return cluster
 
 
-def rewrite(cluster):
+def rewrite(cluster, size=100_000):
     """Free every page of the file, and use it again."""
     door = cluster.members[0].gateway
     for _ in range(3):
         for number in range(20):
-            revision = door.put(b"/registry/configmaps/a/%d" % number, b"x" * 100_000)
+            revision = door.put(b"/registry/configmaps/a/%d" % number, b"x" * size)
         cluster.etcdctl("compact", "--physical", str(revision))
 
 
 def test_a_file_is_read_beside_its_etcd_and_again_if_that_has_rewritten_it(running, monkeypatch):
     monkeypatch.delattr("etcdmaint.etcd.snapshot.database_file.fcntl")  # It takes no lock.
-    meddler = Meddler(lambda: rewrite(running), 1)
+    # The values no longer fit into the old pages. Otherwise those can form a whole tree again, by chance.
+    meddler = Meddler(lambda: rewrite(running, size=400_000), 1)
     facts = facts_of_member(running.members[0].db_file, Keyspace(), meddler, None)
     assert (meddler.readings, facts.file_fault, facts.largest[0].objects) == (2, "", 20)
 
