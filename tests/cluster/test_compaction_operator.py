@@ -299,4 +299,5 @@ def test_without_metrics_a_winner_is_believed_only_once_etcd_is_compacted(
     assert said <= {"", "Starting", "CompactionStalled"}
     assert (member.metric(COMPACTED) <= 0, rpcs(member, "Range", "OutOfRange")) == (True, 0)
     until(partial(wins, compacts=True, wanted="OtherWonLast"), "believed", 60)
-    assert rpcs(member, "Range", "OutOfRange") == 1
+    # One read shows that etcd is compacted at all. A second is needed if that settles no announcement.
+    assert rpcs(member, "Range", "OutOfRange") in (1, 2)
