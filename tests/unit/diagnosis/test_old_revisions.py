@@ -186,6 +186,19 @@ def test_few_points_of_each_key_do_not_favor_the_middle_of_its_life():
     assert shares == pytest.approx({"red": 60, "blue": 40}, abs=8)
 
 
+def test_the_first_of_a_few_writes_in_a_row_has_no_more_weight_than_the_others():
+    shares = shares_of_turns(("red", 1, 0), ("blue", 4, 0))
+    assert shares == pytest.approx({"red": 25, "blue": 75}, abs=3)
+
+
+def test_a_member_that_becomes_slow_after_the_trial_is_read_at_few_points():
+    member = VersionedEtcd()
+    for _ in range(100):
+        member.write(b"/shop/state/cart", bytes(30_000))
+    result = examine(uneven(member, *[0.002] * 30, *[0.5] * 200), round_trip=None)
+    assert [each.name for each in result.rows] == ["/shop/state/cart"]
+
+
 def test_one_quick_answer_does_not_make_a_struggling_member_read_a_busy_key_for_long():
     member = VersionedEtcd()
     for _ in range(100):

@@ -2,7 +2,7 @@
 
 etcd can count and read keys as they were at any revision that it has kept. The *known* keys are the live ones
 that were read earlier. Any other key that existed at a past revision is *unknown*: it was deleted since, unless
-the sample of live keys has missed it. A *round* is one independent estimate; `estimate.py` averages several.
+the sample of live keys has missed it. A *round* is one separate estimate; `estimate.py` averages several.
 For each range of keys, a round takes three steps:
 
 1. *Visit* random revisions: count the range's keys there. The *surplus* is the count less the known keys.

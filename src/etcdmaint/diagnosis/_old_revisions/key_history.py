@@ -13,7 +13,7 @@ from collections import Counter, defaultdict
 from dataclasses import dataclass, field
 from math import isqrt
 from random import Random
-from typing import NamedTuple
+from typing import Final, NamedTuple
 
 from etcdmaint.diagnosis._model.deletions import DeletionHistory
 from etcdmaint.diagnosis._old_revisions.draws import KeptHistory
@@ -26,10 +26,13 @@ Sample = list[tuple[KeyValue, float]]
 
 # Of a key with larger values, one revision is read where otherwise two are.
 _LARGE_VALUE_BYTES = 128 << 10
-# More points than two are read only as far as a trial stays within both limits.
-_MIN_POINTS = 2
+MIN_POINTS: Final = 2
+"""So many points are read whatever they cost. More need a trial."""
+# A trial reads points until it passes one of these limits. A round then reads as many.
 _TRIAL_SECONDS = 0.08
 _TRIAL_BYTES = 1 << 20
+# If a round's points take longer, the member has become slow since the trial.
+_SLOW_SECONDS = 1.0
 
 
 class Life(NamedTuple):
@@ -58,7 +61,7 @@ class KeyHistory:
     _timelines: dict[tuple[bytes, int], Timeline] = field(default_factory=dict)
     """What earlier reads have shown of each key, by its name and its last revision."""
     _tried_points: dict[bytes, int] = field(default_factory=dict)
-    """The results of `_affordable_points`."""
+    """How many points of a key a round can afford."""
 
     def stand_ins(self, sample: Sample) -> set[bytes]:
         """Return the keys that only represent many others in a sample, and so must not be blamed by name.
@@ -125,8 +128,10 @@ class KeyHistory:
         timeline = self._timelines.setdefault((last.key, last.mod_revision), unread)
         updates = timeline.updates
         points = min(reads, updates)
-        if points > _MIN_POINTS:
+        if points > MIN_POINTS:
             points = await self._affordable_points(last.key, timeline, points)
+        clock = asyncio.get_running_loop().time
+        began = clock()
         entries: list[KeyValue] = []
         for number in range(points):
             then = await self._read_at(last.key, timeline, (number + self.random.random()) / points)
@@ -138,6 +143,8 @@ class KeyHistory:
                 # before this one too. The first write takes the last one as its neighbor.
                 later = then if then.version > first_version else last
                 entries += filter(None, [await self.reader.key(last.key, later.mod_revision - 1)])
+        if clock() - began > _SLOW_SECONDS:
+            self._tried_points[last.key] = MIN_POINTS
         if updates == 1 and entries and last.create_revision <= self.kept.oldest:
             # That one update may only have marked the object as being deleted.
             update = await self.reader.key(last.key, last.mod_revision)
@@ -145,7 +152,7 @@ class KeyHistory:
         return [(entry, updates / len(entries)) for entry in entries]
 
     async def _affordable_points(self, key: bytes, timeline: Timeline, wanted: int) -> int:
-        """Return how many points of a key a round can afford. The first call reads some on trial.
+        """Return how many points of a key a round can afford. Until that is known, read some on trial.
 
         The trial's values are not counted. A sample that stops at a limit would mostly end with a large value,
         and so overestimate the bytes.
@@ -159,7 +166,7 @@ class KeyHistory:
                 then = await self._read_at(key, timeline, self.random.random())
                 points += 1
                 bytes_read += len(then.value) if then else 0
-            self._tried_points[key] = max(points, _MIN_POINTS)
+            self._tried_points[key] = max(points, MIN_POINTS)
         return self._tried_points[key]
 
     async def _read_at(self, key: bytes, timeline: Timeline, share: float) -> KeyValue | None:

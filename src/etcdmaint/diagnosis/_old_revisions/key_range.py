@@ -1,6 +1,6 @@
 """Remembers what the search for deleted keys has shown of a range, and plans its effort there. Pure.
 
-`deleted_keys.py` samples in *rounds*, each of which is one independent estimate. A *visit* counts the range's
+`deleted_keys.py` samples in *rounds*, each of which is one separate estimate. A *visit* counts the range's
 keys at one past revision. It is a *hit* if there were *unknown* keys: more than the known live keys explain. A
 *search* then finds some of those, and a few are *followed* to their deletion. `old_bytes` sums the old
 revisions that were found so. Costs are in requests: a count that takes as long as five quick requests costs 5.

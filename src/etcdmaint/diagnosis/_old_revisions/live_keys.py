@@ -1,6 +1,6 @@
 """Keeps the keys that exist now, and samples the old revisions that their updates have left.
 
-`estimate.py` averages several *rounds*, each of which is one independent estimate. In a sample, a key *stands
+`estimate.py` averages several *rounds*, each of which is one separate estimate. In a sample, a key *stands
 for* a number of similar keys that were not read. A key's `version` counts its writes, and is 0 for a deletion.
 `kept` is the revisions that can still be read, from `oldest` to `head`. A *span* is a range of keys.
 """
@@ -15,7 +15,7 @@ from itertools import pairwise
 from typing import Final, NamedTuple
 
 from etcdmaint.diagnosis._old_revisions.draws import WeightedRows
-from etcdmaint.diagnosis._old_revisions.key_history import KeyHistory, Sample, scaled
+from etcdmaint.diagnosis._old_revisions.key_history import MIN_POINTS, KeyHistory, Sample, scaled
 from etcdmaint.diagnosis._old_revisions.past_reader import PastReader
 from etcdmaint.etcd.types import KeyValue, common_prefix, prefix_end
 from etcdmaint.storage._sampling.parts import SampledRange
@@ -38,10 +38,9 @@ _FEW_KEYS = 64
 # A round reads values of about this size in all, but at least `_MIN_DRAWS`.
 _ROUND_BYTES = 4 << 20
 _MIN_DRAWS = 8
-# A key with this share of all guessed bytes is read anew in each round, at so many points of its life.
+# A key with this share of all guessed bytes is *heavy*: each round reads it anew, at two points of its life.
 _HEAVY_SHARE = 0.1
-_HEAVY_READS = 2
-# A key with over half of all old bytes is read at up to so many. Two cannot tell the shares of its writers.
+# A key that seems to have most old bytes gets up to so many points. Two cannot tell its writers' shares.
 _DOMINANT_READS = 12
 _LAST_WORD = re.compile(rb"[0-9A-Za-z]+\Z")
 
@@ -221,7 +220,7 @@ class UpdateSampler:
             if key.entry.mod_revision > self._history.kept.head:
                 # Later writes are not in the size that is to be explained.
                 last = await self._history.reader.key(name, self._history.kept.head, keys_only=True)
-            reads = _HEAVY_READS if is_heavy else 1
+            reads = MIN_POINTS if is_heavy else 1
             if 2 * self._guess(key) > max(self.guessed_bytes, self._expected_bytes):
                 reads = _DOMINANT_READS
             sample = await self._history.replaced_by_updates(last, reads) if last else []

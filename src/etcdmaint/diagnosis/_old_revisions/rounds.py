@@ -1,4 +1,4 @@
-"""Averages independent estimates of the old revisions, and tells from their spread who surely leads. Pure.
+"""Averages separate estimates of the old revisions, and tells from their spread who surely leads. Pure.
 
 A *round* is one such estimate: a sample of old revisions, each with the number of revisions that it stands for.
 The *leader* is the writer with the most bytes.

@@ -15,7 +15,7 @@ class _Known(NamedTuple):
     """The key had so many `updates` by this `revision`."""
 
     updates: float
-    revision: int
+    revision: float
 
 
 class Timeline:
@@ -28,8 +28,8 @@ class Timeline:
 
     def add(self, revision: int, version: int) -> None:
         """Note the key's version at a revision before the end."""
-        # The revision lies between that update and the next, so it counts as half an update more.
-        insort(self._known, _Known(version - self._first_version + 0.5, revision))
+        # A version lasts until the next update, and a revision until the next one. So note the middle of both.
+        insort(self._known, _Known(version - self._first_version + 0.5, revision + 0.5))
 
     def revision_at(self, share: float) -> int:
         """Return the revision by which the key had a share of its updates, from 0 to below 1.
@@ -41,4 +41,4 @@ class Timeline:
         lower = self._known[place - 1]
         upper = self._known[place]
         part = (updates - lower.updates) / (upper.updates - lower.updates)
-        return lower.revision + int(part * (upper.revision - lower.revision))
+        return int(lower.revision + part * (upper.revision - lower.revision))
