@@ -31,7 +31,8 @@ def incidents(plane, namespace):
 def rewrite_a_secret(plane):
     secrets = "/api/v1/namespaces/default/secrets"
     secret = {"metadata": {"name": "merger-plans"}}
-    plane.api.request("POST", secrets, secret)
+    # One manager throughout: Kubernetes dates writes to the second, which cannot tell two of them apart.
+    plane.api.request("POST", f"{secrets}?fieldManager=syncer", secret)
     for number in range(1000):
         data = {"text": base64.b64encode(b"%d" % number + b"x" * 500_000).decode()}
         plane.api.request(
