@@ -1,4 +1,4 @@
-# Runs `etcdmaint connect --policy` once, on a kubeadm host with stacked etcd. The chart's connect.profile does the
+# Runs `etcdmaint connect --protect` once, on a kubeadm host with stacked etcd. The chart's connect.profile does the
 # same for more installations, and renews the certificates. Use only one of the two, because both write the
 # EtcdConnection kube-system/kube-etcd. To run this Job again:
 #
@@ -69,7 +69,7 @@ spec:
         - name: connect
           image: ghcr.io/etcdmaint/etcdmaint:0.12.0
           imagePullPolicy: Never # no image is published; remove this line when you name your own registry
-          args: [connect, --profile=kubeadm, --policy, --root=/host]
+          args: [connect, --profile=kubeadm, --protect, --root=/host]
           securityContext:
             runAsUser: 0 # the file of the client's key belongs to root, and only root may read it
             runAsGroup: 0

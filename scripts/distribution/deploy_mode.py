@@ -23,18 +23,10 @@ def describe_mode(connect: Mapping[str, object], earlier: Mapping[str, object]) 
     if not connect.get("profile"):
         return "none (without a profile, the chart connects no etcd)"
     mode = _mode(connect)
-    begins = _protects(connect) and not _protects(earlier)
-    if mode:
-        text = f"{mode} ({_EFFECTS[mode]})"
-    elif begins:
-        text = (
-            f"not set, which turns everything ON (the operator {_ACTIONS})\n"
-            "For a trial, add MODE=observe."
-        )
-    elif _protects(connect):
-        text = "not set (protection stays on, unless you have turned it off)"
-    else:
-        text = "not set (connect.policy=false turns nothing on)"
+    if not mode:
+        return "not set (a new connection only measures; an installed one keeps what it does)"
+    text = f"{mode} ({_EFFECTS[mode]})"
+    begins = mode == "protect" and _mode(earlier) != "protect"
     return f"{text}\n{BEFORE_PROTECTION}" if begins else text
 
 
@@ -42,11 +34,3 @@ def _mode(connect: Mapping[str, object]) -> str:
     """The mode, or "". YAML reads an unquoted off as false."""
     mode = connect.get("mode")
     return "off" if mode is False else str(mode or "")
-
-
-def _protects(connect: Mapping[str, object]) -> bool:
-    """Whether these values ask for protection."""
-    if not connect.get("profile"):
-        return False
-    mode = _mode(connect)
-    return mode == "protect" if mode else bool(connect.get("policy", True))

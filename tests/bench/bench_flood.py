@@ -1,6 +1,6 @@
 """Floods at real size, to the end of their runbook: `python -m tests.bench.bench_flood [SCENE]...`.
 
-etcd has a quota of 2 GiB and half a million small objects. The operator has the objects of `connect --policy`.
+etcd has a quota of 2 GiB and half a million small objects. The operator has the objects of `connect --protect`.
 One account creates large objects through kube-apiserver, while another renews the Leases of 100 nodes. No
 person acts until that history is compacted. Then Flood.md is followed. No peer does this job.
 """

@@ -1,7 +1,7 @@
 """The default policy beside a burst of writes: `python -m tests.bench.bench_policy_in_a_burst`.
 
 Three members serve a kube-apiserver, and half of their quota is live keys of 1.2 KB. The operator has its own
-timings, and the objects of `connect --policy`. A client rewrites a value of 250 KB. The burst takes the file
+timings, and the objects of `connect --protect`. A client rewrites a value of 250 KB. The burst takes the file
 above 80 % of the quota, so the policy asks for a run. The other arm has no policy. ETCDMAINT_BEFORE adds an
 arm with an earlier release. No peer does this job.
 """

@@ -92,7 +92,12 @@ def play(node):
 
 
 def measure(node, chart, allowed):
-    release = ("etcdmaint", *chart, f"--namespace={NAMESPACE}", "--set=connect.profile=kubeadm")
+    release = (
+        "etcdmaint",
+        *chart,
+        f"--namespace={NAMESPACE}",
+        "--set=connect.profile=kubeadm,connect.mode=protect",
+    )
     rendered = node.run("helm", "template", *release, "--kube-version=1.34.0").stdout
     request = int(re.search(r"cpu: (\d+)m", rendered)[1])
     busy = saturate(node, 3 * request, allowed)  # two replicas and the Job

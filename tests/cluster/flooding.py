@@ -160,7 +160,7 @@ class Scene(contextlib.ExitStack):
         return client
 
     def protect(self, namespace="kube-system", *, early=True):
-        """Describe the etcd, as `connect --policy` does."""
+        """Describe the etcd, as `connect --protect` does."""
         protection = {"earlyCompaction": early, "rescue": True}
         connect(self.plane, namespace, self.etcd, kubernetesStorage={}, quotaProtection=protection)
 

@@ -31,16 +31,14 @@ def notes(tmp_path):
 
 def test_a_default_install_leads_to_the_trial(notes):
     (advice,) = (each for each in notes().split("\n\n") if "connect.profile" in each)
-    assert "Upgrade with connect.mode=observe and a connect.profile" in advice
-    assert "memory" in advice
+    assert "Upgrade with a connect.profile" in advice
+    assert "trial" in advice
 
 
 @pytest.mark.parametrize(
     "connect",
     [
         {},
-        {"mode": "protect"},
-        {"mode": "protect", "policy": False},
         {"policy": False},
         {"connection": {"quotaProtection": {"minHistory": "1h"}}},
         {"connection": {"quotaProtection": {"rescue": False}}},
@@ -54,7 +52,7 @@ def test_a_default_install_leads_to_the_trial(notes):
     ids=str,
 )
 def test_they_warn_of_the_hosts_wherever_protection_can_be_on(notes, connect):
-    text = notes(profile="kubeadm", **connect)
+    text = notes(profile="kubeadm", mode="protect", **connect)
     assert HOSTS_PAGE in text
     assert "memory" in text.lower()
 
@@ -62,10 +60,15 @@ def test_they_warn_of_the_hosts_wherever_protection_can_be_on(notes, connect):
 @pytest.mark.parametrize(
     "connect",
     [
+        {},
+        {"policy": True},
         {"mode": "observe"},
         {"mode": "off"},
         {"mode": "protect", "connection": NO_PROTECTION},
-        {"connection": {"quotaProtection": {"earlyCompaction": False, "rescue": ""}}},
+        {
+            "mode": "protect",
+            "connection": {"quotaProtection": {"earlyCompaction": False, "rescue": ""}},
+        },
     ],
     ids=str,
 )
@@ -73,6 +76,6 @@ def test_they_claim_no_protection_that_is_off(notes, connect):
     assert "turn on quota protection" not in notes(profile="kubeadm", **connect)
 
 
-def test_only_whoever_chose_no_mode_is_offered_the_trial(notes):
-    assert "connect.mode=observe" in notes(profile="kubeadm")
-    assert "connect.mode=observe" not in notes(profile="kubeadm", mode="protect")
+def test_without_a_mode_they_say_that_a_new_connection_is_not_protected(notes):
+    assert "does NOT protect" in notes(profile="kubeadm")
+    assert "does NOT protect" not in notes(profile="kubeadm", mode="protect")

@@ -127,9 +127,12 @@ def test_trial_on_another_schedule_rollback_off_and_uninstall(team):
 
 def test_an_upgrade_that_reuses_the_values_of_the_last_release_changes_no_setting(team):
     team.sync("--set=connect.profile=kubeadm", chart=ROOT / "tests/compat/charts/302b06fa.tgz")
+    # That release's own Job left no record, and turned everything on.
+    team.plane.kubectl("delete", "ec,edfp", "--all", "-A")
+    team.connect("--protect")
     team.plane.api.request("PATCH", CONNECTION, {"spec": {"quotaProtection": None}})
     before = team.specs()
-    assert "quota protection stays off" in team.sync("--reuse-values").err
+    assert "quota protection is off" in team.sync("--reuse-values").err
     assert team.specs() == before
     team.sync("--reuse-values", "--set=connect.mode=protect")
     assert team.settings() == PROTECTED

@@ -176,7 +176,7 @@ def test_with_a_policy_it_is_looked_after_and_to_renew_changes_nothing_of_that(
     host: ControlPlaneHost, plane: ControlPlane
 ) -> None:
     """Compaction, each night, and before it is full; what a person has changed stays."""
-    said = host.connect("--policy")
+    said = host.connect("--protect")
     assert said.code == 0, said.err
     assert said.out.splitlines()[-1] == "EtcdDefragPolicy kube-system/kube-etcd created"
     example = yaml.safe_load((ROOT / "examples/etcddefragpolicy.yaml").read_text())
@@ -187,7 +187,7 @@ def test_with_a_policy_it_is_looked_after_and_to_renew_changes_nothing_of_that(
     assert found["when"]["quotaUsageAbove"] == "80%"
     assert plane.api.request("GET", CONNECTION)["spec"]["compaction"] == {"interval": "5m"}
     change(plane, spec={"compaction": {"interval": "10m"}})
-    for arguments in ((), ("--policy",)):
+    for arguments in ((), ("--policy",), ("--protect",)):
         assert host.connect(*arguments).code == 0
         assert plane.api.request("GET", CONNECTION)["spec"]["compaction"] == {"interval": "10m"}
         assert plane.api.request("GET", POLICY)["spec"] == found
@@ -361,8 +361,15 @@ def test_an_etcd_for_events_gets_its_own_connection(host, plane, tmp_path):
     assert f"/events at {member.client_url} is not connected" in said.err
 
 
-def test_an_existing_connection_is_told_that_it_is_not_protected(host, plane):
-    assert "stays off" not in host.connect("--policy").err
-    change(plane, spec={"quotaProtection": None})
-    assert "quota protection stays off" in host.connect("--policy").err
-    assert "quotaProtection" not in plane.api.request("GET", CONNECTION)["spec"]
+def test_only_protect_turns_protection_on_and_it_keeps_a_veto(host, plane):
+    def spec():
+        return plane.api.request("GET", CONNECTION)["spec"]
+
+    host.connect("--policy")
+    assert not spec().keys() & {"compaction", "quotaProtection"}
+    assert "Quota protection is on" in host.connect("--protect").err
+    host.connect("--policy")
+    assert spec()["quotaProtection"] == {"earlyCompaction": True, "rescue": True}
+    change(plane, spec={"quotaProtection": {"rescue": False}})
+    assert "set rescue there to true" in host.connect("--protect").err
+    assert spec()["quotaProtection"] == {"earlyCompaction": True, "rescue": False}

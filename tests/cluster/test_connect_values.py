@@ -34,6 +34,11 @@ class Owners(Team):
         assert said.code == code, said.everything
         return said.err
 
+    def protect(self):
+        """Leave what 0.12.0 made of a profile alone: protection without a mode."""
+        self.job(mode="protect")
+        self.job()
+
     def refused(self, **values):
         before = self.specs()
         said = self.job(code=2, **values)
@@ -74,21 +79,20 @@ def team(plane, tmp_path, capsys, monkeypatch):
 
 
 @pytest.mark.parametrize("first", [{}, {"policy": False}, {"mode": "observe"}, {"mode": "off"}])
-@pytest.mark.parametrize("then", [{}, {"mode": "protect"}])
-def test_every_way_to_turn_it_on_gives_the_setup_of_connect_with_a_policy(team, first, then):
-    team.connect("--policy")
+def test_every_way_to_turn_it_on_gives_the_setup_of_connect_protect(team, first):
+    team.connect("--protect")
     expected = team.specs()
     for path in (CONNECTION, POLICY):
         team.plane.api.request("DELETE", path)
     team.job(**first)
-    assert bool(team.settings()) is not bool(first)
-    team.job(**then)
+    assert team.settings() == {}
+    team.job(mode="protect")
     assert team.specs() == expected
 
 
 @pytest.mark.parametrize("mode", ["", "protect", "observe", "off"])
 def test_policy_false_changes_nothing_and_says_what_stays_on(team, mode):
-    team.job()
+    team.protect()
     team.job(mode=mode)
     before = team.specs()
     for _ in range(2):
@@ -104,14 +108,15 @@ def test_a_rollback_to_values_without_a_policy_suspends_it(team):
     team.job(policy=False)
     assert team.settings() == {}
     assert team.get(POLICY)["spec"]["suspend"]
-    team.job()
-    assert "suspend" not in team.get(POLICY)["spec"]
+    for values in ({}, {"defragPolicy": WEEKLY}):
+        team.job(**values)
+        assert (team.settings(), team.get(POLICY)["spec"]["suspend"]) == ({}, True)
 
 
 @pytest.mark.parametrize("upgraded", [False, True])
 def test_the_same_values_give_the_same_specs_whatever_came_between(team, upgraded):
     if upgraded:
-        team.connect("--policy", "--quota-backend-bytes=1Gi")
+        team.connect("--protect", "--quota-backend-bytes=1Gi")
         team.patch(CONNECTION, quotaProtection=None, maxTurn="3m")
         team.old_job()
     choices = [
@@ -143,7 +148,7 @@ def test_the_same_values_give_the_same_specs_whatever_came_between(team, upgrade
     ],
 )
 def test_unchanged_values_keep_every_setting_and_every_absence(team, recorded, patched):
-    team.job() if recorded else team.connect("--policy")
+    team.protect() if recorded else team.connect("--protect")
     team.patch(CONNECTION, **patched)
     team.patch(POLICY, when=None, **WEEKLY)
     team.old_job()
@@ -167,7 +172,7 @@ def test_without_a_record_only_new_values_are_applied(team):
 
 
 def test_a_trial_can_follow_an_earlier_release(team):
-    team.connect("--policy")
+    team.connect("--protect")
     before = team.specs()
     team.job(mode="observe")
     assert (team.settings(), team.get(POLICY)["spec"]["dryRun"]) == ({}, True)
@@ -187,7 +192,7 @@ def test_git_can_change_and_remove_the_fields_that_an_old_job_took(team, by_hand
 
 
 def test_a_conflict_names_the_field_and_its_owner_until_the_values_take_it(team):
-    team.connect("--policy")
+    team.connect("--protect")
     team.patch(CONNECTION, volumeSize="20Gi")
     team.job(connection={"volumeSize": "20Gi"})
     larger = {"connection": {"volumeSize": "30Gi"}, "defragPolicy": WEEKLY}
@@ -213,17 +218,16 @@ def test_a_later_patch_of_the_rule_stays_valid_until_the_value_changes(team, ord
     assert team.get(POLICY)["spec"]["rule"] == value
 
 
-@pytest.mark.parametrize("values", [{}, {"mode": "protect"}])
-def test_protection_that_a_person_has_turned_off_is_a_conflict(team, values):
+def test_protection_that_a_person_has_turned_off_is_a_conflict(team):
     team.job(policy=False)
     team.patch(CONNECTION, quotaProtection={"rescue": False}, compaction={"interval": "0s"})
     team.job(mode="observe")
-    assert "spec.quotaProtection.rescue" in team.refused(**values)
+    assert "spec.quotaProtection.rescue" in team.refused(mode="protect")
 
 
 def test_another_owners_action_fails_a_trial(team):
     team.job(mode="observe")
-    team.connect("--policy")
+    team.connect("--protect")
     team.patch(CONNECTION, quotaProtection={"rescue": True})
     team.patch(POLICY, dryRun=False, suspend=False)
     said = team.refused(mode="observe")
@@ -236,6 +240,7 @@ def test_another_owners_action_fails_a_trial(team):
 
 @pytest.mark.parametrize("mode", ["", "protect"])
 def test_off_overrides_and_names_other_owners_and_gives_their_fields_back(team, mode):
+    team.protect()
     team.job(mode=mode)
     team.patch(CONNECTION, compaction=None)
     team.apply("git", compaction={"interval": "1h"}, quotaProtection={"rescue": True})
@@ -257,7 +262,7 @@ def test_off_overrides_and_names_other_owners_and_gives_their_fields_back(team, 
 
 
 def test_leaving_off_keeps_what_was_changed_since(team):
-    team.job()
+    team.protect()
     team.patch(CONNECTION, compaction={"interval": "1h"})
     team.patch(POLICY, suspend=False)
     team.job(mode="off")
@@ -277,7 +282,7 @@ def test_off_holds_although_the_job_fails(team, monkeypatch, recorded, obstacle)
     async def unreachable(*_, **__):
         raise ClusterNotHealthy("MemberUnreachable", "no member answers")
 
-    team.job() if recorded else team.connect("--policy")
+    team.protect() if recorded else team.connect("--protect")
     team.patch(CONNECTION, volumeSize="20Gi", kubernetesStorage=None)
     before = team.specs()
     with monkeypatch.context() as patch:
@@ -294,7 +299,7 @@ def test_off_holds_although_the_job_fails(team, monkeypatch, recorded, obstacle)
 
 @pytest.mark.parametrize("managers", ["cleared", "one has only the map"])
 def test_off_works_with_unusual_managers(team, managers):
-    team.job()
+    team.protect()
     if managers == "cleared":
         team.plane.api.request("PATCH", CONNECTION, {"metadata": {"managedFields": [{}]}})
     else:
@@ -316,7 +321,7 @@ def test_off_goes_on_after_a_refused_write_and_remembers_the_owner(team, monkeyp
             raise Rejected("denied")
         return await real(api, resource, *arguments, **options)
 
-    team.job()
+    team.protect()
     team.patch(POLICY, suspend=False)
     with monkeypatch.context() as patch:
         patch.setattr(KubeApi, "apply", apply)
@@ -372,7 +377,8 @@ def test_a_job_that_is_cut_off_is_finished_by_the_next(team, monkeypatch, writes
     monkeypatch.setattr(KubeApi, "apply", apply)
     assert team.connect("--policy", "--values={}").code not in (0, 2)
     team.job()
-    assert team.settings() == PROTECTED
+    assert team.settings() == {}
+    assert team.get(POLICY)["spec"]["dryRun"]
     assert "suspend" not in team.get(POLICY)["spec"]
 
 
@@ -392,7 +398,7 @@ def test_an_etcd_for_events_follows_the_mode_also_while_it_is_down(team, tmp_pat
         (manifests := tmp_path / "host/etc/kubernetes/manifests").mkdir()
         (manifests / "kube-apiserver.yaml").write_text(yaml.safe_dump(server))
         own = {"maxTurn": "2m", "quotaBackendBytes": "8Gi"}
-        team.job(connection=own, eventsConnection={"volumeSize": "5Gi"})
+        team.job(mode="protect", connection=own, eventsConnection={"volumeSize": "5Gi"})
     spec = team.get(path)["spec"]
     assert (PROTECTED | {"maxTurn": "2m", "volumeSize": "5Gi"}).items() <= spec.items()
     assert "quotaBackendBytes" not in spec
@@ -403,7 +409,7 @@ def test_an_etcd_for_events_follows_the_mode_also_while_it_is_down(team, tmp_pat
 
 @pytest.mark.parametrize("mode", ["observe", "off", "protect"])
 def test_removing_the_first_mode_after_an_upgrade_turns_nothing_on(team, mode):
-    team.connect("--policy")
+    team.connect("--protect")
     team.patch(CONNECTION, quotaProtection=None, compaction=None)
     before = team.specs()
     team.job(mode=mode)

@@ -9,6 +9,8 @@ exit_codes:
   - why: 3008eea exits with 4, 3 and 1 in these cases, and calls code 3 NOT_NOW.
     gone: ["exit | ALARM_LEFT=6", "exit | HELD=5", "exit | UNSAFE=4", "exit | DEFERRED=3"]
 chart:
+  - why: A wrong default. It turned on protection for a profile alone. The chart still accepts the value.
+    gone: ["values.connect | policy=true"]
   - why: 3008eea has other defaults.
     gone: ["values | tolerations=[]", "values.image | registry=", "values.image | repository=etcdmaint"]
   - why: 0.7.0 requests more CPU, so that the operator works on a saturated node.
@@ -19,6 +21,12 @@ crds:
   - why: 3008eea reports this in the condition Published.
     gone: ["StorageCompressionConfiguration/v1alpha1 | column=Supported"]
 json:
+  - why: A wrong default. `--policy` turned on compaction and quota protection, which `--protect` does.
+    gone:
+      - connect --policy {etcd} {map} {cacert} {cert} {client_key} $.items[].spec | compaction:dict
+      - connect --policy {etcd} {map} {cacert} {cert} {client_key} $.items[].spec.compaction
+      - connect --policy {etcd} {map} {cacert} {cert} {client_key} $.items[].spec | quotaProtection:dict
+      - connect --policy {etcd} {map} {cacert} {cert} {client_key} $.items[].spec.quotaProtection
   - why: 3008eea writes an object with `items` instead of a list.
     gone:
       - storage get configmaps {etcd} $[]

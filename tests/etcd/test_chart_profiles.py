@@ -29,7 +29,7 @@ def test_the_mounted_files_give_the_objects_of_the_whole_host(
 ):
     def specs(root):
         profile = PROFILES[name].get("flag", name)
-        said = etcdmaint("connect", f"--profile={profile}", f"--root={root}", "--policy", "-ojson")
+        said = etcdmaint("connect", f"--profile={profile}", f"--root={root}", "--protect", "-ojson")
         assert said.code == 0, said.everything
         return [each["spec"] for each in json.loads(said.out)["items"] if "spec" in each]
 

@@ -82,7 +82,7 @@ def test_an_installation_is_connected_diagnosed_defragmented_and_rescued(
         etcd, *events = host.clusters
         flags = [f"--profile={profile}", f"--root={host.root}"]
 
-        said = etcdmaint("connect", flags[1], "--policy", "-o", "yaml")
+        said = etcdmaint("connect", flags[1], "--protect", "-o", "yaml")
         assert f"using what {profile} has installed" in said.err
         if row.ports:
             check_connections(row, said)

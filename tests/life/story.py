@@ -21,7 +21,7 @@ _PROMISES = ("Ready", "Healthy", "Protected")
 
 
 def default_setup(endpoints):
-    """The specs of the EtcdConnection and of the EtcdDefragPolicy, as `connect --policy` makes them."""
+    """The specs of the EtcdConnection and of the EtcdDefragPolicy, as `connect --protect` makes them."""
     connection = {
         "endpoints": sorted(endpoints),
         "kubernetesStorage": {"prefix": "/registry"},

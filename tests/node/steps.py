@@ -20,7 +20,11 @@ QUOTA = 192 * MIB
 def install_imported(node: Node) -> None:
     """Install the chart with its default image, which the node has imported, and wait for both replicas."""
     where = f"--namespace={NAMESPACE}"
-    chart = ("etcdmaint", "deploy/chart/etcdmaint", "--set=connect.profile=kubeadm")
+    chart = (
+        "etcdmaint",
+        "deploy/chart/etcdmaint",
+        "--set=connect.profile=kubeadm,connect.mode=protect",
+    )
     node.run("helm", "install", *chart, where, "--create-namespace")
     node.run("kubectl", "rollout", "status", where, "deployment/etcdmaint", timeout=600.0)
 

@@ -179,16 +179,16 @@ def test_a_trial_ends_with_what_to_check_before_protection():
 @pytest.mark.parametrize(
     ("earlier", "planned", "beginning", "turns_on"),
     [
-        (None, {}, "not set, which turns everything ON", True),
+        (None, {}, "not set (a new connection only measures", False),
+        (None, {"policy": True}, "not set (a new connection only measures", False),
         (None, {"mode": "observe"}, "observe (a trial", False),
         (None, {"mode": False}, "off (", False),
-        (None, {"policy": False}, "not set (connect.policy=false", False),
         (None, {"profile": ""}, "none (", False),
+        (None, {"mode": "protect"}, "protect (", True),
+        ({}, {"mode": "protect"}, "protect (", True),
         ({"mode": "observe"}, {"mode": "protect"}, "protect (", True),
-        ({"mode": "observe"}, {"mode": ""}, "not set, which turns everything ON", True),
-        ({"policy": False}, {"policy": True}, "not set, which turns everything ON", True),
+        ({"mode": "observe"}, {"mode": ""}, "not set (", False),
         ({"mode": "protect"}, {"mode": "protect"}, "protect (", False),
-        ({}, {}, "not set (protection stays on", False),
     ],
 )
 def test_the_question_names_the_mode_and_what_to_check(earlier, planned, beginning, turns_on):

@@ -26,10 +26,8 @@ connect:
   # control-plane host: kubeadm, kubeadm-external, minikube, k3s, rke2, talos, kubespray or kops. Empty: no Job.
   profile: ""
   # -- observe: a trial, which measures and makes dry runs. protect: compact, defragment and protect that etcd.
-  # "off": only measure. Empty: connect.policy decides. See docs/how-to/connect-with-the-chart.md.
+  # "off": only measure. Empty: a new connection begins the trial. See docs/how-to/connect-with-the-chart.md.
   mode: ""
-  # -- Without a mode, true protects a new connection, and one for which this was false. false removes nothing.
-  policy: true
   # -- Fields of the EtcdConnection's spec, such as {volumeSize: 20Gi}. "" removes a field.
   connection: {}
   # -- The same for a separate etcd for Events. From connect.connection, that gets only compaction,

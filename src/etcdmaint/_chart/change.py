@@ -22,6 +22,7 @@ from etcdmaint._chart.fields import (
 from etcdmaint._chart.model import (
     AppliedValues,
     ChartValues,
+    ConnectMode,
 )
 from etcdmaint.api.policy import DEFRAG_POLICIES
 from etcdmaint.kube.resources import FIELD_MANAGER
@@ -46,7 +47,7 @@ class WantedObject:
     before: Json
     """The object as the API server has it now. Empty for a new one."""
     preset: Fields
-    """The fields that `connect --policy` gives it."""
+    """The fields that `connect --protect` gives it."""
     values: Fields
     """The fields that the chart's values ask for."""
     found: Fields | None = None
@@ -98,7 +99,8 @@ def last_applied(
 ) -> AppliedValues:
     """Return the object's record. For an object without one, return a record that changes nothing by itself.
 
-    `main` is the record of the main EtcdConnection, if that has one.
+    `main` is the record of the main EtcdConnection, if that has one. An object without a record takes from it
+    whether the installation is protected.
     """
     if record := AppliedValues.of(wanted.before):
         # The mode `off` wrote this record before the host was read. Complete it now.
@@ -107,14 +109,22 @@ def last_applied(
             return record.model_copy(update=host_fields)
         return record
     if not wanted.before:
-        # A new object. A policy is marked as existing only because a mode or a value asks for it.
-        return AppliedValues(policy=main.policy if main else None, on_request=wanted.is_policy)
+        main = main or AppliedValues()
+        # A dry run needs nobody to ask for it. Any other new policy exists only on request.
+        only_dry = values.policy and not values.mode and not main.protects_without_mode
+        return AppliedValues(
+            mode=main.mode if main.policy is None else ConnectMode.UNSET,
+            policy=main.policy,
+            trial=main.trial,
+            on_request=wanted.is_policy and not only_dry,
+        )
     if main:
         # An object without a record, although an earlier Job has written one on the main connection.
-        return AppliedValues(policy=main.policy, found=wanted.found or {})
+        return AppliedValues(policy=main.policy, trial=main.trial, found=wanted.found or {})
     # The first Job with records finds an existing setup. Remember what `etcdmaint connect` has set.
     return AppliedValues(
         policy=values.policy,
+        trial=not any(is_action_on(wanted.live.get(path)) for path in PROTECTION_FIELDS),
         found=wanted.found or {},
         flags=wanted.flags,
         inherited={

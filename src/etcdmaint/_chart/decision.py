@@ -1,7 +1,7 @@
 """Decides what the chart's Job changes in one EtcdConnection or EtcdDefragPolicy. Pure.
 
 The spec has two layers. The *base* is what holds without `connect.mode` and the chart's values for the spec:
-what was there, what the host says, and what `connect.policy` added when it became true. The base yields to
+what was there, what the host says, and for a new object the settings of a trial. The base yields to
 every other *owner*, that is, to a person or a tool that has set a field. The fields that the mode and the
 values *require* lie over it and do not yield, so another owner's different setting is a conflict. There are two
 exceptions:
@@ -13,7 +13,7 @@ In a set of fields, None means that the field is unset. Begin with `decide`.
 
 The object `it` has its fields by source: `live` is what it has now (`before` is the whole object, and empty for
 a new one), `values` what the chart asks for, `flags` what `connect.extraArgs` sets, `found` what was read from
-the control-plane *host*, and `preset` what `connect --policy` sets. `last` is the *record*, an annotation with
+the control-plane *host*, and `preset` what `connect --protect` sets. `last` is the *record*, an annotation with
 what the last Job has applied. Its `replaced` has what each field would be without the mode and the values.
 FIELD_MANAGER is the manager under which `etcdmaint connect` writes.
 """
@@ -71,28 +71,25 @@ class _Inputs:
     others: dict[str, set[str]]
 
     @property
-    def turns_on(self) -> bool:
-        """Whether `connect.policy` has just become true, while no mode is set."""
-        return self.last.turns_on(self.values)
-
-    @property
     def protects(self) -> bool:
         """Whether quota protection is asked for."""
-        return self.turns_on or self.values.mode is ConnectMode.PROTECT
+        return self.values.mode is ConnectMode.PROTECT
 
     @property
     def keeps_mode(self) -> bool:
-        """Whether the last mode's settings stay, because the values now only say `connect.policy=false`.
+        """Whether the mode has been removed, and its settings stay.
 
-        That value removes nothing, also where it follows a mode.
+        Removing a mode undoes it, so that a rollback works. But an object that has always had a mode has no
+        earlier settings. And a new `connect.policy: false` must not restore the protection from before `off`.
         """
-        asks = self.values.mode or self.values.policy
-        return bool(self.last.mode and not asks and self.last.policy is not False)
+        if self.values.mode or not self.last.mode:
+            return False
+        return self.last.policy is None or (self.last.policy and not self.values.policy)
 
     @property
     def on_request(self) -> bool:
         """Whether the policy exists only because a mode or a value has asked for it."""
-        return self.last.on_request and not (self.turns_on or self.keeps_mode)
+        return self.last.on_request and not self.keeps_mode
 
     @property
     def found(self) -> Fields:
@@ -154,17 +151,26 @@ def _base(given: _Inputs) -> Fields:
     # Begin with the live fields, but for the CRD's defaults. Then undo what the last Job has laid over them.
     base = {path: value for path, value in it.live.items() if owners(it.before, path)}
     base |= {path: value for path, value in last.replaced.items() if path not in kept}
-    base |= it.preset if it.is_policy and not it.before else _from_host(it, last)
-    return given.without_others(_protected(it, base) if given.turns_on else base)
+    base |= _from_host(it, last) if it.before else _new_object(given)
+    return given.without_others(base)
+
+
+def _new_object(given: _Inputs) -> Fields:
+    """Return the base of an object that the Job creates: a trial, unless it joins a protected installation."""
+    it = given.it
+    protected = given.values.policy and given.last.protects_without_mode
+    if it.is_policy:
+        return it.preset | ({} if protected or given.values.mode else {"dryRun": True})
+    return (it.found or {}) | (it.preset if protected else {})
 
 
 def _from_host(it: WantedObject, last: AppliedValues) -> Fields:
-    """Return the fields that the host has changed since the last record. A new connection gets all.
+    """Return the fields that the host has changed since the last record.
 
     So a field that a person has removed stays removed.
     """
-    if it.found is None or not it.before:
-        return it.found or {}
+    if it.found is None:
+        return {}
     changed: Fields = {p: None for p in last.found.keys() - it.found.keys() if is_below(p, "tls")}
     for path, value in it.found.items():
         if is_below(path, *ACCESS_FIELDS):
@@ -177,7 +183,7 @@ def _from_host(it: WantedObject, last: AppliedValues) -> Fields:
 
 
 def _protected(it: WantedObject, base: Fields) -> Fields:
-    """Return the base with the setup of `connect --policy`. An existing schedule, rule and interval stay."""
+    """Return the base with the setup of `connect --protect`. An existing schedule, rule and interval stay."""
     if it.is_policy:
         return base | dict.fromkeys(POLICY_STOP_FIELDS)
     return base | {
@@ -212,7 +218,8 @@ def _with_mode(given: _Inputs, required: Fields) -> Fields:
     mode = given.values.mode
     # The passive modes are `observe` and `off`.
     if not mode.is_passive:
-        unwanted = given.on_request and not (mode or (given.values.policy and it.values))
+        by_values = given.values.policy and it.values and given.last.protects_without_mode
+        unwanted = given.on_request and not (mode or by_values)
         return required | given.without_others({"suspend": True} if unwanted else {})
     if it.is_policy:
         return required | {"dryRun" if mode is ConnectMode.OBSERVE else "suspend": True}
@@ -321,13 +328,7 @@ def _applied(given: _Inputs, wanted: Fields, asked: Fields, inherited: Fields) -
 def _undone(given: _Inputs, required: Fields, contested: Fields, restored: Fields) -> Fields:
     """Return what the fields that change their owner become again, once the mode and the values are removed."""
     undone = {path: given.it.live[path] for path in contested}
-    undone |= {path: None if path in required else value for path, value in restored.items()}
-    if given.turns_on:
-        # connect.policy asks only once, so the next Job would take the protection for a removed value.
-        undone |= {
-            p: required.get(p) for p in PROTECTION_FIELDS if p in given.others or p in restored
-        }
-    return undone
+    return undone | {path: None if path in required else value for path, value in restored.items()}
 
 
 def _record(
@@ -344,6 +345,7 @@ def _record(
     return AppliedValues(
         mode=values.mode,
         policy=last.policy if values.mode else values.policy,
+        trial=last.trial if values.mode else not last.protects_without_mode,
         values=it.values,
         replaced={p: undone.get(p) for p in sorted(wanted) if wanted[p] != undone.get(p)},
         on_request=given.on_request,

@@ -31,6 +31,7 @@ from etcdmaint._chart.report import (
     JobLog,
     describe_differences,
     describe_kept_patches,
+    is_trial,
     title,
 )
 from etcdmaint._chart.revision import is_release_at_job_revision
@@ -57,7 +58,7 @@ _REMEDY = (
 
 @dataclass(frozen=True, slots=True)
 class EtcdObjects:
-    """What `connect --policy` would create for one etcd. `cluster_id` is None if that etcd was not reached.
+    """What `connect --protect` would create for one etcd. `cluster_id` is None if that etcd was not reached.
 
     `flags` are the connection's fields that come from `connect.extraArgs`.
     """
@@ -96,6 +97,8 @@ async def _attempt(
             for text in active:
                 log.print_note(f"warning: connect.mode=off does not stop {text}")
         notes.append(SUMMARIES[values.mode])
+    elif not values.mode and is_trial(changes):
+        notes.append(SUMMARIES[ConnectMode.OBSERVE])
     # The release can have changed while the Job waited for etcd.
     if not await is_release_at_job_revision(api, log, values):
         return []
@@ -135,10 +138,16 @@ async def _plan(
     # `record` is the main connection's record as it is stored. `last` is what `last_applied` makes of it, also
     # if there is none.
     record = AppliedValues.of(main_connection.before)
-    last = last_applied(main_connection, values, None)
-    # Missing objects are created when `connect.policy` has just become true, and in these two modes.
-    creates = last.turns_on(values) or values.mode in (ConnectMode.OBSERVE, ConnectMode.PROTECT)
+    survivor = None
+    if values.policy and not main_connection.before:
+        survivor = _record_of_protection(await stored(api, main.policy))
+    last = last_applied(main_connection, values, survivor)
     follows_policy = values.policy and not values.mode
+    # The second case is a connection whose first Job was cut off.
+    begins = not main_connection.before or (last.policy is None and not last.mode)
+    creates = values.mode in (ConnectMode.OBSERVE, ConnectMode.PROTECT) or (
+        follows_policy and begins
+    )
     wanted = [main_connection]
     notes = []
 
@@ -156,8 +165,7 @@ async def _plan(
         candidate = WantedObject(
             header_of(manifest), before, flatten(manifest["spec"]), flatten(values.defrag_policy)
         )
-        # With `connect.policy` true already, a missing policy is created only if the values have settings for
-        # it.
+        # A deleted policy returns without a mode only if the values have settings for it.
         if before or creates or (follows_policy and candidate.values):
             wanted.append(candidate)
         elif follows_policy or candidate.values:
@@ -178,12 +186,28 @@ async def _plan(
             stays_absent(events.connection)
     except Forbidden as error:
         notes.append(f"warning: the objects of an etcd for Events are not written: {error}")
-    return [
-        decide(
-            candidate, values, last_applied(candidate, values, record if candidate.before else last)
-        )
-        for candidate in wanted
-    ], notes
+    changes = [decide(main_connection, values, last)]
+    # Every record says whether the main connection is protected, because the policy's outlasts its deletion.
+    trial = not changes[0].record.protects_without_mode
+    for candidate in wanted[1:]:
+        main_record = record if candidate.before else last
+        change = decide(candidate, values, last_applied(candidate, values, main_record))
+        changes.append(replace(change, record=change.record.model_copy(update={"trial": trial})))
+    return changes, notes
+
+
+def _record_of_protection(policy: Json) -> AppliedValues | None:
+    """Return the record of a policy whose connection is gone, if it shows a protected installation.
+
+    The connection is then made again with protection. Neither the values nor Helm can tell that case from a
+    first install: reused values have `policy: true` in both, and Argo CD renders every sync as an install.
+    """
+    record = AppliedValues.of(policy)
+    if record is None or not record.protects_without_mode:
+        return None
+    # A Job of 0.12.0 drops `trial` from the record, but leaves the trial's dry run.
+    is_dry = record.replaced.get("dryRun", policy["spec"].get("dryRun"))
+    return None if is_dry else record
 
 
 async def _connection(api: KubeApi, etcd: EtcdObjects, values: Fields) -> WantedObject:

@@ -67,6 +67,7 @@ class ChartValues(BaseModel):
     model_config = ConfigDict(frozen=True, extra="forbid", alias_generator=to_camel)
 
     policy: bool
+    """False for the deprecated `connect.policy: false`. Without a mode, the Job then creates no policy."""
     mode: ConnectMode = ConnectMode.UNSET
     connection: _Map
     events_connection: _Map
@@ -93,7 +94,12 @@ class AppliedValues(BaseModel):
 
     mode: ConnectMode = ConnectMode.UNSET
     policy: bool | None = None
-    """`connect.policy` when `connect.mode` was last unset."""
+    """`connect.policy` when `connect.mode` was last unset, and None if every Job has had a mode.
+
+    Unless it is true, a Job of 0.12.0 without a mode turns everything on. So a trial records true as well.
+    """
+    trial: bool = False
+    """Whether the installation is unprotected without a mode, although `policy` is true."""
     values: Fields = {}
     replaced: Fields = {}
     """What each field would be without the mode and the values; None for unset."""
@@ -122,6 +128,9 @@ class AppliedValues(BaseModel):
         except ValidationError:
             return None
 
-    def turns_on(self, values: ChartValues) -> bool:
-        """Return whether `connect.policy` has become true since this record, while no mode is set."""
-        return not values.mode and values.policy and not self.policy
+    @property
+    def protects_without_mode(self) -> bool:
+        """Whether the installation is a protected one once its values name no mode."""
+        if self.policy is None:
+            return self.mode is ConnectMode.PROTECT
+        return self.policy and not self.trial

@@ -3,10 +3,16 @@
 from __future__ import annotations
 
 import json
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from typing import Protocol
 
-from etcdmaint._chart.change import ACTION_FIELDS, POLICY_STOP_FIELDS, ObjectChange, is_action_on
+from etcdmaint._chart.change import (
+    ACTION_FIELDS,
+    POLICY_STOP_FIELDS,
+    PROTECTION_FIELDS,
+    ObjectChange,
+    is_action_on,
+)
 from etcdmaint._chart.fields import Json, flatten, is_below
 from etcdmaint._chart.model import ChartValues, ConnectMode
 from etcdmaint.api.metadata import is_dry_run, is_paused
@@ -46,6 +52,13 @@ def actions_of(connection: Json) -> list[str]:
     """The fields with which a connection changes etcd."""
     fields = flatten(connection["spec"])
     return [f"spec.{path}" for path in ACTION_FIELDS if is_action_on(fields.get(path))]
+
+
+def is_trial(changes: Sequence[ObjectChange]) -> bool:
+    """Return whether these changes leave policies that make dry runs, and nothing that changes etcd."""
+    policies = [each.result for each in changes if each.wanted.is_policy]
+    acts = any(is_action_on(each.result.get(path)) for each in changes for path in ACTION_FIELDS)
+    return bool(policies) and all(each.get("dryRun") for each in policies) and not acts
 
 
 def describe_overridden_fields(change: ObjectChange) -> Iterator[str]:
@@ -90,17 +103,16 @@ def describe_differences(change: ObjectChange, values: ChartValues, after: Json)
     # In the modes `observe` and `off`, it is expected that nothing is on.
     if values.mode.is_passive:
         return
-    if values.mode or values.policy:
+    if values.mode or change.record.protects_without_mode:
         running = dict.fromkeys(POLICY_STOP_FIELDS, False) if wanted.is_policy else {}
-        yield from differing(wanted.preset | running, "a new installation has")
-        # All ACTION_FIELDS but the first, `compaction.interval`, are those of quota protection.
-        protected = any(is_action_on(fields.get(path)) for path in ACTION_FIELDS[1:])
-        if not (wanted.is_policy or protected or values.mode):
-            yield "quota protection stays off. To turn it on, set connect.mode=protect"
+        yield from differing(wanted.preset | running, "a new installation with protection has")
     elif still_on := (
         ["defragmentation"] * makes_real_runs(after) if wanted.is_policy else actions_of(after)
     ):
         yield (
-            f"connect.policy=false removes nothing, so this stays on: {', '.join(still_on)}. "
+            f"no mode is set, and this stays on: {', '.join(still_on)}. "
             "To turn it off, set connect.mode=off"
         )
+    protected = any(is_action_on(fields.get(path)) for path in PROTECTION_FIELDS)
+    if not (wanted.is_policy or protected or values.mode):
+        yield "quota protection is off. To turn it on, set connect.mode=protect"

@@ -27,6 +27,7 @@ EXAMPLES: Final = {
     },
     "connect": {
         "Connect the operator to this host's etcd": "--profile=kubeadm",
+        "Also have it compacted, defragmented and protected": "--profile=kubeadm --protect",
         "Only print the objects": "--profile=kubeadm -o yaml",
     },
     "compact": {

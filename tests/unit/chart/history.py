@@ -73,6 +73,18 @@ def job(mode="", values=(), *, policy=True, force=False, flags=()):
     return step
 
 
+def protected(values=(), **options):
+    """A step that installs with protection and drops the mode. That is what 0.12.0 made of a profile alone."""
+
+    def step(obj):
+        if not obj.fields:
+            job("protect")(obj)
+            job()(obj)
+        return job("", values, **options)(obj)
+
+    return step
+
+
 def patch(fields, manager="person"):
     """A step that sets fields, or removes those that are None."""
 

@@ -20,6 +20,7 @@ from tests.unit.chart.history import (
     connect,
     job,
     patch,
+    protected,
 )
 
 MODES = ("", "protect", "observe", "off")
@@ -31,34 +32,65 @@ UNPROTECTED = patch({EARLY: None, RESCUE: None})
 
 # What came before, and then the settings for each of MODES. A field's name stands for a conflict.
 CONNECTIONS = {
-    "new": ([], ON, ON, {}, {}),
+    "new": ([], {}, ON, {}, {}),
     "no record, on": ([connect(HOST | ON)], ON, ON, {}, {}),
     "no record, not on": ([connect(HOST)], {}, ON, {}, {}),
     "no record, then protect": ([connect(HOST), job("protect")], {}, ON, {}, {}),
-    "default": ([job()], ON, ON, {}, {}),
-    "policy=false": ([job(policy=False)], ON, ON, {}, {}),
-    "trial": ([job("observe")], ON, ON, {}, {}),
-    "off": ([job(), job("off")], ON, ON, {}, {}),
-    "protection removed": ([job(), UNPROTECTED], {INTERVAL: "5m"}, ON, {}, {}),
-    "another's interval": ([job(), patch(HOURLY)], ON | HOURLY, ON | HOURLY, INTERVAL, {}),
-    "that, then off": ([job(), patch(HOURLY), job("off")], ON | HOURLY, ON | HOURLY, {}, {}),
-    "another's veto": ([job(), patch(NO_RESCUE)], ON | NO_RESCUE, RESCUE, NO_RESCUE, NO_RESCUE),
-    "veto in a trial": ([job("observe"), patch(NO_RESCUE)], RESCUE, RESCUE, NO_RESCUE, NO_RESCUE),
-    "rescue in a trial": ([job("observe"), patch({RESCUE: True})], ON, ON, RESCUE, {}),
-    "connect in a trial": ([job("observe"), connect({INTERVAL: "5m"})], ON, ON, INTERVAL, {}),
-    "another's volume": ([job(), patch(SMALL)], ON | SMALL, ON | SMALL, SMALL, SMALL),
+    "protected without a mode": ([protected()], ON, ON, {}, {}),
+    "a profile alone": ([job()], {}, ON, {}, {}),
+    "that, then protect": ([job(), job("protect")], {}, ON, {}, {}),
+    "always protect": ([job("protect")], ON, ON, {}, {}),
+    "trial, then protect": ([job("observe"), job("protect")], ON, ON, {}, {}),
+    "always off": ([job("off")], {}, ON, {}, {}),
+    "policy=false": ([job(policy=False)], {}, ON, {}, {}),
+    "trial": ([job("observe")], {}, ON, {}, {}),
+    "off": ([protected(), job("off")], ON, ON, {}, {}),
+    "protection removed": ([protected(), UNPROTECTED], {INTERVAL: "5m"}, ON, {}, {}),
+    "another's interval": ([protected(), patch(HOURLY)], ON | HOURLY, ON | HOURLY, INTERVAL, {}),
+    "that, then off": ([protected(), patch(HOURLY), job("off")], ON | HOURLY, ON | HOURLY, {}, {}),
+    "another's veto": (
+        [protected(), patch(NO_RESCUE)],
+        ON | NO_RESCUE,
+        RESCUE,
+        NO_RESCUE,
+        NO_RESCUE,
+    ),
+    "veto in a trial": (
+        [job("observe"), patch(NO_RESCUE)],
+        NO_RESCUE,
+        RESCUE,
+        NO_RESCUE,
+        NO_RESCUE,
+    ),
+    "rescue in a trial": ([job("observe"), patch({RESCUE: True})], {RESCUE: True}, ON, RESCUE, {}),
+    "connect in a trial": (
+        [job("observe"), connect({INTERVAL: "5m"})],
+        {INTERVAL: "5m"},
+        ON,
+        INTERVAL,
+        {},
+    ),
+    "another's volume": ([protected(), patch(SMALL)], ON | SMALL, ON | SMALL, SMALL, SMALL),
 }
 # The same, beside NIGHTLY.
 POLICIES = {
-    "new": ([], {}, {}, DRY, SUSPENDED),
+    "that began without a mode": ([job(), job("protect")], DRY, {}, DRY, DRY | SUSPENDED),
+    "always protect": ([job("protect")], {}, {}, DRY, SUSPENDED),
+    "new": ([], DRY, {}, DRY, SUSPENDED),
     "no record": ([connect(NIGHTLY)], {}, {}, DRY, SUSPENDED),
-    "trial": ([job("observe")], {}, {}, DRY, SUSPENDED),
-    "off": ([job(), job("off")], {}, {}, DRY, SUSPENDED),
-    "suspended": ([job(), patch(SUSPENDED)], SUSPENDED, SUSPENDED, DRY | SUSPENDED, SUSPENDED),
-    "resumed": ([job(), patch(RESUMED)], RESUMED, RESUMED, DRY | RESUMED, SUSPENDED),
+    "trial": ([job("observe")], DRY, {}, DRY, SUSPENDED),
+    "off": ([protected(), job("off")], {}, {}, DRY, SUSPENDED),
+    "suspended": (
+        [protected(), patch(SUSPENDED)],
+        SUSPENDED,
+        SUSPENDED,
+        DRY | SUSPENDED,
+        SUSPENDED,
+    ),
+    "resumed": ([protected(), patch(RESUMED)], RESUMED, RESUMED, DRY | RESUMED, SUSPENDED),
     "resumed in off": ([job("off"), patch(RESUMED)], RESUMED, RESUMED, DRY | RESUMED, SUSPENDED),
     "another's schedule": (
-        [job(), patch(WEEKLY)],
+        [protected(), patch(WEEKLY)],
         WEEKLY,
         WEEKLY,
         DRY | WEEKLY,
@@ -102,23 +134,23 @@ def test_the_mode_of_a_policy(steps, mode, expected):
         ([job(policy=False)], {}),
         ([job(policy=False), connect(ON), job()], ON),
         ([job(policy=False), connect(ON), job("off"), job()], ON),
-        ([job("", {"metricsPort": ""}, flags={"metricsPort": 2381})], ON),
-        ([job(), job(policy=False)], ON),
+        ([protected({"metricsPort": ""}, flags={"metricsPort": 2381})], ON),
+        ([protected(), job(policy=False)], ON),
         ([job("protect"), job(policy=False)], ON),
-        ([job(), job("off"), job(policy=False)], {}),
+        ([protected(), job("off"), job(policy=False)], {}),
         ([job(policy=False), job("protect"), job(policy=False)], {}),
         ([job("protect", NO_RESCUE)], ON | NO_RESCUE),
         ([job("observe", HOURLY | SMALL)], SMALL),
         ([job("protect", {"quotaProtection": ""})], {INTERVAL: "5m"}),
-        ([job("", HOURLY | SMALL), job()], ON),
-        ([job(), patch(SMALL), job("", SMALL), job()], ON | SMALL),
-        ([job(), patch(SMALL), job("", LARGE)], "volumeSize"),
-        ([job(), patch(SMALL), job("off", LARGE)], "volumeSize"),
-        ([job(), patch(SMALL), job("", LARGE, force=True)], ON | LARGE),
-        ([job(), patch(SMALL), job("", LARGE, force=True), job()], ON | SMALL),
+        ([protected(HOURLY | SMALL), job()], ON),
+        ([protected(), patch(SMALL), job("", SMALL), job()], ON | SMALL),
+        ([protected(), patch(SMALL), job("", LARGE)], "volumeSize"),
+        ([protected(), patch(SMALL), job("off", LARGE)], "volumeSize"),
+        ([protected(), patch(SMALL), job("", LARGE, force=True)], ON | LARGE),
+        ([protected(), patch(SMALL), job("", LARGE, force=True), job()], ON | SMALL),
         ([connect(HOST | SMALL), job("", LARGE)], LARGE),
         ([connect(HOST), job(flags={"metricsPort": 2381})], {}),
-        ([job(), job(flags={"metricsPort": 2381})], ON | {"metricsPort": 2381}),
+        ([protected(), job(flags={"metricsPort": 2381})], ON | {"metricsPort": 2381}),
     ],
 )
 def test_the_values_of_a_connection(steps, expected):
@@ -128,15 +160,15 @@ def test_the_values_of_a_connection(steps, expected):
 @pytest.mark.parametrize(
     ("steps", "expected"),
     [
-        ([job("", WEEKLY), job()], NIGHTLY),
-        ([job(), patch({ALL: True, THRESHOLD: None}), job("", NIGHTLY)], ALL),
-        ([job(), patch({ALL: True, THRESHOLD: None}), job("", NIGHTLY, force=True)], NIGHTLY),
-        ([job("", {"schedule": "", "rule.all": True})], {"rule.all": True}),
+        ([protected(WEEKLY), job()], NIGHTLY),
+        ([protected(), patch({ALL: True, THRESHOLD: None}), job("", NIGHTLY)], ALL),
+        ([protected(), patch({ALL: True, THRESHOLD: None}), job("", NIGHTLY, force=True)], NIGHTLY),
+        ([protected({"schedule": "", "rule.all": True})], {"rule.all": True}),
         ([job("observe"), patch({"dryRun": False}), job("observe")], "dryRun"),
-        ([job(policy=False), job("protect"), job(policy=False)], NIGHTLY | SUSPENDED),
+        ([job("", WEEKLY)], NIGHTLY | WEEKLY | DRY),
         (
             [
-                job(),
+                protected(),
                 patch({CRON: None}),
                 job("", WEEKLY),
                 patch({"schedule.timezone": "UTC"}),
@@ -154,10 +186,10 @@ def test_the_values_of_a_policy(steps, expected):
     ("kind", "sync", "patched"),
     [
         (Connection, job("protect"), NO_RESCUE),
-        (Connection, job("", {INTERVAL: "10m"}), HOURLY),
+        (Connection, protected({INTERVAL: "10m"}), HOURLY),
         (Connection, job("protect", {"compaction": ""}), HOURLY),
-        (Connection, job("", HOST), {"endpoints": ["https://mine.example"]}),
-        (Connection, job(flags={"metricsPort": 2381}), {"metricsPort": 2382}),
+        (Connection, protected(HOST), {"endpoints": ["https://mine.example"]}),
+        (Connection, protected(flags={"metricsPort": 2381}), {"metricsPort": 2382}),
         *((Connection, job(mode, SMALL), LARGE) for mode in MODES),
         (Policy, job("protect", RESUMED), SUSPENDED),
         (Policy, job("protect", WEEKLY), {CRON: "@daily"}),
@@ -180,18 +212,18 @@ def test_a_patch_after_an_unchanged_value_stays_until_it_is_removed(kind, sync, 
 @pytest.mark.parametrize(
     ("steps", "expected"),
     [
-        ([job("", SMALL), patch(LARGE), job("", HUGE)], "volumeSize"),
-        ([job("", SMALL), patch(LARGE), job("", HUGE), job("", SMALL)], ON | LARGE),
-        ([job("", SMALL), patch(LARGE), job("", SMALL | HOURLY)], ON | LARGE | HOURLY),
-        ([job("", SMALL), patch(LARGE), job("", SMALL), job()], ON | LARGE),
-        ([job("", SMALL), patch(LARGE), job("", SMALL, force=True)], ON | SMALL),
+        ([protected(SMALL), patch(LARGE), job("", HUGE)], "volumeSize"),
+        ([protected(SMALL), patch(LARGE), job("", HUGE), job("", SMALL)], ON | LARGE),
+        ([protected(SMALL), patch(LARGE), job("", SMALL | HOURLY)], ON | LARGE | HOURLY),
+        ([protected(SMALL), patch(LARGE), job("", SMALL), job()], ON | LARGE),
+        ([protected(SMALL), patch(LARGE), job("", SMALL, force=True)], ON | SMALL),
         ([job("observe", SMALL), patch(LARGE), job("protect", SMALL)], ON | LARGE),
         ([job("observe", HOURLY), patch({INTERVAL: "2h"}), job("protect", HOURLY)], INTERVAL),
-        ([job("", NO_RESCUE), patch({RESCUE: True}), job("observe", NO_RESCUE)], RESCUE),
+        ([protected(NO_RESCUE), patch({RESCUE: True}), job("observe", NO_RESCUE)], RESCUE),
         ([job("off"), patch(ON), job("off")], {}),
         (
             [
-                job(flags={"metricsPort": 1}),
+                protected(flags={"metricsPort": 1}),
                 patch({"metricsPort": 2}),
                 job(flags={"metricsPort": 3}),
             ],
@@ -204,14 +236,14 @@ def test_only_a_value_that_is_unchanged_and_was_applied_yields_to_a_patch(steps,
 
 
 def test_what_connect_has_set_against_an_applied_value_stays_at_every_sync():
-    found, sync = {"tls.serverName": "host"}, job("", {"tls.serverName": "mine"})
+    found, sync = {"tls.serverName": "host"}, protected({"tls.serverName": "mine"})
     connection = Connection(sync, connect(found))
     connection.found = HOST | found
     check(connection, sync, ON | found)
 
 
 def test_off_records_the_owner_that_it_overrides_and_gives_the_field_back():
-    connection = Connection(job(), patch(HOURLY, "git"), job("off"))
+    connection = Connection(protected(), patch(HOURLY, "git"), job("off"))
     assert json.loads(connection.record) == {
         "mode": "off",
         "policy": True,
@@ -225,7 +257,7 @@ def test_off_records_the_owner_that_it_overrides_and_gives_the_field_back():
 
 @pytest.mark.parametrize("patched", [{}, {"endpoints": ["https://mine.example"]}])
 def test_the_endpoints_follow_the_host_unless_another_owner_has_set_them(patched):
-    connection = Connection(job(), patch(patched))
+    connection = Connection(protected(), patch(patched))
     connection.found = {"endpoints": ["https://new.example"]}
     job()(connection)
     assert connection.fields == ON | connection.found | patched

@@ -24,6 +24,7 @@ from tests.unit.chart.history import (
     Policy,
     job,
     patch,
+    protected,
 )
 
 EVENTS = Connection.kind, "events"
@@ -46,9 +47,63 @@ FOR_EVENTS = {EVENTS, (Policy.kind, "events")}
 async def test_an_absent_object_is_created_only_if_the_values_ask_for_it(
     is_upgrade, values, written
 ):
-    cluster = Cluster(*[Connection(job())] * is_upgrade)
+    cluster = Cluster(*[Connection(protected())] * is_upgrade)
     await cluster.run(**values)
     assert cluster.applied.keys() == written
+
+
+async def test_a_profile_alone_begins_a_trial_for_both_etcds():
+    cluster = Cluster()
+    await cluster.run(8)
+    assert list(cluster.applied.values()) == [
+        HOST,
+        NIGHTLY | {"dryRun": True},
+        HOST,
+        NIGHTLY | {"dryRun": True},
+    ]
+
+
+def of_0_12(policy):
+    """A step that leaves the record of 0.12.0 for a profile alone."""
+    policy.record = '{"policy":true}'
+
+
+@pytest.mark.parametrize(
+    ("steps", "values", "expected"),
+    [
+        ([job("protect"), of_0_12], {}, ON),
+        ([job("protect"), of_0_12], {"policy": False}, {}),
+        ([job("protect"), of_0_12], {"mode": "observe"}, {}),
+        ([job("protect"), of_0_12, patch({"suspend": True})], {}, ON),
+        ([job("protect"), of_0_12, job("observe")], {}, ON),
+        ([job("protect")], {}, ON),
+        ([job("observe")], {}, {}),
+        ([job()], {}, {}),
+        ([job(), of_0_12], {}, {}),
+        ([job(), patch({"dryRun": None})], {}, {}),
+        ([job(), job("protect")], {}, {}),
+        ([patch(NIGHTLY)], {}, {}),
+    ],
+)
+async def test_a_deleted_connection_returns_protected_only_if_it_was(steps, values, expected):
+    cluster = Cluster(Policy(*steps))
+    await cluster.run(**values)
+    assert cluster.applied[CONNECTION] == HOST | expected
+
+
+@pytest.mark.parametrize("mode", ["", "observe"])
+async def test_a_policy_by_hand_never_becomes_the_proof_of_protection(mode):
+    cluster = Cluster(Policy(patch(NIGHTLY)))
+    await cluster.run(mode=mode)
+    (policy,) = (body for _, _, body in cluster.writes if body.get("kind") == Policy.kind)
+    assert not AppliedValues.of(policy).protects_without_mode
+
+
+@pytest.mark.parametrize(("first", "expected"), [(job(), {"dryRun": True}), (protected(), {})])
+async def test_a_policy_that_values_bring_back_is_dry_in_a_trial(first, expected):
+    cluster = Cluster(Connection(first))
+    await cluster.run(defragPolicy=nest(NIGHTLY))
+    assert cluster.applied[POLICY] == NIGHTLY | expected
 
 
 async def test_only_the_last_write_records_that_the_policy_was_created():
@@ -61,7 +116,9 @@ async def test_only_the_last_write_records_that_the_policy_was_created():
 async def test_the_etcd_for_events_does_not_get_the_address_of_the_main_one():
     cluster = Cluster()
     await cluster.run(
-        8, connection=nest({"endpoints": ["https://main.example:2379"], INTERVAL: "9m"})
+        8,
+        mode="protect",
+        connection=nest({"endpoints": ["https://main.example:2379"], INTERVAL: "9m"}),
     )
     assert cluster.applied[Connection.kind, "events"] == HOST | ON | {INTERVAL: "9m"}
 
@@ -100,8 +157,8 @@ async def test_both_policies_get_the_values():
 
 
 async def test_a_conflict_at_the_etcd_for_events_keeps_the_main_one_as_it_is():
-    cluster = Cluster(Connection(job()), Policy(job()))
-    cluster.add(Connection(job(), patch({INTERVAL: "1h"})), "events")
+    cluster = Cluster(Connection(protected()), Policy(protected()))
+    cluster.add(Connection(protected(), patch({INTERVAL: "1h"})), "events")
     with pytest.raises(InvalidInput, match="person"):
         await cluster.run(8, connection=nest({INTERVAL: "9m"}))
     assert cluster.writes == []
@@ -110,7 +167,7 @@ async def test_a_conflict_at_the_etcd_for_events_keeps_the_main_one_as_it_is():
 @pytest.mark.parametrize(("cluster_id", "prevents"), [(7, True), (8, True), (9, False)])
 async def test_a_trial_needs_both_etcds_free_of_other_objects(cluster_id, prevents):
     cluster = Cluster()
-    cluster.add(Connection(job()), "by-hand")
+    cluster.add(Connection(protected()), "by-hand")
     other = cluster.objects["etcdconnections", "ns", "by-hand"]
     other["spec"]["endpoints"] = ["https://another.example:2379"]
     other["status"] = {"clusterID": f"{cluster_id:016x}"}
@@ -128,7 +185,7 @@ async def test_a_trial_needs_both_etcds_free_of_other_objects(cluster_id, preven
     ],
 )
 async def test_one_bad_value_keeps_every_object_as_it_is(invalid, values, why):
-    cluster = Cluster(Connection(job(), patch({INTERVAL: "1h"})), Policy(job()))
+    cluster = Cluster(Connection(protected(), patch({INTERVAL: "1h"})), Policy(protected()))
     cluster.invalid = invalid
     with pytest.raises(InvalidInput, match=why):
         await cluster.run(**values)
@@ -136,15 +193,15 @@ async def test_one_bad_value_keeps_every_object_as_it_is(invalid, values, why):
 
 
 async def test_a_patch_between_the_decision_and_the_write_is_not_overwritten():
-    cluster = Cluster(Connection(job()))
-    cluster.disturb = lambda: cluster.add(Connection(job(), patch({INTERVAL: "1h"})))
+    cluster = Cluster(Connection(protected()))
+    cluster.disturb = lambda: cluster.add(Connection(protected(), patch({INTERVAL: "1h"})))
     with pytest.raises(InvalidInput, match="person"):
         await cluster.run(connection=nest({INTERVAL: "9m"}))
 
 
 async def test_another_object_that_changes_this_etcd_prevents_only_a_trial():
     cluster = Cluster()
-    cluster.add(Connection(job()), "by-hand")
+    cluster.add(Connection(protected()), "by-hand")
     with pytest.raises(InvalidInput, match="by-hand"):
         await cluster.run(mode="observe")
     assert cluster.writes == []
@@ -176,26 +233,26 @@ async def test_the_values_of_an_incomplete_upgrade_are_not_applied(mode, jobs):
 
 
 async def test_off_removes_only_what_acts_and_creates_nothing():
-    cluster = Cluster(Connection(job(), patch({"maxTurn": "9m"})), Policy(job()))
+    cluster = Cluster(Connection(protected(), patch({"maxTurn": "9m"})), Policy(protected()))
     await cluster.turn_off()
     assert cluster.applied == {CONNECTION: HOST, POLICY: NIGHTLY | {"suspend": True}}
 
 
 async def test_off_does_not_write_what_is_off_already():
-    cluster = Cluster(Connection(job("off")), Policy(job(), patch({"suspend": True})))
+    cluster = Cluster(Connection(job("off")), Policy(protected(), patch({"suspend": True})))
     await cluster.turn_off()
     assert cluster.writes == []
 
 
 async def test_off_records_the_owner_of_a_field_in_the_write_that_takes_it():
-    cluster = Cluster(Connection(job(), patch({INTERVAL: "1h"})))
+    cluster = Cluster(Connection(protected(), patch({INTERVAL: "1h"})))
     await cluster.turn_off()
     verb, _, first = cluster.writes[0]
     assert (verb, AppliedValues.of(first).overridden[INTERVAL].value) == ("merge", "1h")
 
 
 async def test_off_reports_a_failure_after_it_has_stopped_the_other_objects():
-    cluster = Cluster(Connection(job()), Policy(job()))
+    cluster = Cluster(Connection(protected()), Policy(protected()))
     cluster.invalid = [Policy.kind]
     with pytest.raises(Rejected):
         await cluster.turn_off()
@@ -221,15 +278,15 @@ OLD_HOST = HOST | {"tls.caSecretRef.name": "a", "quotaBackendBytes": 1}
 def test_only_a_change_on_the_host_removes_or_adds_a_field_of_a_connection(edit, host, after):
     connection = Connection()
     connection.found = OLD_HOST
-    job()(connection)
+    protected()(connection)
     patch(edit)(connection)
     connection.found = host
     assert job()(connection).result == after | ON
 
 
 async def test_off_reaches_every_object_that_exists_also_if_its_etcd_is_away():
-    cluster = Cluster(Connection(job()), Policy(job()))
-    cluster.add(Connection(job()), "events")
+    cluster = Cluster(Connection(protected()), Policy(protected()))
+    cluster.add(Connection(protected()), "events")
     await cluster.run(mode="off")
     assert cluster.applied[Connection.kind, "events"] == HOST
     assert cluster.applied[POLICY]["suspend"]
@@ -261,14 +318,14 @@ async def test_an_invalid_new_policy_keeps_the_connection_from_being_created():
 
 
 async def test_after_off_a_field_goes_back_to_its_owner():
-    cluster = Cluster(Policy(job(), patch({"suspend": False}), job("off")))
+    cluster = Cluster(Policy(protected(), patch({"suspend": False}), job("off")))
     await cluster.run(mode="protect")
     assert owners(await cluster.get(KINDS[Policy.kind], "ns", "main"), "suspend") == {"person"}
 
 
 async def test_off_stops_the_objects_of_both_etcds():
-    cluster = Cluster(Connection(job()), Policy(job()))
-    cluster.add(Policy(job()), "events")
+    cluster = Cluster(Connection(protected()), Policy(protected()))
+    cluster.add(Policy(protected()), "events")
     await cluster.turn_off()
     assert [cluster.applied[Policy.kind, name]["suspend"] for name in ("main", "events")] == [
         True

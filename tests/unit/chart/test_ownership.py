@@ -7,7 +7,7 @@ from etcdmaint._chart.model import CHART_MANAGER, RECORD_ANNOTATION
 from etcdmaint._chart.writes import KINDS
 from etcdmaint.kube.resources import FIELD_MANAGER
 from tests.unit.chart.fake_cluster import CONNECTION, Cluster
-from tests.unit.chart.history import HOST, ON, Connection, Policy, connect, job, patch
+from tests.unit.chart.history import HOST, ON, Connection, Policy, connect, job, patch, protected
 
 VOLUME, PORT = {"volumeSize": "10Gi"}, {"metricsPort": 2381}
 SERVER_NAME = {"tls.serverName": "host"}
@@ -31,21 +31,21 @@ def test_a_setting_stays_with_connect_unless_the_values_name_it(values, owner):
 )
 def test_the_job_shares_only_the_access_to_etcd_that_the_host_confirms(path, value, held_by):
     """That field must stay when the other owner gives it up."""
-    connection = Connection(job(), patch({path: value}, "git"))
+    connection = Connection(protected(), patch({path: value}, "git"))
     connection.found = HOST | SERVER_NAME | PORT
     job()(connection)
     assert (connection.fields[path], connection.owners[path]) == (value, held_by)
 
 
 def test_the_job_does_not_own_a_default_of_the_crd():
-    connection = Connection(job())
+    connection = Connection(protected())
     connection.fields["maxTurn"], connection.owners["maxTurn"] = "9m", set()
     connection.write = lambda _: None  # The fake would not set the default again.
     assert job()(connection).applied == HOST | ON
 
 
 async def test_after_off_a_field_does_not_go_back_if_another_owner_has_just_taken_it():
-    policy = Policy(job(), patch({"suspend": False}, "git"), job("off"))
+    policy = Policy(protected(), patch({"suspend": False}, "git"), job("off"))
     cluster = Cluster(policy)
     apply = cluster.apply
 
@@ -89,7 +89,7 @@ async def test_after_off_as_the_first_job_the_host_and_the_flags_are_no_changes(
 
 
 async def test_off_after_an_earlier_job_hides_no_change_of_the_host_or_the_flags():
-    connection = Connection(job())
+    connection = Connection(protected())
     await turn_off(connection)
     connection.found = HOST | SERVER_NAME
     assert job("off", flags=PORT)(connection).result == HOST | SERVER_NAME | PORT

@@ -1,6 +1,7 @@
 """What `etcdmaint connect` may overwrite. The API server and etcd are fakes."""
 
 import base64
+import json
 from unittest.mock import AsyncMock
 
 import pytest
@@ -80,7 +81,6 @@ async def test_an_existing_connection_keeps_its_settings_and_gets_no_new_powers(
     ]
     spec = {
         "metricsPort": 2,
-        "quotaProtection": {},
         "maxTurn": "1m",
         "controlPlane": {"renewDeadline": "10s", "enforce": True},
     }
@@ -88,7 +88,18 @@ async def test_an_existing_connection_keeps_its_settings_and_gets_no_new_powers(
     assert after["spec"] == applied | {"controlPlane": {"renewDeadline": "10s"}}
 
 
-@pytest.mark.parametrize("flag", ["--policy", "--renew", "--values={}"])
+@pytest.mark.parametrize(
+    ("flag", "fields"), [("--policy", set()), ("--protect", {"compaction", "quotaProtection"})]
+)
+def test_only_protect_lets_the_operator_drop_history(etcdmaint, monkeypatch, flag, fields):
+    plane = FakePlane(etcdmaint, monkeypatch)
+    monkeypatch.setattr(facts, "gather_facts", AsyncMock(return_value=facts.ConnectionFacts([])))
+    connection, policy = json.loads(plane.run("connect", flag, "-ojson").out)["items"]
+    assert connection["spec"].keys() - {"endpoints", "kubernetesStorage"} == fields
+    assert policy["kind"] == "EtcdDefragPolicy"
+
+
+@pytest.mark.parametrize("flag", ["--policy", "--protect", "--renew", "--values={}"])
 @pytest.mark.parametrize(("is_own", "why"), [(False, "not proven"), (True, "the chart first")])
 def test_nothing_is_stored_in_another_cluster_or_without_the_crd(
     etcdmaint, monkeypatch, flag, is_own, why

@@ -40,7 +40,6 @@ dnsPolicy: ""
 connect:
   profile: ""
   mode: ""
-  policy: true
   connection: {}
   eventsConnection: {}
   defragPolicy: {}

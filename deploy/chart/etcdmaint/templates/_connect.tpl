@@ -147,7 +147,7 @@ A hash of all that the Job does, so that a change gets a new Job. It also covers
 may refuse the Deployment: the Job then gives up, and a correction of those values needs a new Job too.
 */}}
 {{- define "etcdmaint.connectHash" -}}
-{{- $flags := list (include "etcdmaint.connectValues" .) .Values.connect.policy .Values.rbac.create (include "etcdmaint.namespace" .) -}}
+{{- $flags := list (include "etcdmaint.connectValues" .) (dig "policy" true .Values.connect) .Values.rbac.create (include "etcdmaint.namespace" .) -}}
 {{- $deployment := pick .Values "nodeSelector" "affinity" "topologySpreadConstraints" "podSecurityContext" "securityContext"
   "podAnnotations" "podLabels" "openshift" "hostNetwork" "dnsPolicy" "nameOverride" "serviceAccount" -}}
 {{- print (include "etcdmaint.connectPod" (list . "connector" $flags)) (toJson $deployment) | sha256sum | trunc 8 -}}
@@ -161,7 +161,8 @@ may refuse the Deployment: the Job then gives up, and a correction of those valu
 {{- /* Reused values can keep the image of 0.3.0, which refuses this field. */ -}}
 {{- if not (hasPrefix "0.3." (toString .Values.image.tag)) }}{{ $_ := set $values "revision" $revision }}{{ end -}}
 {{- $flags := list (print "--values=" (toJson $values)) -}}
-{{- if .Values.connect.policy }}{{ $flags = append $flags "--policy" }}{{ end -}}
+{{- /* Beside --values, this flag turns nothing on. It lets the Job make a policy, which values of earlier releases can forbid. */ -}}
+{{- if dig "policy" true .Values.connect }}{{ $flags = append $flags "--policy" }}{{ end -}}
 {{- include "etcdmaint.connectPod" (list . "connector" $flags) -}}
 {{- end -}}
 

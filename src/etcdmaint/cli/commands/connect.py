@@ -9,7 +9,7 @@ Job (--values), and `connect_statefulset` with --statefulset.
 `connection.place` is the *host profile*: what an installer such as kubeadm has configured on this host. Its
 `others` are separate etcds for single resources. `connection.pods` is set with --statefulset.
 
-With --policy and no --statefulset, a new connection gets *quota protection*: the operator compacts early when
+With --protect, the connection gets *quota protection*: the operator compacts early when
 history would fill etcd, and *rescues* an etcd that is full anyway, so that it accepts writes again.
 """
 
@@ -66,10 +66,6 @@ _PROTECTED = (
     "read old revisions must list again. A runaway writer can then go on, and etcd can need many GB more "
     "memory and disk on each host. To turn this off, {}."
 )
-_UNPROTECTED = (
-    "quota protection stays off for an existing connection. To turn it on, set spec.quotaProtection "
-    "to {earlyCompaction: true, rescue: true}"
-)
 
 Json = dict[str, Any]
 
@@ -93,9 +89,14 @@ class _Plan:
 @click.option(
     "--policy",
     is_flag=True,
-    help="Also have etcd compacted every 5m. Members with space to give back are defragmented at night, "
-    "and above 80% of the quota. A new connection also gets quota protection, which shortens "
-    "history when it would fill etcd. With --statefulset, only the defragmentation is added.",
+    help="Also create an EtcdDefragPolicy. Members with space to give back are defragmented at night, "
+    "and above 80% of the quota.",
+)
+@click.option(
+    "--protect",
+    is_flag=True,
+    help="Like --policy, and also turn on compaction every 5m and quota protection. That shortens "
+    "history when it would fill etcd, and drops all history of a full etcd.",
 )
 @click.option(
     "--renew",
@@ -139,17 +140,18 @@ def connect(
     quota: int | None = None,
     metrics_port: int | None = None,
     settings: str | None = None,
+    protect: bool = False,
 ) -> int:
     """Tell the operator how to reach the etcd of this Kubernetes cluster, or one in its Pods.
 
     Run it on a control-plane host. It finds the certificates, asks etcd for its members, and creates in
     namespace kube-system the EtcdConnection kube-etcd with the Secrets kube-etcd-ca and
     kube-etcd-client. Run again, it renews them and says what has changed; fields that you have added
-    to the EtcdConnection stay. With --policy it creates the EtcdDefragPolicy kube-etcd too, unless there
-    is one. A separate etcd for Events gets objects named kube-etcd-events.
+    to the EtcdConnection stay. With --policy or --protect it creates the EtcdDefragPolicy kube-etcd too,
+    unless there is one. A separate etcd for Events gets objects named kube-etcd-events.
 
     With --statefulset, run it anywhere. The objects get the StatefulSet's namespace and name, and refer to
-    its Secrets. --policy then adds only defragmentation.
+    its Secrets.
     """
     given: Json = {"quotaBackendBytes": quota and str(quota), "metricsPort": metrics_port}
     given = {name: value for name, value in given.items() if value}
@@ -157,6 +159,7 @@ def connect(
         from etcdmaint.cli.connect._statefulset import connect_statefulset
 
         for flag, value in (
+            ("--protect", protect),
             ("--renew", renew),
             ("--values", settings),
             ("--storage-prefix", prefix),
@@ -184,18 +187,20 @@ def connect(
     if settings is not None:
         from etcdmaint._chart.model import ChartValues
 
-        if renew or style:
-            raise InvalidInput("--values", "cannot be given beside --renew or --output")
+        if renew or style or protect:
+            raise InvalidInput("--values", "cannot be given beside --protect, --renew or --output")
         values = ChartValues.read(settings, policy=policy)
     if renew:
-        if policy or style:
-            fault = "writes only Secrets, and cannot be given beside --policy or --output"
+        if policy or protect or style:
+            fault = (
+                "writes only Secrets, and cannot be given beside --policy, --protect or --output"
+            )
             raise InvalidInput("--renew", fault)
         run(_renew(connection))
         return ExitCode.DONE
     if values is None:
         _complete_target(connection, prefix, quota, metrics_port)
-        run(_connect(connection, policy, style, given))
+        run(_connect(connection, style, given, policy=policy, protect=protect))
         return ExitCode.DONE
     from etcdmaint.cli.connect._failure_event import event_on_failure
 
@@ -231,12 +236,17 @@ def _prefix(connection: ConnectionOptions) -> str:
 
 
 async def _connect(
-    connection: ConnectionOptions, policy: bool, style: str | None, given: Json
+    connection: ConnectionOptions, style: str | None, given: Json, *, policy: bool, protect: bool
 ) -> None:
     """Create the objects of the main etcd and of one for Events, or only print them in a `style`."""
     async with await connection.open() as cluster:
-        plans = [await _plan(connection, cluster, NAME, policy, given)]
-        plans += await _plan_events(connection, cluster, policy)
+        plans = [await _plan(connection, cluster, NAME, given)]
+        plans += await _plan_events(connection, cluster)
+        for plan in plans:
+            if protect:
+                plan.objects[-1:] = _with_protection(plan.objects[-1])
+            elif policy:
+                plan.objects.append(_policy_for(plan.objects[-1]))
         if style is None:
             await _store(connection, cluster, plans)
             return
@@ -245,6 +255,8 @@ async def _connect(
     for plan in plans:
         for each in plan.objects:
             if each["kind"] == CONNECTION_KIND:
+                if protect:
+                    console.print_note(_PROTECTED.format("remove spec.quotaProtection"))
                 _print_notes(each, plan.facts, new=True)
     if connection.target.access.tls is not None:
         console.print_note(
@@ -253,9 +265,9 @@ async def _connect(
 
 
 async def _plan(
-    connection: ConnectionOptions, cluster: ClusterClient, name: str, policy: bool, given: Json
+    connection: ConnectionOptions, cluster: ClusterClient, name: str, given: Json
 ) -> _Plan:
-    """Ask the members, and build the EtcdConnection `name`, with its Secrets and optional policy."""
+    """Ask the members, and build the EtcdConnection `name`, with its Secrets."""
     from etcdmaint.cli.connect.facts import gather_facts
 
     facts = await gather_facts(connection, cluster)
@@ -264,26 +276,26 @@ async def _plan(
     etcd_connection["spec"] |= facts.spec | given
     # An API server uses the same certificate for all its etcds, so only the main plan has Secrets.
     objects = [*secrets, etcd_connection] if name == NAME else [etcd_connection]
-    if policy:
-        objects[-1:] = _with_policy(etcd_connection)
     return _Plan(objects, facts, connection.target.quota_bytes, given, cluster.cluster_id)
 
 
-def _with_policy(etcd_connection: Json) -> tuple[Json, Json]:
-    """Return the connection with compaction and quota protection, and its EtcdDefragPolicy."""
+def _policy_for(etcd_connection: Json) -> Json:
+    """Return the default EtcdDefragPolicy of a connection."""
     name = etcd_connection["metadata"]["name"]
+    spec = {**POLICY, "clusterRef": {"kind": CONNECTION_KIND, "name": name}}
+    return _object(f"{COZYSTACK_GROUP}/{COZYSTACK_VERSION}", POLICY_KIND, name, spec=spec)
+
+
+def _with_protection(etcd_connection: Json) -> tuple[Json, Json]:
+    """Return the connection with compaction and quota protection, and its EtcdDefragPolicy."""
     protected = etcd_connection["spec"] | {
         "compaction": COMPACTION,
         "quotaProtection": QUOTA_PROTECTION,
     }
-    spec = {**POLICY, "clusterRef": {"kind": CONNECTION_KIND, "name": name}}
-    policy = _object(f"{COZYSTACK_GROUP}/{COZYSTACK_VERSION}", POLICY_KIND, name, spec=spec)
-    return {**etcd_connection, "spec": protected}, policy
+    return {**etcd_connection, "spec": protected}, _policy_for(etcd_connection)
 
 
-async def _plan_events(
-    connection: ConnectionOptions, main: ClusterClient, policy: bool
-) -> list[_Plan]:
+async def _plan_events(connection: ConnectionOptions, main: ClusterClient) -> list[_Plan]:
     """Return the plan for a separate etcd for Events, if this host's API server uses one.
 
     A separate etcd for another resource only gets a warning. So does one that cannot be reached, because it
@@ -314,7 +326,7 @@ async def _plan_events(
                     continue
                 cluster_ids.add(cluster.cluster_id)
                 if resource == EVENTS:
-                    plans.append(await _plan(other, cluster, EVENTS_NAME, policy, {}))
+                    plans.append(await _plan(other, cluster, EVENTS_NAME, {}))
                 else:
                     console.print_note(f"{missing}: write an EtcdConnection for it")
         except (EtcdError, ClusterNotHealthy, click.ClickException) as error:
@@ -337,11 +349,10 @@ async def _store(connection: ConnectionOptions, cluster: ClusterClient, plans: l
                 for each in plan.objects:
                     after, new = await store(api, each, given=plan.given)
                     if each["kind"] == CONNECTION_KIND:
+                        if "quotaProtection" in each["spec"]:
+                            _print_protection(after)
                         _print_notes(after, plan.facts, new=new)
                         warn_of_other_quota(after, plan.quota)
-                        # It was wanted, but `store` does not add it to an existing connection.
-                        if "quotaProtection" in each["spec"].keys() - after["spec"].keys():
-                            console.print_note(f"{after['metadata']['name']}: {_UNPROTECTED}")
             except Forbidden as error:
                 if plan is plans[0]:
                     raise
@@ -373,7 +384,7 @@ async def _begin_job(connection: ConnectionOptions, values: ChartValues) -> bool
 def _placeholder_objects(name: str) -> tuple[Json, Json]:
     """Return a connection without endpoints, and its policy, for an etcd that has not been reached."""
     version = f"{ETCDMAINT_GROUP}/{ETCDMAINT_VERSION}"
-    return _with_policy(_object(version, CONNECTION_KIND, name, spec={}))
+    return _with_protection(_object(version, CONNECTION_KIND, name, spec={}))
 
 
 async def _apply(connection: ConnectionOptions, values: ChartValues, given: Json) -> None:
@@ -384,14 +395,16 @@ async def _apply(connection: ConnectionOptions, values: ChartValues, given: Json
     from etcdmaint.clock import SystemClock
 
     async with await connection.open() as cluster, connection.kubernetes.api() as api:
-        plans = [await _plan(connection, cluster, NAME, False, given)]
-        plans += await _plan_events(connection, cluster, False)
+        plans = [await _plan(connection, cluster, NAME, given)]
+        plans += await _plan_events(connection, cluster)
         await require_own_etcd(api, connection, cluster, connection.target.kubernetes_prefix)
         *secrets, _ = plans[0].objects
         for secret in secrets:
             await store(api, secret)
         etcds = [
-            EtcdObjects(*_with_policy(etcd_plan.objects[-1]), etcd_plan.given, etcd_plan.cluster_id)
+            EtcdObjects(
+                *_with_protection(etcd_plan.objects[-1]), etcd_plan.given, etcd_plan.cluster_id
+            )
             for etcd_plan in plans
         ]
         if len(etcds) == 1:
@@ -436,17 +449,27 @@ async def _renew(connection: ConnectionOptions) -> None:
     connect_store.warn_of_other_quota(existing, connection.target.quota_bytes)
 
 
+def _print_protection(etcd_connection: Json) -> None:
+    """Say what --protect has turned on, or which existing setting keeps it from that."""
+    setting = etcd_connection["spec"].get("quotaProtection", {})
+    if off := [part for part in QUOTA_PROTECTION if not setting.get(part)]:
+        console.print_note(
+            f"{etcd_connection['metadata']['name']}: the existing spec.quotaProtection stays. "
+            f"To turn all of it on, set {' and '.join(off)} there to true"
+        )
+    else:
+        console.print_note(_PROTECTED.format("remove spec.quotaProtection"))
+
+
 def _print_notes(
     etcd_connection: Json, facts: ConnectionFacts, *, new: bool, by_values: bool = False
 ) -> None:
-    """Print what the user should know about a connection: what it turns on, and what is missing.
+    """Print what the user should know about a connection: its limits, and what is missing.
 
     `new`: it did not exist before. `by_values`: the chart's Job has written it.
     """
     name = etcd_connection["metadata"]["name"]
     spec = etcd_connection["spec"]
-    if new and "quotaProtection" in spec and not by_values:
-        console.print_note(_PROTECTED.format("remove spec.quotaProtection"))
     if new and spec.get("controlPlane", {}).get("enforce"):
         console.print_note(
             f"{name}: k3s exits when its API server does not answer for too long, so a member that may need "

@@ -23,9 +23,16 @@ from etcdmaint.kube.cluster_identity import unproven_reason
 from etcdmaint.kube.resources import FIELD_MANAGER
 from etcdmaint.quantities import parse_bytes
 
-_ONLY_NEW = ("quotaProtection", "maxTurn")
-"""These change what the operator does, so an existing connection does not get them."""
-_PRESERVED = (*_ONLY_NEW, "compaction", "controlPlane", "metricsPort", "quotaBackendBytes")
+_ONLY_NEW = ("maxTurn",)
+"""This changes what the operator does, so an existing connection does not get it."""
+_PRESERVED = (
+    *_ONLY_NEW,
+    "quotaProtection",
+    "compaction",
+    "controlPlane",
+    "metricsPort",
+    "quotaBackendBytes",
+)
 """If an existing connection has one of these fields, it keeps its value unless a flag sets another."""
 
 
