@@ -16,6 +16,7 @@ from etcdmaint.compression._kubectl_names import why_unmatched
 from etcdmaint.compression.document import MAX_BYTES, Problem
 from etcdmaint.compression.policy_file import PolicyReader, render
 from etcdmaint.compression.policy_selectors import SECRETS, Selector, covering
+from etcdmaint.compression.resource_arguments import resource_meant
 from etcdmaint.compression.resources import INTERNAL
 from etcdmaint.compression.rule import INERT, UNSELECTED, CompressionRule
 from etcdmaint.compression.rule import Rule as Rule
@@ -51,6 +52,11 @@ class Policy:
     hash: str = ""
     selected: dict[Selector, CompressionRule] = field(default_factory=dict, repr=False)
     draft: bool = False
+
+    def __post_init__(self) -> None:
+        # `Policy(file)` would silently compress nothing.
+        if isinstance(self.rules, bytes | str | Path):
+            raise TypeError("For a file's bytes, use Policy.load. For a path, use Policy.read.")
 
     @classmethod
     def absent(cls) -> Policy:
@@ -105,10 +111,12 @@ class Policy:
     def rule_for(self, group: str, resource: str) -> CompressionRule:
         """Return the rule of one resource, in constant time. The core group is "".
 
-        The API server's internal keys, such as its IP allocations, are never selected.
+        Other spellings, such as `("v1", "Secret")`, have the rule of the resource that they stand for. The API
+        server's internal keys, such as its IP allocations, are never selected.
         """
-        if (group, resource) not in INTERNAL:
-            for selector in covering((group, resource)):
+        meant = resource_meant(group, resource)
+        if meant not in INTERNAL:
+            for selector in covering(meant):
                 if selector in self.selected:
                     return self.selected[selector]
         # Neither compresses. INERT is for a process without a policy file, which counts no metrics for such

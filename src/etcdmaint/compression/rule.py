@@ -49,6 +49,11 @@ def _choice(field: str, choices: type[_Choice], given: str) -> _Choice:
         raise InvalidInput(field, f"must be {' or '.join(choices)}, not {given!r}") from None
 
 
+def _require_number(field: str, given: object) -> None:
+    if isinstance(given, bool) or not isinstance(given, int | float):
+        raise InvalidInput(field, f"must be a number of bytes, such as 1024, not {given!r}")
+
+
 @dataclass(frozen=True, slots=True)
 class CompressionRule:
     """The compression settings that a policy gives one resource.
@@ -58,7 +63,8 @@ class CompressionRule:
     which counts no metrics for unframed values.
 
     As in a policy file, a rule that compresses has a `min_size` of 1 KiB by default, and `ceiling` is at most
-    what a frame holds. `algorithm` and `rewrite` may be text. Raises InvalidInput for an unknown word.
+    what a frame holds. `algorithm` and `rewrite` may be text. Raises InvalidInput for an unknown word, and for
+    a size that is no number.
     """
 
     entry: int | None = None
@@ -75,6 +81,9 @@ class CompressionRule:
         if isinstance(self.entry, str) and not self.compresses:
             raise InvalidInput("entry", "must be an index. Pass the algorithm as `algorithm=`.")
         object.__setattr__(self, "rewrite", _choice("rewrite", Rewrite, self.rewrite))
+        _require_number("ceiling", self.ceiling)
+        if self.min_size is not None:
+            _require_number("min_size", self.min_size)
         object.__setattr__(self, "ceiling", min(self.ceiling, MAX_PLAINTEXT_BYTES))
         if self.compresses and self.min_size is None:
             object.__setattr__(self, "min_size", DEFAULT_MIN_SIZE)

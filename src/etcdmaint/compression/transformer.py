@@ -29,9 +29,11 @@ from etcdmaint.compression.frame import (
 )
 from etcdmaint.compression.inflation import LIMITER, InflationLimiter
 from etcdmaint.compression.metrics import Family, Metrics, ValueOutcome, adapted
+from etcdmaint.compression.resource_arguments import checked_resource
 from etcdmaint.compression.resources import INTERNAL, Keyspace, named, shown
 from etcdmaint.compression.rule import CompressionRule
 from etcdmaint.compression.stored_value import ENCRYPTED_MAGIC
+from etcdmaint.errors import InvalidInput
 
 if TYPE_CHECKING:
     from etcdmaint.compression.policy import Policy
@@ -105,6 +107,15 @@ class Transformer:
         limiter: InflationLimiter = LIMITER,
         redact: Callable[[bytes], str] | None = None,
     ) -> None:
+        if not isinstance(rule, CompressionRule):
+            raise TypeError(f"rule must be a CompressionRule, not {type(rule).__name__}")
+        # A delegate that only reads or only writes is enough for a caller that does no more.
+        has_method = hasattr(delegate, "to_storage") or hasattr(delegate, "from_storage")
+        if isinstance(delegate, type) or not has_method:
+            raise TypeError(
+                "delegate must be an object with to_storage and from_storage, "
+                "such as Identity() or chain.for_resource(group, resource)"
+            )
         self.rule = rule
         self.resource = resource
         self._delegate = delegate
@@ -118,8 +129,17 @@ class Transformer:
         """Frame the plaintext if the rule says so, and pass it to the delegate (KEP-6264, The write path).
 
         Raises PlaintextTooLarge where a plaintext that begins with a zero byte does not fit into a
-        frame, and whatever the delegate raises.
+        frame, and whatever the delegate raises. Raises InvalidInput for an encrypted value: a reader decrypts
+        only once, and before it decompresses, so it would never get the object back.
         """
+        if isinstance(plaintext, str):
+            raise TypeError("a plaintext must be bytes, not str")
+        if plaintext[:_MAGIC_BYTES] == ENCRYPTED_MAGIC:
+            raise InvalidInput(
+                "plaintext",
+                "is already encrypted: it begins with k8s:enc:. "
+                "Decrypt it first, with from_storage of a Transformer that has its key.",
+            )
         if not self.rule.frames(plaintext):
             if self._unframed_metrics is not None:
                 self._count(self._unframed_metrics, "compress", self._why_unframed(len(plaintext)))
@@ -271,6 +291,8 @@ class Transformers:
         limiter: InflationLimiter = LIMITER,
         redact: Callable[[bytes], str] | None = None,
     ) -> None:
+        if not callable(delegate_for):
+            raise TypeError("delegate_for must be a function, such as chain.for_resource")
         self.keys = Keyspace(prefix)
         self._policy = policy
         self._delegate_for = delegate_for
@@ -288,10 +310,17 @@ class Transformers:
         return self.for_resource(*resource) if resource else None
 
     def for_resource(self, group: str, resource: str) -> Transformer:
-        """Return the transformer of a resource. The core group is ""."""
+        """Return the transformer of a resource. The core group is "".
+
+        Other spellings, such as `("v1", "Secret")`, have the transformer of the resource that they stand for,
+        and `delegate_for` gets that resource. Raises InvalidInput for names that no resource can have.
+        """
         cached = self._cache.get((group, resource))
         if cached is not None:
             return cached
+        meant = checked_resource(group, resource)
+        if meant != (group, resource):
+            return self.for_resource(*meant)
         # The API server never compresses or encrypts its internal keys.
         internal = (group, resource) in INTERNAL
         transformer = Transformer(

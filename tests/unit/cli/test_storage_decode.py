@@ -285,3 +285,9 @@ def test_a_look_into_one_value_loads_neither_a_client_of_etcd_nor_a_cipher() -> 
     )
     assert b'"opaque"' in said.stdout
     assert said.stderr.strip() == b""
+
+
+def test_an_encrypted_value_is_not_encoded_again(storage):
+    refused = storage("encode", "--frame", stdin=b"k8s:enc:aesgcm:v1:one:" + bytes(40))
+    assert (refused.code, refused.out) == (2, b"")
+    assert "is already encrypted" in refused.err

@@ -7,6 +7,7 @@ import click
 from etcdmaint.cli.options import output_option
 from etcdmaint.cli.values.stored_object import Decoder, with_decoder, with_value
 from etcdmaint.compression import frame
+from etcdmaint.compression.stored_value import ENCRYPTED_MAGIC
 from etcdmaint.errors import InvalidInput
 
 
@@ -31,6 +32,11 @@ def encode(given: tuple[bytes, bytes], decoder: Decoder, framed: bool, style: st
         )
     if not framed and chain is None:
         raise click.UsageError("nothing to do: give --frame, --encryption-config or both")
+    if value.startswith(ENCRYPTED_MAGIC):
+        raise InvalidInput(
+            "FILE",
+            "is already encrypted. Give the object's bytes: an API server could not read the result",
+        )
     encoded = value
     if framed:
         try:

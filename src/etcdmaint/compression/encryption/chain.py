@@ -33,6 +33,7 @@ from etcdmaint.compression.encryption.configuration import (
     Kms,
     Provider,
 )
+from etcdmaint.compression.resource_arguments import checked_resource
 from etcdmaint.compression.resources import stored_as
 from etcdmaint.compression.stored_value import ENCRYPTED_MAGIC, Decrypted
 from etcdmaint.errors import (
@@ -181,6 +182,11 @@ class EncryptionChain:
         clock: Clock | None = None,
         pace: Callable[[], None] | None = None,
     ) -> None:
+        if not isinstance(configuration, EncryptionConfiguration | None):
+            raise TypeError(
+                f"configuration must be an EncryptionConfiguration, not {type(configuration).__name__}. "
+                "For a path, use EncryptionConfiguration.read."
+            )
         self.pace = pace
         self.reads_kms_v1 = True
         """Set to False to treat KMS v1 keys as missing: each such value takes a call to the plugin."""
@@ -206,8 +212,10 @@ class EncryptionChain:
     def for_resource(self, group: str, resource: str) -> ResourceChain:
         """Return the chain of a resource, or the identity chain if no entry selects it.
 
-        The core group is "".
+        The core group is "". Other spellings, such as `("v1", "Secret")`, have the chain of the resource that
+        they stand for. Raises InvalidInput for names that no resource can have.
         """
+        group, resource = checked_resource(group, resource)
         # An alias such as `events.events.k8s.io` has the chain of the resource that stores it.
         group, resource = stored_as(group, resource) or (group, resource)
         # The API server's internal keys, which are in the core group, are not encrypted even under a wildcard.

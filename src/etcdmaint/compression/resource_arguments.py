@@ -1,0 +1,61 @@
+"""Interprets the group and resource that a caller gives to the library, such as `("v1", "Secret")`.
+
+Policies and encryption configurations are looked up by exact names. Under any other spelling a Secret would be
+stored unencrypted, and a wildcard would select it for compression. The names within those files do not pass
+through here: they match exactly, as in Kubernetes.
+"""
+
+from __future__ import annotations
+
+import re
+
+from etcdmaint.compression._kubectl_names import GROUPS, built_in_named
+from etcdmaint.compression.policy_selectors import Selector, well_formed
+from etcdmaint.compression.resources import INTERNAL, stored_as
+from etcdmaint.errors import InvalidInput
+
+# `v1`, or the version of `apps/v1`.
+_API_VERSION = re.compile(r"(^|/)v\d+((alpha|beta)\d+)?$")
+
+
+def resource_meant(group: str, resource: str) -> Selector:
+    """Return the group and plural that these names stand for, or the names themselves if that is not known.
+
+    The group may be `core` or an apiVersion. A built-in resource may have its kind, or any name that kubectl
+    accepts. Raises TypeError unless both are text.
+    """
+    if not (isinstance(group, str) and isinstance(resource, str)):
+        given = f"{type(group).__name__} and {type(resource).__name__}"
+        raise TypeError(f'group and resource must be str, not {given}. The core group is "".')
+    if _is_custom_group(group) and group not in GROUPS:
+        return group, resource
+    group = _API_VERSION.sub("", group.lower())
+    if group == "core":
+        group = ""
+    return built_in_named(resource.lower(), group) or (group, resource)
+
+
+def checked_resource(group: str, resource: str) -> Selector:
+    """Return `resource_meant`. Raises InvalidInput for names that no resource can have.
+
+    Whatever `Keyspace` finds in a key passes, and so does a resource of a newer Kubernetes.
+    """
+    meant = resource_meant(group, resource)
+    group, resource = meant
+    if meant in INTERNAL or stored_as(*meant) or (_is_custom_group(group) and resource):
+        return meant
+    # For example, ("apps", "secrets") has the wrong group, and ("secrets", "v1") the wrong order.
+    has_wrong_group = built_in_named(resource, "") not in (None, meant)
+    is_swapped = built_in_named(group, "") is not None
+    if has_wrong_group or is_swapped or not well_formed(meant):
+        raise InvalidInput(
+            "resource",
+            f"the group {group!a} has no resource {resource!a}. "
+            'Give a group and a plural, such as ("", "secrets") or ("apps", "deployments").',
+        )
+    return meant
+
+
+def _is_custom_group(group: str) -> bool:
+    """Whether a custom resource can have this group in its etcd keys."""
+    return "." in group and "/" not in group
