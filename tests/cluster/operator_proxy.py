@@ -89,6 +89,8 @@ class ApiProxy:
         config["clusters"][0]["cluster"] = {
             "server": f"http://127.0.0.1:{self._server.server_address[1]}"
         }
+        # No client sends a token to http://, so the proxy adds it, as `kubectl proxy` does.
+        self.authorization = f"Bearer {config['users'][0]['user']['token']}"
         self.kubeconfig = folder / "proxied.kubeconfig"
         self.kubeconfig.write_text(json.dumps(config))
 
@@ -187,6 +189,7 @@ class _Handler(BaseHTTPRequestHandler):
         upstream = self.server.proxy.connect()
         try:
             headers = {k: v for k, v in self.headers.items() if k.lower() not in _HOP}
+            headers["Authorization"] = self.server.proxy.authorization
             upstream.request(self.command, self.path, body=data, headers=headers)
             answer = upstream.getresponse()
             proxy = self.server.proxy

@@ -11,6 +11,7 @@ import os
 import ssl
 from dataclasses import dataclass, field, replace
 from pathlib import Path
+from urllib.parse import urlsplit
 
 from kubernetes.aio.client.configuration import Configuration
 from kubernetes.aio.config.config_exception import ConfigException
@@ -63,7 +64,12 @@ class ApiAccess:
         return self.tls.get(self.configuration)
 
     async def authorization(self) -> str:
-        """Return the Authorization header, or "". A token that is a minute old is read again first."""
+        """Return the Authorization header, or "". A token that is a minute old is read again first.
+
+        Credentials are sent only over TLS, also where `url` names another server than theirs.
+        """
+        if urlsplit(self.server).scheme != "https":
+            return ""
         if self.login:
             await self.login.refresh()
         try:

@@ -10,6 +10,7 @@ from collections.abc import Sequence
 from pathlib import Path
 from time import monotonic
 from typing import Any
+from urllib.parse import urlsplit
 
 import aiohttp
 from kubernetes.aio.client.configuration import Configuration
@@ -77,6 +78,9 @@ class KubeconfigLogin:
         cluster = self.context.cluster
         user = self.context.user
         target = self._configuration
+        # Without TLS, kubectl reads no credential and runs no plugin (client-go, `DirectClientConfig`).
+        if urlsplit(cluster.server).scheme != "https":
+            return
         if user.plugin and (self._issued is None or self._issued.expired):
             self._issued = None
             self._issued = await run_plugin(user.plugin, cluster)
@@ -85,8 +89,6 @@ class KubeconfigLogin:
         if not header.isprintable():
             raise InvalidInput("token", "contains a line break or a control character")
         target.api_key = {"BearerToken": header} if header else {}
-        if cluster.server.startswith("http:"):
-            return
         certificate = user.client_certificate_data
         key = user.client_key_data
         if issued and issued.certificate and issued.key:

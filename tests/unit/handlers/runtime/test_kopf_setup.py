@@ -42,10 +42,10 @@ async def logged_in(server: str) -> kopf.AiohttpSession:
     return info
 
 
-async def test_kopf_logs_in_as_we_do_and_again_after_ten_minutes(half_an_answer: str) -> None:
+async def test_kopf_logs_in_again_after_ten_minutes(half_an_answer: str) -> None:
     info = await logged_in(half_an_answer)
     async with info.aiohttp_session as session, session.get(f"{half_an_answer}/none") as response:
-        assert response.request_info.headers["Authorization"] == "Bearer x.y"
+        assert response.status == 404
     assert info.expiration is not None
     left = info.expiration - datetime.now(UTC)
     assert 500 < left.total_seconds() <= 600
