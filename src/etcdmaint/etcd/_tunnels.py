@@ -9,6 +9,8 @@ from collections.abc import Sequence
 from typing import TYPE_CHECKING, Protocol
 
 if TYPE_CHECKING:
+    from pathlib import Path
+
     from etcdmaint.errors import EtcdError
     from etcdmaint.etcd.endpoint import Endpoint
     from etcdmaint.etcd.types import Member
@@ -22,8 +24,8 @@ class Tunnels(Protocol):
     def endpoints_of(self, member: Member, members: Sequence[Member]) -> list[Endpoint]:
         """Return where a member may be. Only the ID in an answer proves it."""
 
-    async def route(self, endpoint: Endpoint) -> tuple[Endpoint, str]:
-        """Return the address to dial, and the name that TLS verifies. Raises MemberUnreachable."""
+    async def route(self, endpoint: Endpoint) -> tuple[Path, str]:
+        """Return the Unix socket to dial, and the name that TLS verifies. Raises MemberUnreachable."""
 
     async def fault(self, endpoint: Endpoint, since: float) -> EtcdError | None:
         """Say why no connection has got through since a time of `time.monotonic`; None if one has."""

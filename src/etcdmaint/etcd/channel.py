@@ -12,6 +12,8 @@ import json
 import time
 import weakref
 from collections.abc import Hashable
+from pathlib import Path
+from urllib.parse import quote
 
 import grpc
 from grpc import aio
@@ -59,7 +61,7 @@ class MemberConnection:
         self._tunnels = access.tunnels
         self._handshakes = access.handshakes
         self._tunnel_fault: EtcdError | None = None
-        self._dialled = access.address_map.resolve(endpoint)
+        self._dialled: Endpoint | Path = access.address_map.resolve(endpoint)
         # A final dot is for the resolver. etcd refuses a handshake that has it (RFC 6066, section 3).
         name = (access.tls and access.tls.server_name) or endpoint.host
         self._server_name = name.removesuffix(".")
@@ -204,11 +206,14 @@ class MemberConnection:
             ("grpc.tsi.max_frame_size", 4096),
             ("grpc.enable_channelz", 0),
         ]
-        # With a scheme, no name can be taken for another kind of address.
-        target = f"dns:///{self._dialled.target}"
+        if isinstance(self._dialled, Path):
+            target = f"unix:{quote(bytes(self._dialled))}"
+        else:
+            # With a scheme, no name can be taken for another kind of address.
+            target = f"dns:///{self._dialled.target}"
         if self._tls is None:
             return aio.insecure_channel(target, options=options)
-        if self._server_name != self._dialled.host:
+        if isinstance(self._dialled, Path) or self._server_name != self._dialled.host:
             options.append(("grpc.ssl_target_name_override", self._server_name))
         credentials = grpc.ssl_channel_credentials(
             root_certificates=self._tls.ca,

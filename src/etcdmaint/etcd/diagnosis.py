@@ -18,6 +18,7 @@ import ssl
 from collections.abc import AsyncIterator
 from concurrent.futures import ThreadPoolExecutor
 from functools import partial
+from pathlib import Path
 
 from etcdmaint.errors import EtcdError, InvalidInput, MemberUnreachable, NotEtcd, TLSFailed
 from etcdmaint.etcd.access import Tls
@@ -58,7 +59,7 @@ _BY_VERIFY_CODE = {
 _Streams = tuple[asyncio.StreamReader, asyncio.StreamWriter]
 
 
-async def diagnose(dialled: Endpoint, tls: Tls | None, server_name: str) -> EtcdError:
+async def diagnose(dialled: Endpoint | Path, tls: Tls | None, server_name: str) -> EtcdError:
     """Return the reason as an exception, without raising it. Its text has no address and no peer's bytes.
 
     `server_name` is the name that TLS verifies. The caller bounds the time.
@@ -96,8 +97,9 @@ async def diagnose(dialled: Endpoint, tls: Tls | None, server_name: str) -> Etcd
     unverified = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
     unverified.check_hostname = False
     unverified.verify_mode = ssl.CERT_NONE
+    host = server_name if isinstance(dialled, Path) else dialled.host
     with contextlib.suppress(OSError):
-        async with connection(dialled, unverified, dialled.host):
+        async with connection(dialled, unverified, host):
             return TLSFailed(
                 "this port speaks TLS: use https:// and give the CA",
                 observed=Unreachable.TLS_REQUIRED,
@@ -120,8 +122,8 @@ def _unusable_key(certificate: bytes) -> str:
     return ""
 
 
-async def accepts_connections(dialled: Endpoint, timeout: float) -> bool:
-    """Whether a TCP connection is made within `timeout` seconds, as it is to a process that hangs."""
+async def accepts_connections(dialled: Endpoint | Path, timeout: float) -> bool:
+    """Whether a connection is made within `timeout` seconds, as it is to a process that hangs."""
     try:
         async with asyncio.timeout(timeout), connection(dialled, None, ""):
             return True
@@ -199,7 +201,7 @@ def _handshake_fault(fault: ssl.SSLError) -> tuple[Unreachable, str]:
 
 @contextlib.asynccontextmanager
 async def connection(
-    dialled: Endpoint, context: ssl.SSLContext | None, server_name: str
+    dialled: Endpoint | Path, context: ssl.SSLContext | None, server_name: str
 ) -> AsyncIterator[_Streams]:
     """Open a connection as `dial` does, and abort it at the end of the `with`."""
     reader, writer = await dial(dialled, context, server_name)
@@ -209,12 +211,16 @@ async def connection(
         writer.transport.abort()
 
 
-async def dial(dialled: Endpoint, context: ssl.SSLContext | None, server_name: str) -> _Streams:
-    """Connect to the first address of the host that accepts, with TLS if there is a `context`.
+async def dial(
+    dialled: Endpoint | Path, context: ssl.SSLContext | None, server_name: str
+) -> _Streams:
+    """Connect to a Unix socket, or to the first address of the host that accepts.
 
-    The caller closes the connection.
+    With a `context`, the connection has TLS. The caller closes the connection.
     """
     name = server_name.removesuffix(".") if context is not None else None
+    if isinstance(dialled, Path):
+        return await asyncio.open_unix_connection(dialled, ssl=context, server_hostname=name)
     failure: OSError = socket.gaierror()
     for address in await _addresses(dialled.host):
         try:

@@ -1,10 +1,15 @@
 """What --statefulset takes from the Pods, and what it refuses. No etcd runs here."""
 
+import asyncio
+import ssl
+import stat
+import tempfile
 from datetime import UTC, datetime
 from types import SimpleNamespace
 
 import aiohttp
 import click
+import grpc
 import pytest
 
 from etcdmaint.cli._pod_advice import remember_statefulset_flags
@@ -13,7 +18,10 @@ from etcdmaint.cli.runs._crash_loop import CrashLoop
 from etcdmaint.cli.source.connection import with_connection
 from etcdmaint.defrag._duration.turn_limit import Turn
 from etcdmaint.defrag.record import MemberRow
+from etcdmaint.errors import InvalidInput
 from etcdmaint.etcd.access import Login
+from etcdmaint.etcd.channel import MemberConnection
+from etcdmaint.etcd.metrics import read_metrics
 from etcdmaint.etcd.types import Member
 from etcdmaint.kube._pods.credentials import name_to_verify
 from etcdmaint.kube._pods.state import state_of, uptime_when_full
@@ -507,3 +515,66 @@ def test_a_tunnel_that_is_reset_in_its_handshake_is_told_plainly(hosting, etcdma
     hosting.statefulset(replicas=1)
     monkeypatch.setattr(aiohttp.ClientSession, "ws_connect", reset)
     assert "Cannot connect to host api:443. " in etcdmaint("status", FLAG).err
+
+
+def while_connected(work):
+    """Run `work` with the target, within a command whose tunnels are open."""
+    command = with_connection(lambda connection: asyncio.run(work(connection.target)))
+    return click.command("any")(command).main(["--statefulset=etcd"], standalone_mode=False)
+
+
+@pytest.mark.parametrize("name", ["t", "long" * 30], ids=["short TMPDIR", "long TMPDIR"])
+def test_only_this_user_can_open_a_tunnel_and_its_socket_ends_with_the_command(
+    hosting, monkeypatch, name
+):
+    async def folder_of_the_sockets(target):
+        paths = {(await target.access.tunnels.route(each))[0] for each in target.seeds}
+        assert [path.is_socket() for path in paths] == [True] * 3
+        (folder,) = {path.parent for path in paths}
+        assert stat.S_IMODE(folder.stat().st_mode) == 0o700
+        return folder
+
+    hosting.statefulset()
+    with tempfile.TemporaryDirectory(name) as tmpdir:
+        monkeypatch.setattr(tempfile, "tempdir", tmpdir)
+        assert not while_connected(folder_of_the_sockets).exists()
+
+
+def test_without_a_temporary_folder_the_error_names_the_variable(hosting, monkeypatch):
+    hosting.statefulset()
+    monkeypatch.setattr(tempfile, "tempdir", "/no/such/folder")
+    with pytest.raises(InvalidInput, match="Set TMPDIR"):
+        reached()
+
+
+def test_grpc_and_metrics_verify_the_pods_certificate_through_a_socket(
+    hosting, monkeypatch, tmp_path
+):
+    async def serve(reader, writer):
+        await reader.readuntil(b"\r\n\r\n")
+        page = b"etcd_server_has_leader 1\n"
+        writer.write(b"HTTP/1.1 200 OK\r\nContent-Length: %d\r\n\r\n%s" % (len(page), page))
+        writer.close()
+
+    async def ask(target):
+        context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+        context.load_cert_chain(*SERVER.write(tmp_path, "server"))
+        async with await asyncio.start_server(serve, "127.0.0.1", 0, ssl=context) as server:
+            hosting.ports["etcd-0"] = server.sockets[0].getsockname()[1]
+            assert (await read_metrics(target.seeds[0], target.access)).has_leader
+        member = grpc.aio.server()
+        credentials = grpc.ssl_server_credentials([(SERVER.key, SERVER.certificate)])
+        hosting.ports["etcd-0"] = member.add_secure_port("127.0.0.1:0", credentials)
+        await member.start()
+        connection = MemberConnection(target.seeds[0], target.access, keepalive=10)
+        try:
+            await connection.ready(asyncio.get_running_loop().time() + 30)
+        finally:
+            await connection.close()
+            await member.stop(None)
+
+    with_tls(hosting)
+    # gRPC reads the socket's path as a URL.
+    with tempfile.TemporaryDirectory(" %41?#") as tmpdir:
+        monkeypatch.setattr(tempfile, "tempdir", tmpdir)
+        while_connected(ask)

@@ -1,4 +1,4 @@
-"""Forwards one local port to a Pod, over one WebSocket of the API server for each TCP connection.
+"""Forwards a Unix socket to a port of a Pod, over one WebSocket of the API server for each connection.
 
 Such a WebSocket is a *tunnel*. The local client only sees its connection close if a tunnel fails, so the reason
 is recorded in the `PortForward`, where `tunnels` reads it.
@@ -14,6 +14,7 @@ import re
 import time
 from contextlib import suppress
 from http import HTTPStatus
+from pathlib import Path
 
 import aiohttp
 
@@ -32,13 +33,14 @@ _HUNG_UP = re.compile("reset by peer|broken pipe")
 
 
 class PortForward:
-    """A local TCP listener that forwards each connection to one port of a Pod.
+    """Listens on the Unix socket `path`, and forwards each connection to one port of a Pod.
 
     `opened_at` and `failed_at` are the `time.monotonic` at which a tunnel last opened and last failed.
     `failure` is the message of that failure.
     """
 
-    def __init__(self, access: ApiAccess, namespace: str, pod: str, port: int) -> None:
+    def __init__(self, access: ApiAccess, namespace: str, pod: str, port: int, path: Path) -> None:
+        self._path = path
         self._url = f"{access.server}{PODS.path(namespace, pod, 'portforward')}?ports={port}"
         self._namespace = namespace
         self._session = open_session(access, self._explain_refusal)
@@ -49,11 +51,11 @@ class PortForward:
         self.of_pod = False
         """Whether the failure concerns the Pod, and not the network path to its node."""
 
-    async def listen(self) -> int:
-        """Start listening on 127.0.0.1, unless that has been done, and return the port."""
+    async def listen(self) -> Path:
+        """Start listening, unless that has been done, and return the socket's path. Raises OSError."""
         async with self._listening:
-            self._server = self._server or await asyncio.start_server(self._serve, "127.0.0.1", 0)
-        return int(self._server.sockets[0].getsockname()[1])
+            self._server = self._server or await asyncio.start_unix_server(self._serve, self._path)
+        return self._path
 
     async def close(self) -> None:
         """Stop listening, and drop the connections."""

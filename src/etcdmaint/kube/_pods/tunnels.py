@@ -7,13 +7,16 @@ several event loops, and blocks them while it asks the user a question.
 from __future__ import annotations
 
 import asyncio
+import os
+import tempfile
 import threading
 import time
 from collections.abc import Coroutine, Mapping, Sequence
 from contextlib import suppress
+from pathlib import Path
 from typing import Any, TypeVar
 
-from etcdmaint.errors import EtcdError, KubeError, MemberUnreachable
+from etcdmaint.errors import EtcdError, InvalidInput, KubeError, MemberUnreachable
 from etcdmaint.etcd.endpoint import Endpoint
 from etcdmaint.etcd.reachability import Unreachable
 from etcdmaint.etcd.types import Member
@@ -27,6 +30,26 @@ from etcdmaint.kube.resources import PODS
 
 _T = TypeVar("_T")
 _API_SECONDS = 3.0
+# A socket's path has at most 103 bytes on macOS, and 107 on Linux. Our folder and a socket's name take 23.
+_LONGEST_TMPDIR = 80
+
+
+def _private_folder() -> tempfile.TemporaryDirectory[str]:
+    """Create a folder of mode 0700 for the sockets. Raises InvalidInput.
+
+    A tunnel reaches etcd with this user's rights in Kubernetes. Every user of the machine could connect to a
+    TCP port, and many an etcd in Pods asks for no credentials.
+    """
+    try:
+        fits = len(os.fsencode(tempfile.gettempdir())) <= _LONGEST_TMPDIR
+        return tempfile.TemporaryDirectory(
+            prefix="etcdmaint-",
+            dir=None if fits else "/tmp",  # noqa: S108  # the name is random
+            ignore_cleanup_errors=True,
+        )
+    except OSError as error:
+        fault = f"needs a temporary folder: {error.strerror}. Set TMPDIR to one that you can write"
+        raise InvalidInput("--statefulset", fault) from None
 
 
 class PodTunnels:
@@ -35,6 +58,7 @@ class PodTunnels:
     def __init__(
         self, access: ApiAccess, statefulset: StatefulSet, names: Mapping[Endpoint, str]
     ) -> None:
+        self._folder = _private_folder()
         self.delay = 0.0
         self.endpoints = {each.host: each for each in names}
         self._access = access
@@ -48,8 +72,9 @@ class PodTunnels:
         self._thread.start()
 
     def close(self) -> None:
-        """End the tunnels and their thread."""
+        """End the tunnels and their thread, and remove their sockets."""
         self._loop.call_soon_threadsafe(self._closing.set)
+        self._folder.cleanup()
         self._thread.join(_API_SECONDS)
 
     async def check(self) -> None:
@@ -81,17 +106,21 @@ class PodTunnels:
         """Return the endpoints of the Pods that may run a member."""
         return [self.endpoints[pod.name] for pod in self._statefulset.pods_of(member, members)]
 
-    async def route(self, endpoint: Endpoint) -> tuple[Endpoint, str]:
-        """Return the local end of the tunnel to a port of a Pod, and the name to verify."""
+    async def route(self, endpoint: Endpoint) -> tuple[Path, str]:
+        """Return the socket of the tunnel to a port of a Pod, and the name to verify."""
         if endpoint.host not in self.endpoints:
             fault = f"it is no Pod of StatefulSet {self._statefulset}"
             raise MemberUnreachable(fault, observed=Unreachable.NOT_FORWARDED)
 
-        async def listen() -> int:
+        async def listen() -> Path:
             return await self._forward(endpoint).listen()
 
-        local = Endpoint("127.0.0.1", await self._in_thread(listen()), endpoint.secure)
-        return local, self._names[self.endpoints[endpoint.host]]
+        try:
+            path = await self._in_thread(listen())
+        except OSError as error:
+            fault = f"no socket can be created in {self._folder.name}: {error.strerror}"
+            raise MemberUnreachable(fault, observed=Unreachable.NOT_FORWARDED) from None
+        return path, self._names[self.endpoints[endpoint.host]]
 
     async def fault(self, endpoint: Endpoint, since: float) -> EtcdError | None:
         """Return why the tunnel has failed since the time `since`, or None if it has opened without failure.
@@ -132,7 +161,9 @@ class PodTunnels:
     def _forward(self, to: Endpoint) -> PortForward:
         if to.target not in self._forwards:
             namespace = self._statefulset.namespace
-            self._forwards[to.target] = PortForward(self._access, namespace, to.host, to.port)
+            # A Pod's name could be too long for a socket's path.
+            path = Path(self._folder.name, str(len(self._forwards)))
+            self._forwards[to.target] = PortForward(self._access, namespace, to.host, to.port, path)
         return self._forwards[to.target]
 
     async def _in_thread(self, work: Coroutine[Any, Any, _T]) -> _T:

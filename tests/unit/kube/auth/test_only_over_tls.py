@@ -3,6 +3,7 @@
 import json
 import ssl
 from contextlib import asynccontextmanager
+from pathlib import Path
 
 import kopf
 import pytest
@@ -72,7 +73,7 @@ async def as_kopf(access):
 
 
 async def as_a_tunnel(access):
-    forward = PortForward(access, "ns", "etcd-0", 2379)
+    forward = PortForward(access, "ns", "etcd-0", 2379, Path("unused"))
     with pytest.raises(KubeError, match="no WebSocket"):
         await forward.open()
     await forward.close()
