@@ -61,7 +61,7 @@ def restore(plane, release, namespace):
     [
         *((release, "reuse") for release in surface.releases()),
         *(
-            pytest.param(release, "repeat", marks=() if release == "a195d678" else pytest.mark.soak)
+            pytest.param(release, "repeat", marks=() if release == "0b170741" else pytest.mark.soak)
             for release in surface.releases()
         ),
     ],
