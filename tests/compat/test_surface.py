@@ -6,6 +6,25 @@ from tests.compat import offered, python_names, surface
 
 pytestmark = [pytest.mark.filterwarnings("ignore:.*etcdmaint:DeprecationWarning"), pytest.mark.core]
 
+# The modules of the library that the manual shows. Any other Python name may change.
+DOCUMENTED_MODULES = {
+    "compression",
+    "compression.encryption",
+    "compression.encryption.chain",
+    "compression.encryption.configuration",
+    "compression.frame",
+    "compression.frame_size",
+    "compression.metrics",
+    "compression.policy",
+    "compression.resources",
+    "compression.rule",
+    "compression.stored_value",
+    "compression.transformer",
+    "compression.unframing",
+    "etcd.snapshot.database_file",
+    "objects.decoding",
+}
+
 
 @pytest.mark.parametrize("part", surface.PARTS)
 def test_what_a_release_offered_is_still_there(part):
@@ -15,9 +34,11 @@ def test_what_a_release_offered_is_still_there(part):
     offered.assert_explained(part, offered.vanished(then, now))
 
 
-def test_python_names_import_from_their_old_paths_and_take_their_old_arguments():
+def test_the_documented_library_keeps_its_names_and_takes_its_old_arguments():
     gone = set()
     for subject, facts in offered.load("python").items():
+        if subject.partition(":")[0] not in DOCUMENTED_MODULES:
+            continue
         try:
             owner = python_names.resolve(subject)
         except (ImportError, AttributeError):
