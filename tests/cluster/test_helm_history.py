@@ -2,7 +2,6 @@
 
 import json
 import random
-import shlex
 
 import pytest
 
@@ -48,9 +47,6 @@ def test_helms_history_is_deleted_and_its_release_stays(start, tmp_path, monkeyp
         )
         scene.diagnose()
         assert "--history-max" in scene.text
-        guard = scene.step("Delete Helm's superseded revisions.*`kubectl (.*)`")[1]
-        rows = plane.kubectl(*shlex.split(guard)).stdout.splitlines()[1:]
-        listed = [" ".join(row.split()[-2:]) for row in rows]
-        assert listed == ["scales failed", "till deployed", "till failed"]
+        scene.step("Delete Helm's superseded revisions")
         left = json.loads(run("history", "till", "--output=json"))
         assert {each["revision"]: each["status"] for each in left} == {8: "deployed", 9: "failed"}

@@ -21,7 +21,9 @@ EVENTS, MAPS = b"/registry/events/default/", b"/registry/configmaps/default/"
 
 
 def purge(etcdmaint, cluster, *words):
-    said = etcdmaint("storage", "purge", "--in-etcd", "--yes", "-ojson", *words, endpoints(cluster))
+    said = etcdmaint(
+        "storage", "purge", "--in-etcd", "--yes", "-A", "-ojson", *words, endpoints(cluster)
+    )
     return said.code, json.loads(said.out)
 
 
@@ -100,7 +102,7 @@ def test_it_outlasts_new_leaders_a_compaction_and_a_rescue_and_ends_with_true_co
     cluster = etcd_cluster_factory(size=3, quota_backend_bytes=16 << 20)
     plant(cluster, [(MAPS + b"%d" % n, protobuf()) for n in range(6000)])
     fill_with_history(cluster)
-    words = ["storage", "purge", "cm", "--in-etcd", "--yes", "--rate=30", endpoints(cluster)]
+    words = ["storage", "purge", "cm", "-A", "--in-etcd", "--yes", "--rate=30", endpoints(cluster)]
 
     def wait_for_deletions(member):
         assert command.poll() is None, command.communicate()

@@ -8,7 +8,9 @@ An object is *disposable* only if we know that its deletion sets nothing off:
 4. All that it owns is disposable too, since the garbage collector deletes that.
 
 `why_it_stays` checks the first three, and `why_its_dependents_keep_it` the fourth. Each returns an *objection*,
-or None. What is not known keeps an object. A backup never gets a row: it has finished, and is still needed.
+or None. For Helm's revisions, `helm_releases` completes the first rule.
+
+What is not known keeps an object. A backup never gets a row: it has finished, and is still needed.
 
 The rules read an object's `Outline`. Its `ending` is the word with which it has finished, such as Failed, or
 "". `declared_by` is the tool that would create it again, such as Helm. `creator` is the field manager that has
@@ -29,6 +31,7 @@ from etcdmaint.storage.groups import HELM_KEY
 Resource = tuple[str, str]
 """An API group and a plural."""
 CERTIFICATE: Final = ("cert-manager.io", "Certificate")
+SECRETS: Final = ("", "secrets")
 
 
 class Reason(StrEnum):
@@ -39,6 +42,7 @@ class Reason(StrEnum):
     NOT_FINISHED = "NotFinished"
     NOT_ARCHIVED = "NotArchived"
     NOT_SUPERSEDED = "NotSuperseded"
+    NONE_DEPLOYED = "NoneDeployed"
     FINALIZER = "Finalizer"
     DECLARED = "Declared"
     CONTROLLED = "Controlled"
@@ -56,6 +60,7 @@ _WORDS: Final = {
     Reason.NOT_FINISHED: "not finished",
     Reason.NOT_ARCHIVED: "waiting to be archived",
     Reason.NOT_SUPERSEDED: "not superseded",
+    Reason.NONE_DEPLOYED: "of a Helm release with no later revision deployed",
     Reason.FINALIZER: "guarded by the finalizer {}",
     Reason.DECLARED: "declared by {}",
     Reason.CONTROLLED: "below an owner that may still act ({})",
@@ -241,7 +246,7 @@ TABLE: Final = (
         kinds="Secret",
         goes=_when_helm_has_superseded,
         runs=False,
-        why="Helm needs a superseded revision only for a rollback, or while none is deployed.",
+        why="Helm needs a superseded revision only for a rollback, once a later one is deployed.",
         source="helm v4.2.4, pkg/action/upgrade.go and rollback.go",
     ),
     DisposableKinds(
@@ -404,6 +409,9 @@ def may_go_with_its_owner(at: Location, outline: Outline, *, creator: str) -> bo
 
     It does so only once all owners are gone, so they are treated as gone here.
     """
+    # Whether its release still needs it depends on other revisions.
+    if is_helm_revision(at):
+        return False
     rows = (_BY_KIND.get((owner.group, owner.kind)) for owner in outline.owners)
     # It is a mere part of each of its owners, as a task result is of a Workflow.
     if all(row and (at.group, at.resource) in row.parts for row in rows):

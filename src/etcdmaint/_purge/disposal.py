@@ -29,6 +29,7 @@ from etcdmaint._purge.disposable import (
     Reason,
     why_it_stays,
 )
+from etcdmaint._purge.helm_releases import HelmReleases, release_of, releases_of
 from etcdmaint._purge.kin import SampledObject
 from etcdmaint._purge.outline import Outline, Owner
 from etcdmaint._purge.relatives import Relatives
@@ -75,12 +76,14 @@ def _certificate(namespace: str, owner: Owner) -> Location:
 
 
 def disposal_by_references(
-    sample: Sequence[SampledObject], certificates: Mapping[Location, Outline | None] | None = None
+    sample: Sequence[SampledObject],
+    certificates: Mapping[Location, Outline | None] | None = None,
+    releases: HelmReleases | None = None,
 ) -> Disposal:
     """Estimate the disposable share without lookups. Each owner is assumed to exist, and to have finished.
 
-    Only Certificates can be given: `certificates` has those of `certificates_of` that may exist, with None for
-    one that cannot be read.
+    Of the owners, only Certificates can be given: `certificates` has those of `certificates_of` that may exist,
+    with None for one that cannot be read. Without `releases`, each Helm release is assumed to be deployed.
     """
 
     def find(namespace: str, owner: Owner) -> Ancestor | MissingOwner:
@@ -97,7 +100,9 @@ def disposal_by_references(
 
     creator = _creator_of_most(sample)
     objections = [
-        why_it_stays(each.at, each.outline, find, creator=creator, in_etcd=False) for each in sample
+        why_it_stays(each.at, each.outline, find, creator=creator, in_etcd=False)
+        or (releases.objection(each.at) if releases else None)
+        for each in sample
     ]
     return _summarize(sample, objections, creator)
 
@@ -111,7 +116,8 @@ async def disposal_in(
 ) -> Disposal:
     """Estimate the disposable share by lookups in a member. Raises EtcdError and KmsUnavailable.
 
-    It reads the sample's owners, and searches for dependents for at most `seconds`.
+    It reads the sample's owners, and searches for Helm's deployed revisions and for dependents for at most
+    `seconds`. A release that is not read by then is assumed to be deployed.
     """
     first = sample[0].at
     resource = (first.group, first.resource)
@@ -128,21 +134,33 @@ async def disposal_in(
     )
     objects = [(each.at, each.outline) for each in sample]
     objections = await relatives.objections(objects, in_etcd=False)
+    read_releases = set[Location]()
     # Events own nothing. If every object stays anyway, its dependents do not matter.
     if resource != EVENTS and not all(objections):
+        reader = RangeReader(member, low_memory=True)
         with suppress(TimeoutError):
             async with asyncio.timeout(seconds):
-                await _read_dependents(member, relatives, keyspace, resource, namespace)
+                for release in releases_of(each.at for each in sample):
+                    prefix = keyspace.key(release)
+                    await _read_range(reader, relatives, prefix, prefix_end(prefix))
+                    read_releases.add(release)
+                await _read_dependents(reader, relatives, keyspace, resource, namespace)
         relatives.link_others()
     objections = [
-        objection or relatives.objection_of_dependents(each.at)
+        objection
+        or (
+            relatives.helm_releases.objection(each.at)
+            if release_of(each.at) in read_releases
+            else None
+        )
+        or relatives.objection_of_dependents(each.at)
         for each, objection in zip(sample, objections, strict=True)
     ]
     return _summarize(sample, objections, relatives.creator)
 
 
 async def _read_dependents(
-    member: MemberClient,
+    reader: RangeReader,
     relatives: Relatives,
     keyspace: Keyspace,
     resource: tuple[str, str],
@@ -152,19 +170,18 @@ async def _read_dependents(
 
     The caller's time may not suffice. So PersistentVolumeClaims come first, because many workflow runs own one.
     """
-    reader = RangeReader(member, low_memory=True)
-
-    async def read(start: bytes, end: bytes) -> None:
-        async with aclosing(reader.read(start, end, 0)) as chunks:
-            async for chunk in chunks:
-                relatives.take(chunk.entries)
-
     namespace_folder = f"{namespace}/".encode("utf-8", "surrogateescape") if namespace else b""
     claims = keyspace.prefix("", "persistentvolumeclaims") + namespace_folder
-    await read(claims, prefix_end(claims))
+    await _read_range(reader, relatives, claims, prefix_end(claims))
     own_prefix = keyspace.prefix(*resource)
     for span in await relatives.others((own_prefix, prefix_end(own_prefix))):
-        await read(*span)
+        await _read_range(reader, relatives, *span)
+
+
+async def _read_range(reader: RangeReader, relatives: Relatives, start: bytes, end: bytes) -> None:
+    async with aclosing(reader.read(start, end, 0)) as chunks:
+        async for chunk in chunks:
+            relatives.take(chunk.entries)
 
 
 def _creator_of_most(sample: Sequence[SampledObject]) -> str:

@@ -18,6 +18,7 @@ from etcdmaint._purge import disposable
 from etcdmaint._purge.definitions import DEFINITIONS, CustomResources, ReadRange
 from etcdmaint._purge.dependents import Dependent, Dependents
 from etcdmaint._purge.disposable import Ancestor, MissingOwner, Objection, Resource
+from etcdmaint._purge.helm_releases import HelmReleases
 from etcdmaint._purge.outline import Outline, Owner
 from etcdmaint.compression.resources import Keyspace, Location
 from etcdmaint.compression.stored_value import Decrypt
@@ -58,6 +59,8 @@ class Relatives(Dependents):
     ) -> None:
         super().__init__(kind, namespace, keyspace, decrypt_for, namespaced=namespaced)
         self.creator = creator
+        # A name prefix can leave the deployed revision among the other keys, so `add` feeds this too.
+        self.helm_releases = HelmReleases()
         self._read = read
         self._custom_resources = CustomResources(read, keyspace, decrypt_for)
         self._keys_that_must_stay = set[bytes]()
@@ -104,6 +107,7 @@ class Relatives(Dependents):
     def add(self, at: Location, entry: KeyValue, outline: Outline | None) -> None:
         """Record an object as a dependent. A Job or a workflow run is also cached as a possible owner."""
         super().add(at, entry, outline)
+        self.helm_releases.add(at, outline)
         resource = (at.group, at.resource)
         if outline is None:
             self._unreadable[at.namespace if self._namespaced else ""][resource] += 1
@@ -152,6 +156,7 @@ class Relatives(Dependents):
 
     def take_own(self, at: Location, entry: KeyValue, outline: Outline | None) -> None:
         """Record an object of the purged resource only if another one may own it. There can be millions."""
+        self.helm_releases.add(at, outline)
         if outline is None or self._is_below(outline.owners):
             self.add(at, entry, outline)
 

@@ -48,6 +48,12 @@ def key_of(path):
     return Keyspace().key(Location(SERVED[plural].group, plural, namespace, name))
 
 
+def in_all_namespaces(words):
+    """Return the words of a purge, with -A unless they name a namespace."""
+    has_one = any(each.startswith(("-n", "--namespace")) for each in words)
+    return list(words) if has_one else [*words, "-A"]
+
+
 def rates_of_exact_scans(monkeypatch):
     """Return a set that gets the rate of each scan at a fixed revision. A compaction makes those."""
     rates = set()

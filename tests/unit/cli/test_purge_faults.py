@@ -24,7 +24,7 @@ def test_an_object_that_a_resumed_count_has_missed_stays(plane):
         raise RevisionCompacted("compacted")
 
     plane.etcd.range_stream = compacted_once
-    assert "1 of 1 " in plane.run("storage", "purge", "cm", "--yes").out
+    assert "1 of 1 " in plane.run("storage", "purge", "cm", "-A", "--yes").out
     assert plane.deleted == ["counted"]
     assert "configmaps/shop/behind" in plane.objects
 
@@ -39,5 +39,5 @@ def test_under_nospace_an_object_stays_if_its_finalizers_cannot_be_read(plane):
         return await document(path, *accept)
 
     plane.document, plane.etcd.nospace = without_objects, True
-    assert "NOSPACE is armed" in plane.run("storage", "purge", "cm").out
+    assert "NOSPACE is armed" in plane.run("storage", "purge", "cm", "-A").out
     assert not plane.deleted

@@ -5,7 +5,7 @@ import json
 import pytest
 
 from etcdmaint.kube.client import Rejected
-from tests.unit.cli.fake_plane import FakePlane, key_of
+from tests.unit.cli.fake_plane import FakePlane, in_all_namespaces, key_of
 from tests.unit.compression.objects import DAMAGED_CHECKSUM
 from tests.unit.storage.fake_etcd import QUOTA
 
@@ -20,7 +20,7 @@ def plane(etcdmaint, monkeypatch):
 
 
 def purge(plane, words="cm"):
-    return plane.run("storage", "purge", *words.split())
+    return plane.run("storage", "purge", *in_all_namespaces(words.split()))
 
 
 def create_jobs(plane, number, size=PERCENT, **pod):

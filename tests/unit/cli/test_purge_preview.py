@@ -7,7 +7,7 @@ from datetime import timedelta
 import pytest
 
 from etcdmaint.errors import EtcdError
-from tests.unit.cli.fake_plane import FakePlane, key_of
+from tests.unit.cli.fake_plane import FakePlane, in_all_namespaces, key_of
 from tests.unit.clock import START
 
 OF_REPLICAS = [{"apiVersion": "apps/v1", "kind": "ReplicaSet", "name": "r", "controller": True}]
@@ -19,7 +19,7 @@ def plane(etcdmaint, monkeypatch):
 
 
 def purge(plane, words):
-    return plane.run("storage", "purge", *words.split())
+    return plane.run("storage", "purge", *in_all_namespaces(words.split()))
 
 
 def pod(plane, name, hours=2, status=None, **metadata):
@@ -55,6 +55,7 @@ def test_the_dry_run_and_the_question_show_what_the_deletion_sets_off(mixed, dry
     assert (
         "   State: 4 Failed.\n"
         "   Age: 3 of 1 to 24 hours, 1 of 1 to 7 days.\n"
+        "   Written in the last 24h: 4. 1 of them was created earlier, and may be in use, such as shop/held.\n"
         "   Finalizers that run: example.com/remove-files (1). "
         "A finalizer can delete data outside the cluster.\n"
         "   Deleted with them, since they own these: up to 1 persistentvolumeclaims.\n"
@@ -84,6 +85,7 @@ def test_json_has_each_reason_and_a_purge_that_can_take_nothing_fails(mixed):
 
 
 def test_a_field_selector_is_offered_for_several_states_and_hides_no_pod_that_runs(mixed):
+    pod(mixed, "held")
     pod(mixed, "runs", status={"phase": "Running"})
     assert "--field-selector=status.phase=STATE" in purge(mixed, "pods --dry-run").out
     said = purge(mixed, "pods --dry-run --field-selector=status.phase=Running")
@@ -130,8 +132,8 @@ def test_a_second_selector_narrows_the_first(plane):
 
 
 def test_no_age_is_offered_that_would_replace_the_given_one(plane):
-    pod(plane, "a", 200)
-    pod(plane, "b", 3)
+    pod(plane, "a", 200, managedFields=[{"time": (START - timedelta(hours=199)).isoformat()}])
+    pod(plane, "b", 3, managedFields=[{"time": (START - timedelta(hours=3)).isoformat()}])
     assert "add --older-than=1d or --selector" in purge(plane, "pods --dry-run").out
     assert "add --selector" in purge(plane, "pods --dry-run --older-than=2h").out
 
@@ -139,7 +141,9 @@ def test_no_age_is_offered_that_would_replace_the_given_one(plane):
 @pytest.mark.parametrize("ages", [(0, 23), (25, 900)])
 def test_no_age_is_offered_that_would_take_none_or_all(plane, ages):
     for hours in ages:
-        pod(plane, f"p{hours}", hours)
+        plane.create(
+            f"pods/shop/p{hours}", creationTimestamp=(START - timedelta(hours=hours)).isoformat()
+        )
     assert "add --selector" in purge(plane, "pods --dry-run").out
 
 

@@ -158,11 +158,9 @@ def test_no_advice_on_secrets_deletes_a_deployed_release(alarms, writer):
     diagnosis = diagnosed(FILLED, alarms=alarms, live=95 * MIB, largest=(secrets,), has_helm=True)
     (step,) = (each for each in diagnosis.plan.steps if "purge" in each.command)
     assert ("--dry-run" in step.command) is (writer != "helm")
-    assert "status=superseded" in step.text + step.command
+    assert "--disposable" in (step.command if writer == "helm" else step.text)
     assert ("--history-max" in texts(diagnosis)) is (writer == "helm")
     assert "Stop helm" not in texts(diagnosis)
-    # A failed rollback leaves no deployed revision, so the last good one is superseded.
-    assert "failed or pending" in step.text
 
 
 @pytest.mark.parametrize(

@@ -15,6 +15,7 @@ from collections.abc import Callable, Collection, Mapping
 from dataclasses import replace
 from typing import TYPE_CHECKING
 
+from etcdmaint._purge.helm_releases import HelmReleases
 from etcdmaint._purge.outline import Outline, outline_of
 from etcdmaint.compression.resources import Keyspace, Location
 from etcdmaint.compression.stored_value import Decrypt, examine
@@ -92,6 +93,23 @@ def read_from_file(
     }
     # A damaged page may have held the others.
     return dict.fromkeys(wanted) | outlines if file.fault() else outlines
+
+
+def read_releases_from_file(
+    file: DatabaseFile, keyspace: Keyspace, decrypt_for: _DecryptFor, wanted: Collection[Location]
+) -> HelmReleases | None:
+    """Read the revisions of these Helm releases in one more pass. Return None if the file cannot tell.
+
+    Raises InvalidInput and KmsUnavailable.
+    """
+    if not wanted or (file.may_change and file.has_changed()):
+        return None
+    releases = HelmReleases()
+    for revisions in file.revisions(tuple(map(keyspace.key, wanted))):
+        for entry in revisions.current:
+            if location := keyspace.locate(entry.key):
+                releases.add(location, _outline(location, entry, decrypt_for))
+    return None if file.fault() else releases
 
 
 def _outline(location: Location, entry: KeyValue, decrypt_for: _DecryptFor) -> Outline | None:
