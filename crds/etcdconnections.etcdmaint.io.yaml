@@ -397,6 +397,41 @@ spec:
                   type: array
                   items:
                     type: string
+                fingerprint:
+                  description: >-
+                    What the operator recognizes this etcd by. It follows another cluster ID only if that etcd
+                    has the same peers or the same kube-system, or if the annotation
+                    etcdmaint.io/accept-cluster-id names it.
+                  type: object
+                  properties:
+                    clusterID:
+                      description: The cluster ID, as 16 hexadecimal digits.
+                      type: string
+                      pattern: ^[0-9a-f]{16}$
+                    endpoints:
+                      description: >-
+                        The spec.endpoints through which this etcd was last reached. The fingerprint applies
+                        while the spec has any of them.
+                      type: array
+                      items:
+                        type: string
+                    peers:
+                      description: The members' names and peer URLs.
+                      type: array
+                      items:
+                        type: object
+                        properties:
+                          name:
+                            description: The member's name.
+                            type: string
+                          url:
+                            description: One of its peer URLs.
+                            type: string
+                    kubeSystemDigest:
+                      description: >-
+                        The SHA-256 of the UID of the Namespace kube-system in this etcd, or of its ciphertext
+                        if it is encrypted. Absent if the etcd has no such Namespace.
+                      type: string
                 measuredAt:
                   description: When this was measured.
                   type: string

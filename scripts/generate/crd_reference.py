@@ -38,6 +38,8 @@ those of the object's own namespace.
 |---|---|---|
 | `etcdmaint.io/paused` | EtcdCluster, and every kind here but EtcdBrake | Any value but `false` \
 [pauses](../how-to/pause.md). |
+| `etcdmaint.io/accept-cluster-id` | EtcdConnection, EtcdCluster | A cluster ID in hexadecimal. It \
+[accepts that etcd](../runbooks/QuotaProtection.md#unknowncluster) in place of the recorded one. |
 | `etcdmaint.io/dry-run` | EtcdDefrag, EtcdDefragPolicy | Any value but `false`: as `spec.dryRun`. \
 Use it if the installed CRD lacks that field. Cozystack's controller ignores both. |
 | `etcdmaint.io/allow-unsafe-version` | EtcdDefrag, EtcdDefragPolicy | An etcd version, such as `3.5.2`, \

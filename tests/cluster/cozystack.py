@@ -22,6 +22,8 @@ class Cozystack:
         self.names = [f"etcd-{suffix}" for suffix in ("abcde", "fghij", "klmno")]
         self._scope = f"/apis/{DEFRAG_API}/namespaces/{namespace}"
         self.etcd: EtcdCluster = factory(advertise=self._advertised, **options)
+        header = self.etcd.members[0].gateway.post("/v3/maintenance/status", {})["header"]
+        self.cluster_id = f"{int(header['cluster_id']):016x}"
         self._create()
 
     def host(self, index: int) -> str:
@@ -62,7 +64,7 @@ class Cozystack:
                 "metadata": {"name": "etcd"},
                 "spec": {"replicas": 3, "version": "3.7.3", "storage": {"size": "8Gi"}},
                 "status": {
-                    "clusterID": "1",
+                    "clusterID": self.cluster_id,
                     "clusterToken": "token",
                     "observed": {"replicas": 3, "storage": {"size": "8Gi"}},
                 },

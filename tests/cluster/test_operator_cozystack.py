@@ -68,7 +68,9 @@ def test_a_cluster_that_is_scaling_paused_or_bootstrapping_is_waited_for(
         "status": {"phase": "Started"},
     }
     cozystack.post("etcdsnapshots", snapshot)
-    cozystack.patch("etcdclusters", "etcd", {"status": {"clusterID": "1"}}, "/status")
+    cozystack.patch(
+        "etcdclusters", "etcd", {"status": {"clusterID": cozystack.cluster_id}}, "/status"
+    )
     until(lambda: waits_for(plane, namespace) == "SnapshotInProgress", "a snapshot")
     pause = {"metadata": {"annotations": {"etcdmaint.io/paused": "true"}}}
     cozystack.patch("etcdclusters", "etcd", pause)

@@ -1,5 +1,7 @@
 """The operator runs on while the etcd of its API server is restored without --bump-revision."""
 
+import hashlib
+
 import pytest
 
 from tests.cluster.objects import ask, condition, connect, install_crds, path_of, phase_of
@@ -31,6 +33,11 @@ def test_after_a_restore_the_operator_sees_what_is_gone_and_what_is_new(
         with OperatorProcess(tmp_path, plane, namespaces=[NAMESPACE]) as operator:
             until(lambda: protected() == "Protected", "protected")
             until(lambda: 'name="lost"' in operator.metrics(), "the later object is known")
+            uid = plane.api.request("GET", "/api/v1/namespaces/kube-system")["metadata"]["uid"]
+            obj = plane.api.request("GET", path_of("etcdconnections", NAMESPACE, "etcd"))
+            fingerprint = obj["status"]["fingerprint"]
+            assert fingerprint["kubeSystemDigest"] == hashlib.sha256(uid.encode()).hexdigest()
+            assert [each["name"] for each in fingerprint["peers"]] == [etcd.members[0].name]
             plane.server.kill()
             etcd.restore(snapshot)
             plane.restart()

@@ -23,6 +23,7 @@ from etcdmaint.errors import LockHeld
 from etcdmaint.etcd.endpoint import AddressMap, Endpoint
 from etcdmaint.health._lease_sample import LeaseSampler
 from etcdmaint.health.observation import observe
+from etcdmaint.kube.targets import fingerprints
 from etcdmaint.kube.targets._resolver import ClusterResolver
 from etcdmaint.kube.targets.clusters import Clusters
 from etcdmaint.storage import gateway_keys
@@ -105,6 +106,15 @@ async def test_remembered_members_lead_to_a_cluster_whose_endpoint_is_gone():
         (int(each["memberID"], 16), Endpoint.parse(each["endpoint"])) for each in (first, second)
     }
     assert seen.outdated == set(map(Endpoint.parse, stored["spec"]["endpoints"]))
+
+
+@each_release
+def test_a_status_without_a_fingerprint_still_says_which_etcd_is_meant(release):
+    objects = surface.stored(release)["objects"]
+    for each in (each for each in objects if each["kind"] == "EtcdConnection"):
+        status = EtcdConnectionStatus.of(each)
+        fingerprint = fingerprints.of_connection(status, each["spec"]["endpoints"])
+        assert fingerprint.cluster_id == int(each["status"]["clusterID"], 16)
 
 
 @pytest.mark.parametrize("release", surface.releases_with("restarts"))

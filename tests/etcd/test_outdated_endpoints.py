@@ -2,16 +2,20 @@
 
 import asyncio
 from dataclasses import replace
+from functools import partial
 
 import pytest
 
 from etcdmaint import errors
 from etcdmaint.etcd._last_seen import LastSeen, addresses_of
 from etcdmaint.etcd.access import Access
+from etcdmaint.etcd.client import MemberClient, MemberIdentity
 from etcdmaint.etcd.cluster import ClusterClient
 from etcdmaint.etcd.endpoint import Endpoint
+from etcdmaint.etcd.known_cluster import KnownCluster
 from etcdmaint.health.consistency import compare_members
 from etcdmaint.protection._rescue.dialler import RescueDialler
+from etcdmaint.storage.kube_system import read_digest
 from etcdmaint.target import Target
 from tests.controlplane.ports import Ports
 from tests.controlplane.processes import Server
@@ -61,11 +65,33 @@ async def test_a_name_that_has_moved_is_followed_once_the_old_etcd_is_gone(etcd_
         access = Access(last_seen=LastSeen((name,)))
         await unchecked([name], access)
         relay.members = new.members
-        with pytest.raises(errors.ClusterNotHealthy, match="followed once that has stopped"):
+        with pytest.raises(errors.ClusterNotHealthy, match="stop the old one first"):
             await unchecked([name], access)
         old.members[0].kill()
         await unchecked([name], access)
         assert access.last_seen.urls == set(seeds(new))
+
+
+async def test_nothing_is_written_into_an_etcd_that_has_taken_the_address(etcd_cluster_factory):
+    ours, other = (etcd_cluster_factory(size=1) for _ in range(2))
+    relay = Relay(ours.members)
+    async with relay.listening() as address:
+        known = KnownCluster(partial(read_digest, "/registry"), "accept {id}")
+        access = Access(known_cluster=known)
+        async with await ClusterClient.connect([address], access) as cluster:
+            identity = MemberIdentity(cluster.cluster_id, ours.members[0].id)
+        async with MemberClient(address, access, identity=identity) as member:
+            await member.put(b"key", b"ours")
+            relay.members = other.members
+            relay.drop()
+            async with asyncio.timeout(30):
+                while member.connected:  # noqa: ASYNC110  # gRPC has no event for it here
+                    await asyncio.sleep(0.01)
+            with pytest.raises(errors.WrongMember):
+                await member.put(b"key", b"ours")
+        with pytest.raises(errors.ClusterNotHealthy, match="left alone"):
+            await ClusterClient.connect([address], access)
+    assert other.members[0].status().revision == 1
 
 
 async def test_etcds_proxy_is_named(etcd_cluster_factory, tmp_path):

@@ -180,6 +180,15 @@ def test_it_writes_the_tickets_again_after_a_restore(etcd_cluster_factory, tmp_p
         wait_until(lambda: cluster.leader().gateway.get_value(TICKETS_KEY), "tickets", 120)
 
 
+def test_it_refuses_another_etcd_than_that_of_the_flag(etcd_cluster_factory, etcdmaint):
+    cluster = etcd_cluster_factory(size=1)
+    refused = etcdmaint("protect", "--keep=1h", "--cluster-id=1", endpoints(cluster))
+    assert refused.code != 0
+    assert cluster.members[0].status().revision == 1
+    with protect(cluster, re.search(r"--cluster-id=\w{16}", refused.err)[0]) as service:
+        wait_said(service, "The rescue is on")
+
+
 def test_without_tickets_only_a_person_rescues(etcd_cluster_factory, etcdmaint):
     cluster = etcd_cluster_factory(size=1, quota_backend_bytes=SMALL)
     fill(cluster)

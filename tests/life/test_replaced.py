@@ -8,6 +8,7 @@ from dataclasses import replace
 
 import pytest
 
+from etcdmaint.api.names import ACCEPT_CLUSTER_ID_ANNOTATION
 from etcdmaint.cli.commands.connect import NAME, NAMESPACE
 from etcdmaint.defrag.run import Timing
 from etcdmaint.errors import TLSFailed
@@ -195,8 +196,6 @@ def test_a_rescue_outlasts_an_address_that_leads_elsewhere(stage, is_own):
 @WHOSE_ADDRESS
 def test_one_address_that_leads_elsewhere_ends_no_rescue_whose_members_are_cut_off(stage, is_own):
     async def story():
-        # The regular compactor follows the only etcd that answers, with or without a rescue.
-        stage.api.serve("PATCH", CONNECTION, {"spec": {"compaction": None}})
         at_work = await stage.fill_until("turn")
         others = [each for each in stage.etcd.members if each is not at_work]
         for member in stage.etcd.members:
@@ -226,7 +225,6 @@ def test_the_credentials_of_another_etcd_do_not_hide_that_the_voters_answer(stag
 
 def test_members_that_were_cut_off_are_probed_with_their_own_credentials(stage, monkeypatch):
     async def story():
-        stage.api.serve("PATCH", CONNECTION, {"spec": {"compaction": None}})
         at_work = await stage.fill_until("turn")
         for member in stage.etcd.members:
             stage.reroute(member, None)
@@ -269,7 +267,6 @@ def test_a_restore_with_another_ca_shows_with_the_new_credentials(stage, monkeyp
 
 def test_a_renewed_certificate_is_no_choice_of_another_etcd(stage, monkeypatch):
     async def story():
-        stage.api.serve("PATCH", CONNECTION, {"spec": {"compaction": None}})
         at_work = await stage.fill_until("turn")
         for member in stage.etcd.members:
             stage.reroute(member, None)
@@ -297,7 +294,6 @@ def shared_advertised_address(monkeypatch):
 
 def test_one_advertised_address_does_not_stand_for_all_voters(stage, shared_advertised_address):
     async def story():
-        stage.api.serve("PATCH", CONNECTION, {"spec": {"compaction": None}})
         await stage.fill_until("turn")
         for member in stage.etcd.members:
             stage.reroute(member, None)
@@ -313,5 +309,29 @@ def test_a_restore_shows_at_the_addresses_that_were_in_use(stage, shared_adverti
         await stage.fill_until("turn")
         await stage.restore_at(["host-1", "host-2"])
         assert await stage.until(lambda: stage.has_said(GIVES_UP), NOTICED_WITHIN)
+
+    stage.play(story)
+
+
+def test_an_etcd_that_has_taken_an_address_is_left_alone_until_a_person_accepts_it(stage):
+    def is_refused():
+        return stage.protection().reason == "UnknownCluster"
+
+    async def story():
+        for member in stage.etcd.members:
+            stage.reroute(member, None)
+        stage.lead_astray(stage.etcd.members[0])
+        (other,) = stage._strangers
+        await stage.sleep(1800)
+        assert is_refused()
+        stage.replicas[0].kill()
+        await stage.replicas[0].start()
+        await stage.sleep(1800)
+        assert is_refused()
+        assert stage.complaints() == []
+        stage._strangers.clear()
+        accepted = {ACCEPT_CLUSTER_ID_ANNOTATION: f"{other.id:016x}"}
+        stage.api.serve("PATCH", CONNECTION, {"metadata": {"annotations": accepted}})
+        assert await stage.until(stage.is_protected, NOTICED_WITHIN)
 
     stage.play(story)

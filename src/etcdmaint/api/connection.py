@@ -129,6 +129,22 @@ class ConnectionMember(Status):
     quota: Count | None = None
 
 
+class Peer(Status):
+    """A member's name, and one of its peer URLs."""
+
+    name: str = ""
+    url: str
+
+
+class FingerprintStatus(Status):
+    """What the etcd is recognized by if its cluster ID changes, and through which endpoints it was found."""
+
+    cluster_id: MemberId
+    endpoints: Annotated[tuple[str, ...], AS_TUPLE] = ()
+    peers: Annotated[tuple[Peer, ...], readable(Peer, "url")] = ()
+    kube_system_digest: str | None = None
+
+
 class AwaitedCompaction(Status):
     """Since when the operator waits for a compaction beyond a revision."""
 
@@ -200,6 +216,7 @@ class EtcdConnectionStatus(ResourceStatus):
     quota_used: str | None = None
     message: str | None = None
     flood: FloodSource | None = None
+    fingerprint: FingerprintStatus | None = None
 
     def is_of(self, endpoints: Sequence[str], generation: int) -> bool:
         """Whether `members` were found through these endpoints, which the spec has at this generation."""

@@ -19,6 +19,7 @@ FINALIZER: Final = "etcdmaint.io/operator"
 
 DRY_RUN_ANNOTATION: Final = "etcdmaint.io/dry-run"
 PAUSED_ANNOTATION: Final = "etcdmaint.io/paused"
+ACCEPT_CLUSTER_ID_ANNOTATION: Final = "etcdmaint.io/accept-cluster-id"
 ALLOW_UNSAFE_VERSION_ANNOTATION: Final = "etcdmaint.io/allow-unsafe-version"
 WAIT_FOR_WRITES_ANNOTATION: Final = "etcdmaint.io/wait-for-writes"
 COMPACTION_INTERVAL_ANNOTATION: Final = "etcdmaint.io/compaction-interval"

@@ -14,6 +14,7 @@ from typing import Any
 
 from etcdmaint.errors import ClusterNotHealthy, InvalidInput
 from etcdmaint.etcd.endpoint import Endpoint
+from etcdmaint.etcd.known_cluster import KnownCluster
 from etcdmaint.etcd.types import Member, MemberList, format_id
 
 Addresses = frozenset[tuple[int, Endpoint]]
@@ -79,13 +80,13 @@ class LastSeen:
             for each, _ in self.members
         )
 
-    def judge(self, answers: Mapping[Any, object]) -> None:
+    def judge(self, answers: Mapping[Any, object], known: KnownCluster | None = None) -> None:
         """Raise ClusterNotHealthy (`MixedClusters`) if the seeds and the memory lead to different clusters.
 
         `answers` are `discovery.MemberLists`. It also sets `conflict`, and may add to `outdated`.
 
-        If only another cluster answers, this one was restored or rebuilt, and the other takes its place. With
-        outdated seeds that is accepted only if the other cluster has an address of the remembered members.
+        If only another cluster answers, this one may have been restored, which `known.admit` decides. With
+        outdated seeds, the other cluster also needs a remembered member's address, or a person's consent.
         A name or a balancer that was moved to another cluster is not outdated: it is no machine's own address.
         """
         lists = {c.endpoint: a for c, a in answers.items() if isinstance(a, MemberList)}
@@ -102,11 +103,12 @@ class LastSeen:
         stranger_urls = {
             url for each in strangers.values() for _, url in addresses_of(each.members)
         }
+        other_ids = {each.header.cluster_id for each in strangers.values()} - {self.cluster_id}
+        is_accepted = known is not None and other_ids == {known.accepted_id}
         # A stranger is neither remembered nor listed by a remembered member. It is a conflict if our cluster
         # answers too, or if seeds are outdated and the stranger's cluster has none of our addresses.
-        self.conflict = bool(
-            strangers and (remembered or (self.outdated and not stranger_urls & self.urls))
-        )
+        is_elsewhere = self.outdated and not stranger_urls & self.urls
+        self.conflict = bool(strangers and (remembered or (is_elsewhere and not is_accepted)))
         if self.conflict:
             our_urls = self.urls | {
                 url for each in remembered for _, url in addresses_of(each.members)
@@ -116,14 +118,12 @@ class LastSeen:
             advice = "Set spec.endpoints to the members of the one that is meant"
             if not remembered:
                 addresses = ", ".join(map(str, sorted(stranger_urls))) or "no known URL"
-                advice = (
-                    "That one does not answer. If the new one has replaced it, change spec.endpoints in any "
-                    f"way. The new one's members are at {addresses}"
-                )
+                accept = "If it has replaced yours, change spec.endpoints in any way"
+                if known is not None and other_ids:
+                    accept = known.advice(min(other_ids))
+                advice = f"Only the new one answers, with members at {addresses}. {accept}"
             elif not self.outdated:
-                advice += (
-                    ". If the new one replaces the old one, it is followed once that has stopped"
-                )
+                advice += ". If the new one replaces the old one, stop the old one first"
             url, answer = next(iter(strangers.items()))
             raise ClusterNotHealthy(
                 "MixedClusters",

@@ -17,6 +17,7 @@ from google.protobuf.message import DecodeError
 from grpc import aio
 
 from etcdmaint.errors import (
+    ConnectionLost,
     EtcdError,
     MemberUnreachable,
     NotEtcd,
@@ -25,7 +26,7 @@ from etcdmaint.errors import (
     TokenExpired,
     WrongMember,
 )
-from etcdmaint.etcd._effect import LogEffect, logged_since
+from etcdmaint.etcd._effect import NOT_LOGGED, LogEffect, logged_since
 from etcdmaint.etcd.access import Access
 from etcdmaint.etcd.channel import MemberConnection
 from etcdmaint.etcd.endpoint import Endpoint
@@ -70,6 +71,10 @@ class Rpc(NamedTuple):
 
 _AUTHENTICATE = Rpc(
     "/etcdserverpb.Auth/Authenticate", pb.AuthenticateResponse, log=logged_since(3, 0)
+)
+
+MEMBER_LIST = Rpc(
+    "/etcdserverpb.Cluster/MemberList", pb.MemberListResponse, unary=True, log=NOT_LOGGED
 )
 
 Accept = Callable[[Any], None]
@@ -284,6 +289,11 @@ class Caller:
         has_renewed_token = send_once
         try:
             channel = channel or await self._connection.ready(begun + to_connect, to_connect)
+            # Another etcd may have taken the address since the last connection. The answer to a write would
+            # show that too late. Authenticate is exempt, because no other call is answered before it.
+            is_write = rpc.log is not None and rpc.log.enters and rpc is not _AUTHENTICATE
+            if is_write and self.identity and channel is not self._verified_on():
+                channel = await self._verified_channel(rpc, end)
             while True:
                 # Authenticate is what a session itself sends.
                 session = None if rpc is _AUTHENTICATE else self._session
@@ -340,6 +350,16 @@ class Caller:
         finally:
             if self._observer is not None:
                 self._observer(rpc.method, code, _now() - begun)
+
+    async def _verified_channel(self, rpc: Rpc, deadline: float) -> aio.Channel:
+        """Ask who answers before `rpc` is sent, and return the channel on which the expected member has."""
+        try:
+            await self.unary(MEMBER_LIST, pb.MemberListRequest(), max(deadline - _now(), 0.001))
+        except (RPCTimeout, ConnectionLost) as unknown:
+            raise self.not_sent(rpc, unknown) from unknown
+        if (channel := self._verified_on()) is None:
+            raise self.not_sent(rpc, f"{self.endpoint}: the connection has just broken")
+        return channel
 
     @contextlib.contextmanager
     def translated(self, rpc: Rpc, seconds: float | None) -> Iterator[None]:

@@ -14,7 +14,7 @@ from functools import partial
 from typing import Any
 
 from etcdmaint import errors
-from etcdmaint.etcd import messages
+from etcdmaint.etcd import calls, messages
 from etcdmaint.etcd._effect import NOT_LOGGED, logged_since
 from etcdmaint.etcd.calls import Answers, Caller, MemberIdentity, Rpc, RpcObserver
 from etcdmaint.etcd.proto import etcd_pb2 as pb
@@ -58,9 +58,6 @@ _LEASE_KEEP_ALIVE = Rpc(
 _LEASE_LEASES = Rpc("/etcdserverpb.Lease/LeaseLeases", pb.LeaseLeasesResponse, log=NOT_LOGGED)
 _LEASE_TIME = Rpc(
     "/etcdserverpb.Lease/LeaseTimeToLive", pb.LeaseTimeToLiveResponse, unary=True, log=NOT_LOGGED
-)
-_MEMBER_LIST = Rpc(
-    "/etcdserverpb.Cluster/MemberList", pb.MemberListResponse, unary=True, log=NOT_LOGGED
 )
 # A read of the alarms is logged too.
 _ALARM = Rpc("/etcdserverpb.Maintenance/Alarm", pb.AlarmResponse, log=logged_since(3, 0))
@@ -185,7 +182,7 @@ class MemberClient(Caller):
     ) -> MemberList:
         """Return the Cluster/MemberList. If not `linearizable`, it is answered even in a defragmentation."""
         request = pb.MemberListRequest(linearizable=linearizable)
-        answer = await self.unary(_MEMBER_LIST, request, timeout)
+        answer = await self.unary(calls.MEMBER_LIST, request, timeout)
         return MemberList(
             messages.header(answer.header), tuple(map(messages.member, answer.members))
         )

@@ -67,6 +67,7 @@ class ClusterClient:
         self._check_member = access.check_member
         self._tunnels = access.tunnels
         self._last_seen = access.last_seen
+        self._known = access.known_cluster
         self._vacant = (access.last_seen or access).vacant
         self._absence_monitor = AbsenceMonitor(
             access.absences, timeout, partial(_dial, access, timeout)
@@ -108,7 +109,8 @@ class ClusterClient:
         if the seeds belong to different clusters, and an EtcdError if none of them gives a member
         list. Members that cannot be reached are no error here: `client` says why.
         `Access.check_member` takes its own time. The members of `Access.last_seen` are asked too, and
-        waited for before another cluster is accepted in their place.
+        waited for before another cluster is accepted in their place. Raises ClusterNotHealthy
+        (`UnknownCluster`) if `Access.known_cluster` refuses the cluster.
         """
         if not seeds:
             raise InvalidInput("endpoints", "at least one is needed")
@@ -268,11 +270,15 @@ class ClusterClient:
                     answers = await self._ask_seeds(seeds)
                     discovery.check_one_cluster(answers, self.cluster_id)
                 newest = await discovery.newest(answers, self._timeout / 4)
+                if self._known is not None and not self.cluster_id:
+                    await self._known.admit(newest, list(discovery.known_lists(answers)))
                 before = addresses_of(self.members)
                 await self._adopt(newest, begun + self._timeout, answers if seeds else {})
                 self._update_vacant(before, seeds, answers)
                 if self._last_seen is not None:
                     self._last_seen.note(self.cluster_id, self.members)
+                if self._known is not None:
+                    self._known.note(self.cluster_id, self.members)
             finally:
                 in_use = list(self._clients.values())
                 await _close(seed for seed in seeds if seed not in in_use)
@@ -332,7 +338,7 @@ class ClusterClient:
                     **answers,
                     **await discovery.member_lists(not_yet_answered, self._timeout / 2),
                 }
-            last_seen.judge(answers)
+            last_seen.judge(answers, self._known)
         return answers
 
     async def check_seeds(self) -> None:
@@ -345,7 +351,7 @@ class ClusterClient:
         others = self._other_seeds()
         asked = [*others, *self._clients.values()] if others else []
         answers = await discovery.member_lists(asked, self._timeout / 2)
-        last_seen.judge(answers)
+        last_seen.judge(answers, self._known)
         lost = {each.endpoint for each in others if not isinstance(answers.get(each), MemberList)}
         unlisted = frozenset(lost) - {url for _, url in addresses_of(self.members)}
         # A seed that no member advertises may be another name of a member that is down. So it becomes outdated

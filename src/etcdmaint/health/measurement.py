@@ -14,6 +14,7 @@ from etcdmaint.api.conditions import Condition
 from etcdmaint.api.connection import CompactionStatus, ConnectionMember
 from etcdmaint.api.vocabulary import Role
 from etcdmaint.errors import ClusterNotHealthy, EtcdError, EtcdmaintError, SpaceExceeded
+from etcdmaint.etcd.known_cluster import Fingerprint
 from etcdmaint.etcd.metrics import MemberMetrics
 from etcdmaint.etcd.types import AlarmKind, Member
 from etcdmaint.health._restore_detection import answers_in, earliest_revision
@@ -59,6 +60,8 @@ class Measurement:
     """Whether a linearizable read was tried and failed."""
     flood: FloodSource | None = None
     """The source of the flood (new objects of one resource that fill etcd) that `protected` reports."""
+    fingerprint: Fingerprint | None = None
+    """What the measured cluster is recognized by."""
 
     @property
     def checks_passed(self) -> Condition:

@@ -10,9 +10,8 @@ from __future__ import annotations
 from functools import partial
 from http import HTTPStatus
 
-from etcdmaint.compression.frame import FrameError, decode
 from etcdmaint.compression.resources import Keyspace, Location
-from etcdmaint.compression.stored_value import ENCRYPTED_MAGIC, identify
+from etcdmaint.compression.stored_value import ENCRYPTED_MAGIC
 from etcdmaint.errors import EtcdError, FutureRevision, MemberUnreachable, RevisionCompacted
 from etcdmaint.etcd.client import MemberClient
 from etcdmaint.etcd.cluster import ClusterClient, ask_any
@@ -20,10 +19,9 @@ from etcdmaint.health._identity import ANOTHER_UID
 from etcdmaint.kube.api_servers import identity_leases
 from etcdmaint.kube.client import Forbidden, KubeApi, NotFound
 from etcdmaint.kube.resources import LEASES, NAMESPACES
+from etcdmaint.storage.kube_system import stored_uid as stored_uid
 
 _NAME = "kube-system"
-# A Namespace has some hundred bytes: a value of this size is not parsed.
-_MAX_PARSED_BYTES = 1 << 18
 
 
 async def unproven_reason(
@@ -96,19 +94,3 @@ async def _read_from_any_member(cluster: ClusterClient, key: bytes, timeout: flo
             continue
         return response.kvs[0].value if response.kvs else None
     raise fault
-
-
-def stored_uid(value: bytes) -> str:
-    """Return the UID from the stored value of Namespace kube-system, or "" if it cannot be read."""
-    try:
-        value = decode(value)
-    except FrameError:
-        return ""
-    identity = identify(value) if len(value) <= _MAX_PARSED_BYTES else None
-    if identity is None or (identity.api_version, identity.kind, identity.name) != (
-        "v1",
-        "Namespace",
-        _NAME,
-    ):
-        return ""
-    return identity.uid

@@ -20,7 +20,7 @@ from etcdmaint.compression.resources import Keyspace
 from etcdmaint.defrag._cluster.view import ClusterConnection, Connect
 from etcdmaint.defrag.run import RunDependencies
 from etcdmaint.errors import EtcdmaintError
-from etcdmaint.etcd.cluster import ClusterClient
+from etcdmaint.etcd.cluster import ClusterClient, voters_of
 from etcdmaint.etcd.metrics import MemberMetrics
 from etcdmaint.protection._floods.flood_watch import FloodWatch
 from etcdmaint.protection._rescue.copies import RoundDiskCheck
@@ -71,11 +71,13 @@ class ProtectionService:
         """Repeat the protector's step until stopped. A rescue first finishes its present member."""
         async with self._connection, asyncio.TaskGroup() as group:
             compacting = group.create_task(self._compactors.run())
+            recognizing = group.create_task(self._note_kube_system())
             watching = group.create_task(self._watch_for_floods())
             scraping = group.create_task(self._scrape())
             while not self._deps.stop.is_set():
                 await wait_for_event(self._deps.clock, await self._step(), self._deps.stop)
             compacting.cancel()
+            recognizing.cancel()
             watching.cancel()
             scraping.cancel()
 
@@ -89,6 +91,19 @@ class ProtectionService:
                         each.id: await cluster.metrics(each.id) or self.metrics.get(each.id)
                         for each in cluster.members
                     }
+
+    async def _note_kube_system(self) -> None:
+        """Keep the cluster's fingerprint current, in a task of its own, so that the read delays no rescue."""
+        while True:
+            with contextlib.suppress(EtcdmaintError):
+                if cluster := self.cluster:
+                    known = self._connection.connected_access.known_cluster
+                    if known is None:
+                        return
+                    voters = voters_of(cluster).values()
+                    now = self._deps.clock.monotonic()
+                    await known.note_kube_system(cluster.cluster_id, voters, now)
+            await self._deps.clock.sleep(_RETRY)
 
     async def _watch_for_floods(self) -> None:
         """Poll for a flood of new objects, and log a warning when one begins."""

@@ -54,6 +54,10 @@ class Network:
         if (process := PROCESS.get()) and process.dead:
             raise asyncio.CancelledError
         await self._connect(call, loop.now)
+        # As `Caller.open` does, ask who answers before the first write on a connection.
+        is_verified = getattr(caller, "verified_link", None) == caller.link
+        if rpc.log.enters and caller.identity and not is_verified:
+            await caller.member_list(linearizable=False, timeout=seconds)
         try:
             answer = await call.serve(request)
         except Refusal as refusal:
@@ -63,6 +67,7 @@ class Network:
             accept(answer)
         else:
             caller.verify(rpc, answer.header)
+            caller.verified_link = call.member, call.boot
         return call, answer
 
     async def send_prepared(self, caller, rpc, request, timeout):

@@ -118,6 +118,8 @@ def test_lists_in_a_status_are_keyed(crd: str) -> None:
         CONNECTION: {
             "members": ["memberID"],
             "observedEndpoints": None,
+            "fingerprint.endpoints": None,
+            "fingerprint.peers": None,
             "sizes": None,
             "incidents": None,
             "brakes": None,

@@ -10,6 +10,7 @@ from etcdmaint.api.vocabulary import ClusterKind
 from etcdmaint.errors import ClusterNotHealthy, MemberUnreachable
 from etcdmaint.etcd._last_seen import LastSeen, addresses_of
 from etcdmaint.etcd.endpoint import AddressMap, Endpoint
+from etcdmaint.etcd.known_cluster import KnownCluster
 from etcdmaint.etcd.types import Member, MemberList
 from etcdmaint.handlers.clusters.connection import wanted_status
 from etcdmaint.health.measurement import unreachable
@@ -79,9 +80,22 @@ def test_after_both_have_run_only_a_name_that_has_moved_is_followed(new, vacant,
     if followed:
         seen.judge(alone)
     else:
-        with pytest.raises(ClusterNotHealthy, match=r"does not answer.* are at .*http://z:2379$"):
+        with pytest.raises(ClusterNotHealthy, match=r"Only the new one .* at .*http://z:2379\. "):
             seen.judge(alone)
     assert seen.conflict is not followed
+
+
+def test_a_person_can_accept_the_etcd_at_an_outdated_address_once_it_answers_alone():
+    seen = LastSeen((Endpoint("a"),))
+    seen.load(7, addresses_of(OURS.members), outdated=True)
+    alone = {Mock(endpoint=Endpoint("a")): answer(8, 9, a=9)}
+    known = KnownCluster(Mock(), "accept {id}")
+    with pytest.raises(ClusterNotHealthy, match=f"accept {8:016x}$"):
+        seen.judge(alone, known)
+    known.accepted_id = 8
+    seen.judge(alone, known)
+    with pytest.raises(ClusterNotHealthy):
+        seen.judge(alone | {Mock(endpoint=Endpoint("b")): OURS}, known)
 
 
 def connection(generation=1, endpoints=("a",), healthy="Healthy", **status):

@@ -8,6 +8,7 @@ This module only checks the flags. The service is `runs.protecting.serve`.
 
 from __future__ import annotations
 
+import re
 from functools import partial
 from typing import Any
 
@@ -15,10 +16,18 @@ import click
 
 from etcdmaint._event_loop import run_in_new_loop
 from etcdmaint.cli.exits import ExitCode
-from etcdmaint.cli.options import DURATION
+from etcdmaint.cli.options import DURATION, Parsed
 from etcdmaint.cli.runs.run_options import with_limits
 from etcdmaint.cli.source.connection import ConnectionOptions, with_connection
 from etcdmaint.errors import InvalidInput
+
+
+def _cluster_id(text: str) -> int:
+    if not re.fullmatch("[0-9a-fA-F]{1,16}", text) or not int(text, 16):
+        raise InvalidInput(
+            "--cluster-id", "must be up to 16 hexadecimal digits, as `etcdmaint status` shows it"
+        )
+    return int(text, 16)
 
 
 @click.command("protect")
@@ -52,6 +61,13 @@ from etcdmaint.errors import InvalidInput
     type=DURATION,
     help="Also compact regularly, and keep one to two such intervals of history.",
 )
+@click.option(
+    "--cluster-id",
+    type=Parsed("id", _cluster_id),
+    metavar="ID",
+    show_default="the etcd that answers at the start",
+    help="The hexadecimal cluster ID of the etcd to protect. Any other is refused at the start.",
+)
 @click.option("--listen-address", metavar="HOST:PORT", help="Serve /metrics and /healthz here.")
 @click.option("--name", default="etcd", help="The name of this cluster in metrics and the log.")
 @click.option(
@@ -68,6 +84,7 @@ def protect(
     keep_when_critical: float | None,
     no_rescue: bool,
     compaction_interval: float | None,
+    cluster_id: int | None,
     listen_address: str | None,
     name: str,
     log_format: str,
@@ -87,6 +104,9 @@ def protect(
         raise InvalidInput("--keep-when-critical", "must not be longer than --keep")
     if compaction_interval and compaction_interval < keep:
         raise InvalidInput("--compaction-interval", "must not be shorter than --keep")
+    connection.keep_to_one_cluster(
+        "start `etcdmaint protect` again with --cluster-id={id}", cluster_id or 0
+    )
     configure(LogFormat(log_format))
     interval = compaction_interval or 0.0
     retention = Retention(keep, keep_when_critical or keep, interval)

@@ -259,6 +259,18 @@ class ConnectionOptions:
         path = kubernetes.otherwise or os.environ.get("KUBECONFIG")
         return replace(kubernetes, kubeconfig=path) if path else None
 
+    def keep_to_one_cluster(self, how_to_accept: str, cluster_id: int = 0) -> None:
+        """Have all connections refuse another etcd than this one, or with 0 than the first that answers.
+
+        `how_to_accept` is the advice for another etcd, with `{id}` in place of its cluster ID.
+        """
+        from etcdmaint.etcd.known_cluster import Fingerprint, KnownCluster
+        from etcdmaint.storage.kube_system import read_digest
+
+        read = functools.partial(read_digest, self.target.kubernetes_prefix)
+        known = KnownCluster(read, how_to_accept, Fingerprint(cluster_id))
+        self.target = replace(self.target, access=replace(self.target.access, known_cluster=known))
+
     async def open(self) -> ClusterClient:
         """Connect to the cluster, which the caller must close. Raises EtcdError subclasses."""
         return await self.connect(
@@ -340,6 +352,8 @@ def with_connection(
             values, typed, changes=changes or bool(in_etcd), kubernetes=kubernetes
         )
         chosen.target = replace(chosen.target, measure_disk=LocalDisks().measure)
+        if (changes or in_etcd) and chosen.target.access.known_cluster is None:
+            chosen.keep_to_one_cluster("run the command again")
         chosen.flags = f"{chosen.flags} {_typed_flags(typed)}".strip()
         return chosen
 

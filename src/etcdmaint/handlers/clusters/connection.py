@@ -39,6 +39,7 @@ from etcdmaint.handlers.runtime._size_warnings import warn_of_sizes
 from etcdmaint.handlers.runtime._summary import SUMMARIES
 from etcdmaint.health.measurement import Measurement
 from etcdmaint.kube.client import Json
+from etcdmaint.kube.targets import fingerprints
 
 _MAX_STATUS_AGE = timedelta(minutes=10)
 # A size is worth a write once it has moved by a twentieth, or by 16 MiB.
@@ -79,6 +80,10 @@ class ConnectionController(ClusterObjectController):
         if isinstance(self.protection, FloodController):
             measurement.flood = self.protection.flood_of(it.ref.uid)
         is_first = it.measurement is None
+        # An older CRD prunes the fingerprint. So a status that lacks it is written once, and not each time.
+        earlier = it.measurement.fingerprint if it.measurement else None
+        is_stored = bool(part_of(it.obj, "status", "fingerprint"))
+        has_learned = not is_stored and measurement.fingerprint not in (None, earlier)
         it.measurement = measurement
         self._share_compaction_state(
             it, measurement, api_server=bool(part_of(it.obj, "spec").get("kubernetesStorage"))
@@ -86,7 +91,7 @@ class ConnectionController(ClusterObjectController):
         was_outdated = _stored_outdated_condition(it.obj)
 
         def wanted(obj: Json) -> Json | None:
-            status = wanted_status(obj, measurement, self._deps.clock.now())
+            status = wanted_status(obj, measurement, self._deps.clock.now(), force=has_learned)
             # An earlier release's status can be current, and still lack the summary that `write_status` adds.
             return status or (obj["status"] if is_first else None)
 
@@ -161,7 +166,9 @@ def _endpoints_outdated(endpoints: Sequence[str], *, reached: bool) -> Condition
     )
 
 
-def wanted_status(obj: Json, found: Measurement, now: datetime) -> Json | None:
+def wanted_status(
+    obj: Json, found: Measurement, now: datetime, *, force: bool = False
+) -> Json | None:
     """Return the whole new status for the measurement `found`, or None if it is not worth a write."""
     # Skip the size samples. They take longer to parse than all the rest, and only a write needs them.
     old = EtcdConnectionStatus.model_validate({**part_of(obj, "status"), "sizes": []})
@@ -209,6 +216,9 @@ def wanted_status(obj: Json, found: Measurement, now: datetime) -> Json | None:
     kept_conditions = [
         each for each in old.conditions if each.get("type") in (*conditions, *SUMMARIES)
     ]
+    fingerprint = fingerprints.recorded_fingerprint(old)
+    if found.fingerprint is not None:
+        fingerprint = fingerprints.to_status(found.fingerprint, endpoints)
     new = EtcdConnectionStatus(
         observed_generation=generation_of(obj),
         # Keep the last known ID while the cluster does not answer.
@@ -224,10 +234,11 @@ def wanted_status(obj: Json, found: Measurement, now: datetime) -> Json | None:
         incidents=old.incidents,
         brakes=old.brakes,
         flood=found.flood,
+        fingerprint=fingerprint,
     )
     # A restore from a backup is always written. The columns of `kubectl get` are left out of the comparison:
     # they follow from the rest.
-    if not (found.restored or _worth_writing(old.model_copy(update=NO_COLUMNS), new, now)):
+    if not (force or found.restored or _worth_writing(old.model_copy(update=NO_COLUMNS), new, now)):
         return None
     new = new.model_copy(update=columns(found.members, new.conditions))
     if found.cluster_id in (None, old.cluster_id) and not found.restored:
@@ -281,6 +292,8 @@ def _worth_writing(old: EtcdConnectionStatus, new: EtcdConnectionStatus, now: da
     # Their changes show in the generation, and in the message of the condition Protected.
     ignored = {"measured_at": None, "members": (), "compaction": None, "observed_endpoints": None}
     ignored["flood"] = None
+    if old.fingerprint is None:
+        ignored["fingerprint"] = None
     if old.model_copy(update=ignored) != new.model_copy(update=ignored):
         return True
     if (old.compaction is None) != (new.compaction is None) or len(old.members) != len(new.members):

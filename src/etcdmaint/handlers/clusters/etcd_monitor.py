@@ -18,13 +18,14 @@ from __future__ import annotations
 
 import math
 from collections.abc import Mapping
+from contextlib import suppress
 from dataclasses import dataclass
 from functools import partial
 
 from etcdmaint.api.defrag import ClusterRef
 from etcdmaint.api.vocabulary import ClusterKind
 from etcdmaint.errors import ClusterNotReady, EtcdError, EtcdmaintError
-from etcdmaint.etcd.cluster import ClusterClient
+from etcdmaint.etcd.cluster import ClusterClient, voters_of
 from etcdmaint.etcd.types import MemberStatus
 from etcdmaint.handlers.clusters._periods import ShiftedPeriods
 from etcdmaint.handlers.clusters._surveyor import PROBE_TIMEOUT as PROBE_TIMEOUT
@@ -214,6 +215,13 @@ class EtcdMonitor:
             # That verdict rests on readings from before the restore.
             _, measurement = await self._measure_once(client, target, compaction_gap)
             measurement.restored = True
+        if known := target.access.known_cluster:
+            if measurement.answered:
+                with suppress(EtcdError):
+                    now = self._deps.clock.monotonic()
+                    await known.note_kube_system(client.cluster_id, voters_of(client).values(), now)
+            if known.fingerprint.cluster_id == measurement.cluster_id:
+                measurement.fingerprint = known.fingerprint
         return measurement
 
     async def _measure_once(

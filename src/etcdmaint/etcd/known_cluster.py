@@ -1,0 +1,141 @@
+"""Decides whether an etcd with another cluster ID may be used in place of the one that was used so far.
+
+A restore can change the cluster ID. But an address can also pass to somebody else's etcd, as those of Pods do,
+and that etcd must not be changed. So another ID needs evidence, or a person's consent. An empty etcd is no
+exception: its owner may be about to fill it. A key that etcdmaint has written would be no evidence, because a
+backup can be older than that key.
+"""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Awaitable, Callable, Iterable
+from contextlib import suppress
+from dataclasses import dataclass, field, replace
+from typing import Any, Final
+
+from etcdmaint.errors import ClusterNotHealthy, EtcdError, InvalidInput
+from etcdmaint.etcd.endpoint import Endpoint
+from etcdmaint.etcd.types import Member, MemberList, format_id
+
+UNKNOWN_CLUSTER: Final = "UnknownCluster"
+_REREAD_SECONDS = 600.0
+_RETRY_SECONDS = 60.0
+_DEFAULT_NAME = "default"
+_DEFAULT_PEER_PORT = 2380
+
+Peers = frozenset[tuple[str, str]]
+"""Members' names, each with a peer URL."""
+ReadKubeSystem = Callable[[Iterable[Any]], Awaitable[str]]
+"""Is given `MemberClient`s. Returns a digest of their etcd's Namespace kube-system, or "" if it has none."""
+
+
+def peers_of(members: Iterable[Member]) -> Peers:
+    """Return the names and peer URLs of the members."""
+    return frozenset((member.name, url) for member in members for url in member.peer_urls)
+
+
+def _is_default(name: str, peer_url: str) -> bool:
+    """Return whether any etcd that is started without settings of its own has this name and peer URL."""
+    with suppress(InvalidInput):
+        peer = Endpoint.parse(peer_url)
+        return name == _DEFAULT_NAME and peer.is_local and peer.port == _DEFAULT_PEER_PORT
+    return False
+
+
+@dataclass(frozen=True, slots=True)
+class Fingerprint:
+    """What an etcd is recognized by. What is not known is 0 or empty."""
+
+    cluster_id: int = 0
+    peers: Peers = frozenset()
+    kube_system: str = ""
+
+    def has_peers_of(self, members: Iterable[Member]) -> bool:
+        """Return whether the members have exactly these names and peer URLs, and not only etcd's defaults."""
+        return self.peers == peers_of(members) and not all(_is_default(*p) for p in self.peers)
+
+
+@dataclass(slots=True, eq=False, weakref_slot=True)
+class KnownCluster:
+    """The etcd that an object or a command is meant for. All its connections share this, and update it.
+
+    `how_to_accept` tells a person how to accept an etcd, with `{id}` in place of its cluster ID. `accepted_id`
+    is the cluster ID that a person has accepted, or 0. Without a fingerprint, any etcd is taken.
+    """
+
+    read_kube_system: ReadKubeSystem
+    how_to_accept: str
+    fingerprint: Fingerprint = Fingerprint()
+    accepted_id: int = 0
+    _stored: Fingerprint | None = field(default=None, init=False)
+    _next_read: float = field(default=-math.inf, init=False)
+
+    def load(self, stored: Fingerprint) -> None:
+        """Take over a stored fingerprint if it has changed. Otherwise this process knows as much, or more."""
+        if stored == self._stored:
+            return
+        self._stored = stored
+        self._switch_to(stored.cluster_id)
+        self.fingerprint = Fingerprint(
+            stored.cluster_id,
+            stored.peers or self.fingerprint.peers,
+            stored.kube_system or self.fingerprint.kube_system,
+        )
+
+    def note(self, cluster_id: int, members: Iterable[Member]) -> None:
+        """Remember the member list of a connection that has passed `admit`."""
+        self._switch_to(cluster_id)
+        self.fingerprint = replace(self.fingerprint, peers=peers_of(members))
+
+    def _switch_to(self, cluster_id: int) -> None:
+        if cluster_id != self.fingerprint.cluster_id:
+            self.fingerprint = Fingerprint(cluster_id)
+            self._next_read = -math.inf
+
+    async def note_kube_system(
+        self, cluster_id: int, voters: Iterable[Any], now: float
+    ) -> None:
+        """Read kube-system from a connected cluster, if that is due. `now` is in monotonic seconds.
+
+        The read is repeated, because an API server may create the Namespace later, or encrypt it anew. It is no
+        part of connecting, because a member that defragments answers no read.
+        """
+        if now < self._next_read:
+            return
+        self._next_read = now + _RETRY_SECONDS
+        with suppress(EtcdError):
+            digest = await self.read_kube_system(voters)
+            if cluster_id == self.fingerprint.cluster_id:
+                self.fingerprint = replace(self.fingerprint, kube_system=digest)
+                self._next_read = now + _REREAD_SECONDS
+
+    async def admit(self, found: MemberList, clients: list[Any]) -> None:
+        """Raise ClusterNotHealthy (`UnknownCluster`) unless the etcd behind `clients` may be used."""
+        known = self.fingerprint
+        cluster_id = found.header.cluster_id
+        if known.cluster_id in (0, cluster_id) or cluster_id == self.accepted_id:
+            return
+        if known.has_peers_of(found.members):
+            return
+        unread = ""
+        if known.kube_system:
+            try:
+                if await self.read_kube_system(clients) == known.kube_system:
+                    self._switch_to(cluster_id)
+                    self.fingerprint = replace(known, cluster_id=cluster_id)
+                    return
+            except EtcdError as error:
+                unread = f" Its Namespace kube-system could not be read ({error.reason})."
+        names = ", ".join(sorted(str(member) for member in found.members))
+        raise ClusterNotHealthy(
+            UNKNOWN_CLUSTER,
+            f"{min(client.endpoint for client in clients)} leads to cluster {format_id(cluster_id)} "
+            f"(members: {names:.200}), and not to cluster {format_id(known.cluster_id)}.{unread} It may be "
+            f"somebody else's etcd, so it is left alone. {self.advice(cluster_id)}",
+        )
+
+    def advice(self, cluster_id: int) -> str:
+        """Return the sentence that says how to accept this cluster."""
+        how = self.how_to_accept.replace("{id}", format_id(cluster_id))
+        return f"If it has replaced yours, {how}"

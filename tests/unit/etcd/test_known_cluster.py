@@ -1,0 +1,280 @@
+"""Which etcd an object's connections follow after another has taken its address. gRPC's channels are faked."""
+
+import json
+from dataclasses import dataclass, field
+from types import SimpleNamespace
+
+import pytest
+
+from etcdmaint.api.connection import ETCD_CONNECTIONS
+from etcdmaint.api.defrag import ClusterRef
+from etcdmaint.api.names import ACCEPT_CLUSTER_ID_ANNOTATION
+from etcdmaint.api.vocabulary import ClusterKind
+from etcdmaint.compression.frame import encode
+from etcdmaint.errors import ClusterNotHealthy, MemberUnreachable, WrongMember
+from etcdmaint.etcd.cluster import ClusterClient, voters_of
+from etcdmaint.etcd.endpoint import AddressMap
+from etcdmaint.etcd.proto import etcd_pb2 as pb
+from etcdmaint.etcd.types import AlarmKind
+from etcdmaint.handlers.clusters.connection import wanted_status
+from etcdmaint.health.measurement import unreachable
+from etcdmaint.kube.resources import ETCD_CLUSTERS, ETCD_MEMBERS
+from etcdmaint.kube.targets.clusters import Clusters
+from etcdmaint.kube.targets.cozystack import CLUSTER_LABEL
+from tests.unit.clock import START
+from tests.unit.kube.fakes import FakeApi
+from tests.unit.kube.targets import objects
+
+KEY = b"/registry/namespaces/kube-system"
+DEFAULTS = {"name": "default", "peer": "http://localhost:2380"}
+ELSEWHERE = {"name": "birch", "peer": "http://birch:2380"}
+
+
+def namespace(uid, **labels):
+    metadata = {"name": "kube-system", "uid": uid, "labels": labels}
+    return json.dumps({"kind": "Namespace", "apiVersion": "v1", "metadata": metadata}).encode()
+
+
+@dataclass(eq=False)
+class Etcd:
+    """An etcd with one member, and a channel to it."""
+
+    cluster_id: int
+    name: str = "alder"
+    peer: str = "http://alder:2380"
+    keys: dict = field(default_factory=dict)
+    methods: set = field(default_factory=set)
+
+    def unary_unary(self, path):
+        method = path.rpartition("/")[2]
+        return lambda request, **_: Call(self._answer(method, request).SerializeToString())
+
+    unary_stream = unary_unary
+
+    def _answer(self, method, request):
+        self.methods.add(method)
+        header = {"cluster_id": self.cluster_id, "member_id": self.cluster_id + 100}
+        if method == "MemberList":
+            member = {
+                "id": header["member_id"],
+                "name": self.name,
+                "peer_urls": [self.peer],
+                "client_urls": ["http://a:2379"],
+            }
+            return pb.MemberListResponse(header=header, members=[member])
+        if method == "Range":
+            key = pb.RangeRequest.FromString(request).key
+            kvs = [{"key": key, "value": self.keys[key]}] if key in self.keys else []
+            return pb.RangeResponse(header=header, kvs=kvs)
+        return pb.PutResponse(header=header)
+
+
+@dataclass
+class Call:
+    data: bytes
+
+    async def read(self):
+        return self.data
+
+    def __await__(self):
+        return self.read().__await__()
+
+    def cancel(self):
+        pass
+
+
+class Scene:
+    """An EtcdConnection, all of whose addresses lead to `etcd`."""
+
+    def __init__(self):
+        self.etcd = None
+        self.api = FakeApi()
+        self.obj = {
+            "metadata": {"name": "e", "generation": 1, "creationTimestamp": START.isoformat()},
+            "spec": {"endpoints": ["a"]},
+        }
+        self.restart()
+
+    def restart(self):
+        self.clusters = Clusters(self.api, AddressMap())
+
+    def edit(self, **spec):
+        self.obj["spec"] |= spec
+        self.obj["metadata"]["generation"] += 1
+
+    async def connect(self, kind=ClusterKind.ETCD_CONNECTION, name="e"):
+        self.api.put(ETCD_CONNECTIONS, self.obj)
+        self.target = await self.clusters.find("ns", ClusterRef(name=name, kind=kind))
+        return await ClusterClient.connect(self.target.seeds, self.target.access)
+
+    async def measure(self, etcd):
+        """Lead to this etcd, write the status, and return the condition Reachable if etcd is refused."""
+        self.etcd = etcd
+        found = unreachable(MemberUnreachable("not surveyed"))
+        refusal = None
+        try:
+            async with await self.connect() as cluster:
+                known = self.target.access.known_cluster
+                await known.note_kube_system(cluster.cluster_id, voters_of(cluster).values(), 0)
+                found.cluster_id = cluster.cluster_id
+                found.fingerprint = known.fingerprint
+        except ClusterNotHealthy as error:
+            found = unreachable(error)
+            refusal = found.reachable
+        self.obj["status"] = wanted_status(self.obj, found, START, force=True)
+        assert etcd.methods <= {"MemberList", "Range"}
+        return refusal
+
+
+@pytest.fixture
+def scene(monkeypatch):
+    scene = Scene()
+
+    async def ready(*_):
+        return scene.etcd
+
+    async def close():
+        pass
+
+    connection = SimpleNamespace(ready=ready, close=close, channel=None)
+    monkeypatch.setattr("etcdmaint.etcd.calls.MemberConnection", lambda *_, **__: connection)
+    return scene
+
+
+def holding(value, key=KEY):
+    return {"keys": {key: value}}
+
+
+OURS = holding(namespace("1"))
+SECRET = holding(b"k8s:enc:aesgcm:v1:key:one")
+
+
+@pytest.mark.parametrize("restarts", [False, True])
+@pytest.mark.parametrize(
+    ("ours", "other", "is_followed"),
+    [
+        pytest.param({}, {}, True, id="same names and peers"),
+        pytest.param({}, {"name": "birch"}, False, id="same peers only"),
+        pytest.param({}, {"peer": "http://birch:2380"}, False, id="same names only"),
+        pytest.param({}, ELSEWHERE, False, id="neither has kube-system"),
+        pytest.param(DEFAULTS, DEFAULTS, False, id="etcd's defaults"),
+        pytest.param(DEFAULTS | OURS, DEFAULTS | OURS, True, id="defaults, same UID"),
+        pytest.param(OURS, ELSEWHERE, False, id="empty"),
+        pytest.param(OURS, ELSEWHERE | holding(namespace("2")), False, id="another UID"),
+        pytest.param(OURS, ELSEWHERE | holding(namespace("1", a="b")), True, id="same UID"),
+        pytest.param(SECRET, ELSEWHERE | SECRET, True, id="same ciphertext"),
+        pytest.param(SECRET, ELSEWHERE | holding(b"k8s:enc:aesgcm:v1:key:two"), False, id="other"),
+        pytest.param(holding(b"x"), ELSEWHERE | holding(b"x"), False, id="no Namespace"),
+    ],
+)
+async def test_another_cluster_id_is_followed_only_with_evidence(
+    scene, ours, other, is_followed, restarts
+):
+    assert await scene.measure(Etcd(7, **ours)) is None
+    for _ in range(2):
+        if restarts:
+            scene.restart()
+        assert (await scene.measure(Etcd(8, **other)) is None) is is_followed
+    assert int(scene.obj["status"]["clusterID"], 16) == (8 if is_followed else 7)
+
+
+async def test_a_compressed_namespace_under_another_prefix_is_evidence(scene):
+    scene.edit(kubernetesStorage={"prefix": "/tenant"})
+    key = b"/tenant/namespaces/kube-system"
+    value = namespace("1", padding="x" * 2000)
+    assert len(encode(value)) < len(value)
+    await scene.measure(Etcd(7, **holding(value, key)))
+    assert await scene.measure(Etcd(8, **ELSEWHERE, **holding(encode(value), key))) is None
+
+
+async def test_a_status_as_old_as_the_backup_leads_to_the_restored_etcd(scene):
+    await scene.measure(Etcd(7, **OURS))
+    backup = scene.obj["status"]
+    for cluster_id in (8, 9):
+        assert await scene.measure(Etcd(cluster_id, f"new-{cluster_id}", **OURS)) is None
+        scene.obj["status"] = backup
+    assert await scene.measure(Etcd(10, **ELSEWHERE))
+
+
+async def test_the_advised_annotation_accepts_that_etcd_and_no_other(scene):
+    await scene.measure(Etcd(7))
+    refusal = await scene.measure(Etcd(8, **ELSEWHERE))
+    assert refusal.reason == "UnknownCluster"
+    assert f"-n ns etcdconnection e {ACCEPT_CLUSTER_ID_ANNOTATION}={8:016x}`" in refusal.message
+    for wrong in ("true", "9"):
+        scene.obj["metadata"]["annotations"] = {ACCEPT_CLUSTER_ID_ANNOTATION: wrong}
+        assert await scene.measure(Etcd(8, **ELSEWHERE))
+    scene.obj["metadata"]["annotations"] = {ACCEPT_CLUSTER_ID_ANNOTATION: f"{8:016x}"}
+    assert await scene.measure(Etcd(8, **ELSEWHERE)) is None
+    assert await scene.measure(Etcd(9, "cedar"))
+    # A GitOps tool may take the annotation away again.
+    scene.obj["metadata"]["annotations"] = {}
+    scene.restart()
+    assert await scene.measure(Etcd(8, **ELSEWHERE)) is None
+
+
+@pytest.mark.parametrize(
+    ("edit", "accepts"),
+    [
+        ({"maxTurn": "1m"}, False),
+        ({"endpoints": ["http://a:2379"]}, False),
+        ({"endpoints": ["a", "b"]}, False),
+        ({"endpoints": ["b"]}, True),
+    ],
+)
+async def test_an_edit_accepts_another_etcd_only_if_it_replaces_all_endpoints(scene, edit, accepts):
+    await scene.measure(Etcd(7))
+    scene.edit(**edit)
+    for _ in range(2):
+        assert (await scene.measure(Etcd(8, **ELSEWHERE)) is None) is accepts
+        scene.restart()
+
+
+async def test_a_status_without_a_fingerprint_admits_only_its_cluster_id(scene):
+    await scene.measure(Etcd(7))
+    del scene.obj["status"]["fingerprint"]
+    scene.restart()
+    assert await scene.measure(Etcd(8))
+    assert await scene.measure(Etcd(7)) is None
+    assert await scene.measure(Etcd(8)) is None
+
+
+async def test_a_fingerprint_that_an_earlier_release_has_left_behind_is_ignored(scene):
+    await scene.measure(Etcd(7))
+    scene.obj["status"]["clusterID"] = f"{8:016x}"
+    scene.restart()
+    assert await scene.measure(Etcd(7))
+    assert await scene.measure(Etcd(8, **ELSEWHERE)) is None
+
+
+async def test_an_etcd_cluster_is_the_etcd_that_its_own_status_names(scene):
+    scene.etcd = Etcd(8)
+    cluster = objects.cluster(metadata__namespace="ns", status__observed={"replicas": 1})
+    scene.api.put(ETCD_CLUSTERS, cluster)
+    labels = {CLUSTER_LABEL: "c"}
+    member = objects.member("c-0", metadata__labels=labels, metadata__ownerReferences=[])
+    scene.api.put(ETCD_MEMBERS, member)
+    name = cluster["metadata"]["name"]
+    with pytest.raises(ClusterNotHealthy, match=f"etcdcluster {name} "):
+        await scene.connect(ClusterKind.ETCD_CLUSTER, name)
+    cluster["status"]["clusterID"] = "8"
+    scene.api.put(ETCD_CLUSTERS, cluster)
+    await (await scene.connect(ClusterKind.ETCD_CLUSTER, name)).close()
+
+
+@pytest.mark.parametrize(
+    "write",
+    [
+        lambda member: member.put(b"key", b""),
+        lambda member: member.compact(5),
+        lambda member: member.disarm(1, AlarmKind.NOSPACE),
+    ],
+    ids=["put", "compact", "disarm"],
+)
+async def test_an_open_client_sends_no_write_to_the_etcd_that_has_taken_its_address(scene, write):
+    scene.etcd = Etcd(7)
+    async with await scene.connect() as cluster:
+        scene.etcd = Etcd(8)
+        with pytest.raises(WrongMember):
+            await write(cluster.client(107))
+    assert scene.etcd.methods <= {"MemberList", "Status"}
