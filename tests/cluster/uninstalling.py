@@ -84,8 +84,9 @@ class Release:
     def arguments(self):
         return self.get(JOB)["spec"]["template"]["spec"]["containers"][0]["args"]
 
-    def run_hook(self):
+    def run_hook(self, *, quiet=True):
         chart.wait_bound(self.plane, list(filter(None, yaml.safe_load_all(self.hooks))), HOOK)
         said = self.etcdmaint(*self.arguments(), f"--kubeconfig={self.plane.kubeconfig(USER)}")
-        assert (said.code, said.err) == (0, ""), said.everything
+        assert said.code == 0, said.everything
+        assert not (quiet and said.err)
         return said.out

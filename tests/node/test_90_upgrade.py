@@ -32,6 +32,8 @@ def test_uninstalling_takes_seconds_and_leaves_what_it_says(connected: Node) -> 
     wait_until(
         lambda: not connected.get(kinds, "--all-namespaces", release)["items"], "all is gone"
     )
+    left = {each["metadata"]["name"] for each in connected.get("secrets", WHERE)["items"]}
+    assert not left & {"kube-etcd-ca", "kube-etcd-client"}
     # The CRDs and what people made of them stay.
     status = connected.get("etcdconnection", WHERE, "kube-etcd")["status"]
     assert status["members"]

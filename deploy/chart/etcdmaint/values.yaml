@@ -144,9 +144,9 @@ leaderElection:
   renewDeadline: 107s
   retryPeriod: 26s
 
-# -- After an uninstall, take the operator's finalizer off unfinished EtcdDefrags, and set the conditions of its
-# EtcdConnections to Unknown. With crds.keep=false the Job runs before the uninstall, and stops the operator. It does
-# nothing if it is applied with rendered manifests.
+# -- After an uninstall, take the operator's finalizer off unfinished EtcdDefrags, set the conditions of its
+# EtcdConnections to Unknown, and delete the Secrets that the connect Job has made. With crds.keep=false the Job runs
+# before the uninstall, and stops the operator. It does nothing if it is applied with rendered manifests.
 uninstallHook:
   enabled: true
   # -- How long to wait for the operator to end; at least terminationGracePeriodSeconds.

@@ -1273,6 +1273,32 @@ rules:
 ---
 # Source: etcdmaint/templates/uninstall-hook.yaml
 apiVersion: rbac.authorization.k8s.io/v1
+kind: Role
+metadata:
+  name: full-uninstall-secrets
+  namespace: kube-system
+  labels:
+    app.kubernetes.io/component: operator
+    app.kubernetes.io/instance: x
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: short
+    app.kubernetes.io/part-of: etcdmaint
+    app.kubernetes.io/version: VERSION
+    helm.sh/chart: etcdmaint-VERSION
+  annotations:
+    argocd.argoproj.io/hook: 'PostDelete '
+    helm.sh/hook: pre-delete
+    helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
+    helm.sh/hook-weight: "-5"
+rules:
+# get: whether the connect Job has made them.
+- apiGroups: [""]
+  resources: [secrets]
+  resourceNames: [kube-etcd-ca, kube-etcd-client]
+  verbs: [get, delete]
+---
+# Source: etcdmaint/templates/uninstall-hook.yaml
+apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding
 metadata:
   name: full-uninstall
@@ -1356,6 +1382,34 @@ subjects:
     namespace: elsewhere
 ---
 # Source: etcdmaint/templates/uninstall-hook.yaml
+apiVersion: rbac.authorization.k8s.io/v1
+kind: RoleBinding
+metadata:
+  name: full-uninstall-secrets
+  namespace: kube-system
+  labels:
+    app.kubernetes.io/component: operator
+    app.kubernetes.io/instance: x
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: short
+    app.kubernetes.io/part-of: etcdmaint
+    app.kubernetes.io/version: VERSION
+    helm.sh/chart: etcdmaint-VERSION
+  annotations:
+    argocd.argoproj.io/hook: 'PostDelete '
+    helm.sh/hook: pre-delete
+    helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
+    helm.sh/hook-weight: "-5"
+roleRef:
+  apiGroup: rbac.authorization.k8s.io
+  kind: Role
+  name: full-uninstall-secrets
+subjects:
+  - kind: ServiceAccount
+    name: full-uninstall
+    namespace: elsewhere
+---
+# Source: etcdmaint/templates/uninstall-hook.yaml
 apiVersion: batch/v1
 kind: Job
 metadata:
@@ -1375,6 +1429,7 @@ metadata:
     helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
     helm.sh/hook-weight: "0"
     etcdmaint.io/operator-deployment: "full"
+    etcdmaint.io/secrets-namespace: kube-system
 spec:
   backoffLimit: 2
   activeDeadlineSeconds: 390

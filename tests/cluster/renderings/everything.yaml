@@ -1770,6 +1770,32 @@ rules:
 ---
 # Source: etcdmaint/templates/uninstall-hook.yaml
 apiVersion: rbac.authorization.k8s.io/v1
+kind: Role
+metadata:
+  name: x-etcdmaint-uninstall-secrets
+  namespace: kube-system
+  labels:
+    app.kubernetes.io/component: operator
+    app.kubernetes.io/instance: x
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: etcdmaint
+    app.kubernetes.io/part-of: etcdmaint
+    app.kubernetes.io/version: VERSION
+    helm.sh/chart: etcdmaint-VERSION
+    team: storage
+  annotations:
+    helm.sh/hook: 'post-delete '
+    helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
+    helm.sh/hook-weight: "-5"
+rules:
+# get: whether the connect Job has made them.
+- apiGroups: [""]
+  resources: [secrets]
+  resourceNames: [kube-etcd-ca, kube-etcd-client]
+  verbs: [get, delete]
+---
+# Source: etcdmaint/templates/uninstall-hook.yaml
+apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding
 metadata:
   name: x-etcdmaint-uninstall
@@ -1797,6 +1823,34 @@ subjects:
     namespace: sys
 ---
 # Source: etcdmaint/templates/uninstall-hook.yaml
+apiVersion: rbac.authorization.k8s.io/v1
+kind: RoleBinding
+metadata:
+  name: x-etcdmaint-uninstall-secrets
+  namespace: kube-system
+  labels:
+    app.kubernetes.io/component: operator
+    app.kubernetes.io/instance: x
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: etcdmaint
+    app.kubernetes.io/part-of: etcdmaint
+    app.kubernetes.io/version: VERSION
+    helm.sh/chart: etcdmaint-VERSION
+    team: storage
+  annotations:
+    helm.sh/hook: 'post-delete '
+    helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
+    helm.sh/hook-weight: "-5"
+roleRef:
+  apiGroup: rbac.authorization.k8s.io
+  kind: Role
+  name: x-etcdmaint-uninstall-secrets
+subjects:
+  - kind: ServiceAccount
+    name: x-etcdmaint-uninstall
+    namespace: sys
+---
+# Source: etcdmaint/templates/uninstall-hook.yaml
 apiVersion: batch/v1
 kind: Job
 metadata:
@@ -1816,6 +1870,7 @@ metadata:
     helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
     helm.sh/hook-weight: "0"
     etcdmaint.io/operator-deployment: "x-etcdmaint"
+    etcdmaint.io/secrets-namespace: kube-system
 spec:
   backoffLimit: 2
   activeDeadlineSeconds: 420

@@ -4,6 +4,7 @@ import copy
 
 import pytest
 
+from etcdmaint._chart.secrets import MADE_FOR
 from etcdmaint.api.connection import ETCD_CONNECTIONS
 from etcdmaint.api.defrag import ETCD_DEFRAGS
 from etcdmaint.api.names import FINALIZER
@@ -11,7 +12,7 @@ from etcdmaint.cli.commands import finalizers
 from etcdmaint.cli.options import ObjectName
 from etcdmaint.kube._uninstall.leftovers import mark_connections, release_lease
 from etcdmaint.kube.client import Forbidden
-from etcdmaint.kube.resources import DEPLOYMENTS, JOBS, LEASES, PODS, ObjectRef
+from etcdmaint.kube.resources import DEPLOYMENTS, JOBS, LEASES, PODS, SECRETS, ObjectRef
 from tests.unit.kube.fakes import FakeApi
 
 EARLIER, NOW, LATER = (f"2026-01-01T00:00:0{second}Z" for second in range(3))
@@ -47,7 +48,7 @@ class Scene(FakeApi):
             {"type": kind, "status": "True"} for kind in ("Ready", "Protected", "EndpointsOutdated")
         ]
         status = {"protected": "True", "conditions": conditions, "members": [{"name": "a"}]}
-        self.put(ETCD_CONNECTIONS, {"metadata": {"name": "x"}, "status": status})
+        self.put(ETCD_CONNECTIONS, {"metadata": {"name": "x"}, "spec": {}, "status": status})
 
     def the(self, resource):
         return self.objects[resource.plural, "ns", "x"]
@@ -91,6 +92,26 @@ async def test_the_job_acts_only_for_an_uninstall(manager, hook, deployment, sai
     assert said in await scene.run()
     assert scene.scaled is scaled
     assert len(scene.writes) == (3 if said == FREED else 0)
+
+
+@pytest.mark.parametrize(
+    ("manager", "hook", "deployment", "stays"),
+    [
+        ("helm", POST, None, False),
+        ("helm", PRE, RELEASED, False),
+        (ARGO, POST, None, False),
+        ("helm", POST, NEW, True),
+        (ARGO, POST, RENDERED, True),
+        ("kustomize-controller", POST, None, True),
+    ],
+)
+async def test_only_an_uninstall_deletes_the_key(manager, hook, deployment, stays):
+    scene = Scene(manager, hook | {"etcdmaint.io/secrets-namespace": "ns"}, deployment)
+    scene.put(
+        SECRETS, {"metadata": {"name": "kube-etcd-client", "annotations": {MADE_FOR: "ns/x"}}}
+    )
+    await scene.run()
+    assert bool(await scene.list(SECRETS, "ns")) is stays
 
 
 async def test_without_a_job_the_command_stops_the_operator():

@@ -127,6 +127,35 @@ roleRef:
   name: {{ $name }}-objects
 subjects: {{- toYaml $subjects | nindent 2 }}
 {{- end }}
+{{- if .Values.connect.profile }}
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: Role
+metadata:
+  name: {{ $name }}-secrets
+  namespace: kube-system
+  labels: {{- include "etcdmaint.labels" . | nindent 4 }}
+  annotations: {{- toYaml $first | nindent 4 }}
+rules:
+# get: whether the connect Job has made them.
+- apiGroups: [""]
+  resources: [secrets]
+  resourceNames: [kube-etcd-ca, kube-etcd-client]
+  verbs: [get, delete]
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: RoleBinding
+metadata:
+  name: {{ $name }}-secrets
+  namespace: kube-system
+  labels: {{- include "etcdmaint.labels" . | nindent 4 }}
+  annotations: {{- toYaml $first | nindent 4 }}
+roleRef:
+  apiGroup: rbac.authorization.k8s.io
+  kind: Role
+  name: {{ $name }}-secrets
+subjects: {{- toYaml $subjects | nindent 2 }}
+{{- end }}
 {{- if .Values.networkPolicy.enabled }}
 ---
 # The operator's NetworkPolicy is deleted before a post-delete hook runs.
@@ -155,6 +184,9 @@ metadata:
   annotations: {{- toYaml $hook | nindent 4 }}
     helm.sh/hook-weight: "0"
     etcdmaint.io/operator-deployment: {{ quote $operator }}
+    {{- if .Values.connect.profile }}
+    etcdmaint.io/secrets-namespace: kube-system
+    {{- end }}
 spec:
   backoffLimit: 2
   activeDeadlineSeconds: {{ add (include "etcdmaint.seconds" .Values.uninstallHook.wait) 300 }}

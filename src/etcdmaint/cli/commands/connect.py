@@ -391,6 +391,7 @@ async def _apply(connection: ConnectionOptions, values: ChartValues, given: Json
     """Write the Secrets, apply the chart's values to the other objects, and wait for the operator."""
     from etcdmaint._chart.job import EtcdObjects, apply_values
     from etcdmaint._chart.reachability import wait_for_operator
+    from etcdmaint._chart.secrets import mark_secret
     from etcdmaint.cli.connect.store import require_own_etcd, store, warn_of_other_quota
     from etcdmaint.clock import SystemClock
 
@@ -400,7 +401,9 @@ async def _apply(connection: ConnectionOptions, values: ChartValues, given: Json
         await require_own_etcd(api, connection, cluster, connection.target.kubernetes_prefix)
         *secrets, _ = plans[0].objects
         for secret in secrets:
-            await store(api, secret)
+            stored_secret, new = await store(api, secret)
+            if values.revision:
+                await mark_secret(api, stored_secret, values.revision, new=new)
         etcds = [
             EtcdObjects(
                 *_with_protection(etcd_plan.objects[-1]), etcd_plan.given, etcd_plan.cluster_id
@@ -415,9 +418,9 @@ async def _apply(connection: ConnectionOptions, values: ChartValues, given: Json
     connected = {}
     for before, after in written:
         if after["kind"] == CONNECTION_KIND and (plan := by_name.get(after["metadata"]["name"])):
-            old, new = (each.get("spec", {}).get("quotaProtection") for each in (before, after))
+            old, now = (each.get("spec", {}).get("quotaProtection") for each in (before, after))
             # These values have just turned it on.
-            if old != new == QUOTA_PROTECTION:
+            if old != now == QUOTA_PROTECTION:
                 console.print_note(_PROTECTED.format("set connect.mode=off"))
             _print_notes(after, plan.facts, new=not before, by_values=True)
             warn_of_other_quota(after, plan.quota)

@@ -13,8 +13,10 @@ from collections.abc import Sequence
 
 import click
 
+from etcdmaint._chart.secrets import delete_secrets
 from etcdmaint.api.defrag import ETCD_DEFRAGS
 from etcdmaint.api.names import FINALIZER
+from etcdmaint.cli import console
 from etcdmaint.cli.console import print_line, print_note
 from etcdmaint.cli.options import (
     KUBERNETES_OPTIONS,
@@ -61,7 +63,8 @@ from etcdmaint.kube.resources import DEPLOYMENTS, JOBS, LEASES, PODS, ObjectRef
     "--hook-job",
     type=OBJECT,
     help="Do nothing unless this Job is the uninstall hook of a Helm release or of Argo CD. "
-    "A post-delete hook stops nothing, and acts only once the Deployment is deleted.",
+    "A post-delete hook stops nothing, and acts only once the Deployment is deleted. "
+    "The hook also deletes the Secrets that the release's connect Job has made.",
 )
 @grouped("kubernetes", Kubernetes, *KUBERNETES_OPTIONS)
 def finalizers(
@@ -103,7 +106,8 @@ async def _uninstall(
     """Stop the operator, remove its finalizers, and return the result as a sentence. Raises KubeError.
 
     It also marks the status of EtcdConnections as unknown, and releases the Lease. With a `job`, it acts only
-    if that Job is the hook of a real uninstallation.
+    if that Job is the hook of a real uninstallation. It then also deletes the Secrets with etcd's key, last:
+    an operator that finishes a run still needs them.
     """
     deployment = ObjectRef(DEPLOYMENTS, operator.namespace, operator.name)
     hook = None
@@ -130,6 +134,8 @@ async def _uninstall(
         await release_lease(api, ObjectRef(LEASES, lease.namespace, lease.name))
     except Forbidden as error:
         print_note(f"warning: the next operator waits until Lease {lease} expires: {error}")
+    if hook and hook.secrets_namespace:
+        await delete_secrets(api, console, hook.secrets_namespace, hook.deployment)
     return f"{count} {ETCD_DEFRAGS.kind}{'' if count == 1 else 's'} freed of {FINALIZER}"
 
 

@@ -15,6 +15,8 @@ from etcdmaint.kube.resources import ObjectRef
 
 _OPERATOR = "etcdmaint.io/operator-deployment"
 """Names the Deployment in place of --stop-deployment, which the images before 0.5.0 always scale to zero."""
+_SECRETS = "etcdmaint.io/secrets-namespace"
+"""Set if the Job may delete the connect Job's Secrets. Older images would refuse a flag for that."""
 _RELEASE = "meta.helm.sh/release-name"
 """Helm's library puts this annotation on what it installs, in any program. `helm template` does not."""
 _IGNORE_HOOKS = ("kubectl", "kustomize-controller")
@@ -40,6 +42,8 @@ class UninstallHook:
     applied_as_manifest: bool
     stops_operator: bool
     """False for a hook that acts only after the Deployment is deleted."""
+    secrets_namespace: str | None = None
+    """Where the release's connect Job keeps its Secrets. None for a release without that Job."""
 
     @classmethod
     async def read(cls, api: KubeApi, job: ObjectRef, deployment: ObjectRef) -> Self:
@@ -63,6 +67,7 @@ class UninstallHook:
             by_argo=by_argo,
             applied_as_manifest=any(each.startswith(_IGNORE_HOOKS) for each in creators),
             stops_operator=not post_delete,
+            secrets_namespace=annotations.get(_SECRETS),
         )
 
     async def obstacle(self, api: KubeApi) -> str | None:

@@ -1,0 +1,103 @@
+"""Marks the Secrets that the chart's Job has made, and deletes them when that release is uninstalled.
+
+They are copies of the host's certificates for etcd, so the Job of the next install makes them again. The
+connections of the main etcd and of one for Events share them. Gateways read their certificates from the host.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from contextlib import suppress
+
+from etcdmaint._chart.fields import flatten, owners
+from etcdmaint._chart.model import CHART_MANAGER, ChartRevision
+from etcdmaint._chart.report import JobLog, title
+from etcdmaint.api.connection import ETCD_CONNECTIONS
+from etcdmaint.api.objects import part_of
+from etcdmaint.kube.client import Forbidden, Json, KubeApi, NotFound
+from etcdmaint.kube.resources import CONFIG_MAPS, FIELD_MANAGER, SECRETS, ObjectRef
+
+MADE_FOR = "etcdmaint.io/made-for"
+"""The annotation that names the release, by the namespace and name of its operator's Deployment."""
+_SECRET_NAMES = ("kube-etcd-client", "kube-etcd-ca")
+_CONNECTION_NAMES = ("kube-etcd", "kube-etcd-events")
+
+
+async def mark_secret(api: KubeApi, secret: Json, revision: ChartRevision, *, new: bool) -> None:
+    """Annotate a Secret that the Job has just written, if a Job has also created it."""
+    release = f"{revision.namespace}/{revision.name}"
+    marked_for = part_of(secret, "metadata", "annotations").get(MADE_FOR)
+    if marked_for == release or _other_writers(secret):
+        return
+    if new or marked_for or await _is_younger_than_the_first_job(api, secret, revision):
+        version = secret["metadata"]["resourceVersion"]
+        metadata = {"annotations": {MADE_FOR: release}, "resourceVersion": version}
+        await api.merge(_ref(secret), {"metadata": metadata})
+
+
+async def _is_younger_than_the_first_job(
+    api: KubeApi, secret: Json, revision: ChartRevision
+) -> bool:
+    """Return whether the Secret was created while the release had its Job.
+
+    The CronJob and the Jobs up to 0.12.0 mark nothing, and have the same field manager as a person's
+    `etcdmaint connect`. Only the age tells them apart: the release's ConfigMap comes with its first Job.
+    """
+    try:
+        config_map = await api.get(CONFIG_MAPS, revision.namespace, f"{revision.name}-connect")
+    except (NotFound, Forbidden):
+        return False
+    # Both are in UTC, to the second.
+    first_job: str = config_map["metadata"]["creationTimestamp"]
+    created: str = secret["metadata"]["creationTimestamp"]
+    return created >= first_job
+
+
+async def delete_secrets(api: KubeApi, log: JobLog, namespace: str, operator: ObjectRef) -> None:
+    """Delete the Secrets made for this operator, unless something else needs them. Raises KubeError."""
+    connections = []
+    with suppress(NotFound):  # the kind itself is not installed
+        # A connection can name only the Secrets of its own namespace.
+        connections = await api.list(ETCD_CONNECTIONS, namespace)
+    for name in _SECRET_NAMES:
+        with suppress(NotFound):
+            secret = await api.get(SECRETS, namespace, name)
+            if reason := _reason_to_keep(secret, operator, connections):
+                log.print_note(f"Secret {namespace}/{name} stays: {reason}")
+            else:
+                version = secret["metadata"]["resourceVersion"]
+                await api.delete(_ref(secret), resource_version=version)
+                log.print_line(f"Secret {namespace}/{name} deleted")
+
+
+def _reason_to_keep(secret: Json, operator: ObjectRef, connections: Sequence[Json]) -> str | None:
+    release = f"{operator.namespace}/{operator.name}"
+    if part_of(secret, "metadata", "annotations").get(MADE_FOR) != release:
+        return "the Job of this release has not made it"
+    if writers := _other_writers(secret):
+        return f"{' and '.join(sorted(writers))} has written its data"
+    for connection in connections:
+        for path, value in flatten(connection["spec"]).items():
+            names_it = path.endswith("SecretRef.name") and value == secret["metadata"]["name"]
+            if names_it and not _is_set_by_the_job(connection, path):
+                return f"{title(connection)} names it"
+    return None
+
+
+def _is_set_by_the_job(connection: Json, path: str) -> bool:
+    """Return whether only the Job has set this field. `etcdmaint connect` may have repeated it."""
+    managers = owners(connection, path) - {FIELD_MANAGER}
+    # A copy of the connection can have the same managedFields.
+    return managers == {CHART_MANAGER} and connection["metadata"]["name"] in _CONNECTION_NAMES
+
+
+def _other_writers(secret: Json) -> set[str]:
+    """Return the field managers of the Secret's data, other than etcdmaint."""
+    entries = secret["metadata"].get("managedFields") or ()
+    writers = {each["manager"] for each in entries if "f:data" in part_of(each, "fieldsV1")}
+    return writers - {FIELD_MANAGER}
+
+
+def _ref(secret: Json) -> ObjectRef:
+    metadata = secret["metadata"]
+    return ObjectRef(SECRETS, metadata["namespace"], metadata["name"], metadata["uid"])

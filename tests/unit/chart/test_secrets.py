@@ -1,0 +1,89 @@
+"""Which Secrets the Job marks as its own, and which of them an uninstall deletes. The API server is a fake."""
+
+from unittest.mock import Mock
+
+import pytest
+
+from etcdmaint._chart.model import CHART_MANAGER, ChartRevision
+from etcdmaint._chart.secrets import MADE_FOR, delete_secrets, mark_secret
+from etcdmaint.api.connection import ETCD_CONNECTIONS
+from etcdmaint.kube.resources import CONFIG_MAPS, DEPLOYMENTS, FIELD_MANAGER, SECRETS, ObjectRef
+from tests.unit.chart.fake_cluster import REVISION
+from tests.unit.chart.history import Connection, patch
+from tests.unit.kube.fakes import FakeApi
+
+EARLIER, INSTALLED, LATER = (f"2026-01-01T00:00:0{second}Z" for second in range(3))
+CA, CLIENT = "kube-etcd-ca", "kube-etcd-client"
+BOTH = {"tls.caSecretRef.name": CA, "tls.clientCertSecretRef.name": CLIENT}
+
+
+def put_secret(api, name, made_for=None, writer=FIELD_MANAGER, created=LATER):
+    metadata = {
+        "name": name,
+        "creationTimestamp": created,
+        "annotations": {MADE_FOR: made_for} if made_for else {},
+        "managedFields": [
+            {"manager": writer, "fieldsV1": {"f:data": {}}},
+            {"manager": "kubectl-label", "fieldsV1": {"f:metadata": {}}},
+        ],
+    }
+    return api.put(SECRETS, {"metadata": metadata})
+
+
+async def left_by_an_uninstall(api):
+    await delete_secrets(api, Mock(), "ns", ObjectRef(DEPLOYMENTS, "ns", "x"))
+    return {each["metadata"]["name"] for each in await api.list(SECRETS, "ns")}
+
+
+@pytest.mark.parametrize(
+    ("secret", "new", "has_config_map", "stays"),
+    [
+        pytest.param({}, True, False, False, id="new"),
+        pytest.param({}, False, True, False, id="by an earlier Job"),
+        pytest.param({}, False, False, True, id="of unknown age"),
+        pytest.param({"created": EARLIER}, False, True, True, id="by connect"),
+        pytest.param({"writer": "kubectl-create"}, False, True, True, id="by kubectl"),
+        pytest.param({"created": EARLIER, "made_for": "ns/y"}, False, True, False, id="taken over"),
+    ],
+)
+async def test_only_a_secret_that_a_job_has_created_is_deleted(secret, new, has_config_map, stays):
+    api = FakeApi()
+    if has_config_map:
+        api.put(CONFIG_MAPS, {"metadata": {"name": "x-connect", "creationTimestamp": INSTALLED}})
+    await mark_secret(api, put_secret(api, CLIENT, **secret), ChartRevision(**REVISION), new=new)
+    assert bool(await left_by_an_uninstall(api)) is stays
+
+
+@pytest.mark.parametrize("secret", [{"made_for": "ns/y"}, {"made_for": "ns/x", "writer": "vault"}])
+async def test_a_secret_that_another_release_or_tool_has_taken_over_stays(secret):
+    api = FakeApi()
+    put_secret(api, CLIENT, **secret)
+    assert await left_by_an_uninstall(api) == {CLIENT}
+
+
+@pytest.mark.parametrize(
+    ("name", "fields", "managers", "left"),
+    [
+        ("kube-etcd", BOTH, {CHART_MANAGER}, set()),
+        ("kube-etcd-events", BOTH, {CHART_MANAGER}, set()),
+        ("kube-etcd", BOTH, {CHART_MANAGER, FIELD_MANAGER}, set()),
+        ("kube-etcd", BOTH, {FIELD_MANAGER}, {CA, CLIENT}),
+        ("kube-etcd", BOTH, {CHART_MANAGER, "git"}, {CA, CLIENT}),
+        ("copy", BOTH, {CHART_MANAGER}, {CA, CLIENT}),
+        ("mine", {"tls.caSecretRef.name": CA}, {"git"}, {CA}),
+        ("mine", {"auth.credentialsSecretRef.name": CLIENT}, {"git"}, {CLIENT}),
+        ("mine", {"tls.caSecretRef.name": "other"}, {"git"}, set()),
+    ],
+)
+async def test_a_secret_stays_for_a_connection_that_the_job_has_not_made(
+    name, fields, managers, left
+):
+    api = FakeApi()
+    for secret in (CA, CLIENT):
+        put_secret(api, secret, "ns/x")
+    history = Connection(patch(fields))
+    history.owners = dict.fromkeys(fields, managers)
+    connection = history.stored() | {"kind": history.kind}
+    connection["metadata"]["name"] = name
+    api.put(ETCD_CONNECTIONS, connection)
+    assert await left_by_an_uninstall(api) == left
