@@ -564,7 +564,9 @@ def test_the_schema_has_every_value_and_no_other() -> None:
 
     def compare(values: Manifest, schema: Manifest, path: str) -> None:
         assert schema["additionalProperties"] is False, path
-        known = set(schema["properties"]) - ({"global"} if not path else set())
+        # Values files of earlier releases can name connect.policy.
+        only_accepted = {"": {"global"}, ".connect": {"policy"}}
+        known = set(schema["properties"]) - only_accepted.get(path, set())
         assert set(values) == known, path
         for key, value in values.items():
             below = schema["properties"][key]
