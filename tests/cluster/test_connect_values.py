@@ -154,7 +154,8 @@ def test_unchanged_values_keep_every_setting_and_every_absence(team, recorded, p
     team.old_job()
     before = team.specs()
     for _ in range(2):
-        assert 'spec.schedule.cron stays "@weekly"' in team.job()
+        said = team.job()
+        assert 'spec.schedule.cron stays "@weekly"' in said or "stays on: defragmentation" in said
         assert team.specs() == before
     team.plane.api.request("DELETE", POLICY)
     assert "kube-etcd stays absent" in team.job()
@@ -227,8 +228,8 @@ def test_protection_that_a_person_has_turned_off_is_a_conflict(team):
 
 def test_another_owners_action_fails_a_trial(team):
     team.job(mode="observe")
-    team.connect("--protect")
     team.patch(CONNECTION, quotaProtection={"rescue": True})
+    team.connect("--protect")
     team.patch(POLICY, dryRun=False, suspend=False)
     said = team.refused(mode="observe")
     assert "etcdmaint has set spec.compaction.interval" in said

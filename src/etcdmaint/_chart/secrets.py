@@ -55,10 +55,7 @@ async def _is_younger_than_the_first_job(
 
 async def delete_secrets(api: KubeApi, log: JobLog, namespace: str, operator: ObjectRef) -> None:
     """Delete the Secrets made for this operator, unless something else needs them. Raises KubeError."""
-    connections = []
-    with suppress(NotFound):  # the kind itself is not installed
-        # A connection can name only the Secrets of its own namespace.
-        connections = await api.list(ETCD_CONNECTIONS, namespace)
+    connections = await _connections(api, namespace)
     for name in _SECRET_NAMES:
         with suppress(NotFound):
             secret = await api.get(SECRETS, namespace, name)
@@ -68,6 +65,16 @@ async def delete_secrets(api: KubeApi, log: JobLog, namespace: str, operator: Ob
                 version = secret["metadata"]["resourceVersion"]
                 await api.delete(_ref(secret), resource_version=version)
                 log.print_line(f"Secret {namespace}/{name} deleted")
+
+
+async def _connections(api: KubeApi, namespace: str) -> list[Json]:
+    """Read the connections that could name a Secret of this namespace, which are those in it."""
+    try:
+        listed = await api.list(ETCD_CONNECTIONS, namespace)
+    except NotFound:  # the kind itself is not installed
+        return []
+    # A list has no managedFields.
+    return [await api.get(ETCD_CONNECTIONS, namespace, each["metadata"]["name"]) for each in listed]
 
 
 def _reason_to_keep(secret: Json, operator: ObjectRef, connections: Sequence[Json]) -> str | None:
