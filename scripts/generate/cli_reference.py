@@ -87,7 +87,7 @@ nothing), `keyVersion` (0: no key), `keyRevision` (null: it says none); `compact
 sentence on them.
 
 `compact`: `exitCode`, `reason` (won, lost, bootstrap: nothing to compact yet, already_compacted, raw: under
-NOSPACE, restored, or that of an error), `message`, `revision`. `compact --watch`: a document for each round,
+NOSPACE, restored, dry_run, or that of a refusal or an error), `message`, `revision`. `compact --watch`: a document for each round,
 with `at`, `round`, `revision`, `keptRevisions`, `secondsSinceLast`.
 
 `defrag`: `exitCode`, and the fields of an EtcdDefrag's status: `phase`, `reason` (why it
@@ -95,9 +95,10 @@ is no success: `Queued` while another client holds the lock, `MemberUnreachable`
 `AlarmArmed`, `Stopped`, …), `message`,
 `defragmented`, `reclaimedBytes`, `startedAt`, `completedAt`, `notes[]`, `members[]`.
 
-`rescue`, with `--yes`: `exitCode`, `reason`, `message`, `advice`, `compactedRevision`,
+`rescue`, with `--yes` or `--dry-run`: `exitCode`, `reason`, `message`, `advice`, `compactedRevision`,
 `runs[]` as above, `largestResources[]` as `storage scan` has them in `resources[]`.
 If `largestResourcesEstimated` is true, they come from a sample, and their `writes` are null.
+A dry run that finds something to do has the reason `DryRun`, and adds `plan[]` and `warnings[]`.
 
 Sizes are bytes, IDs are hexadecimal as etcdctl prints them but always of 16 digits, and what is not
 known is null.

@@ -101,7 +101,7 @@ def test_compact_returns_when_the_pages_are_free(etcd_cluster_factory, version):
 
 
 @pytest.mark.slow
-def test_compact_warns_of_a_snapshot_and_of_copies_that_have_filled_etcd(etcd_cluster_factory):
+def test_compact_refuses_beside_a_long_snapshot_and_works_after_it(etcd_cluster_factory):
     cluster = etcd_cluster_factory(size=1, quota_backend_bytes=16 << 20)
     (member,) = cluster.members
     for number in range(200):
@@ -111,15 +111,13 @@ def test_compact_warns_of_a_snapshot_and_of_copies_that_have_filled_etcd(etcd_cl
         arguments = command(cluster, "compact", "--interval", "10ms")
         arguments[:1] = sys.executable, "-c", IMPATIENT
         done = subprocess.run(
-            arguments, capture_output=True, text=True, timeout=60, check=True, env=patient()
+            arguments, capture_output=True, text=True, timeout=60, check=False, env=patient()
         )
     said = done.stderr
     assert said.index("waiting until no snapshot") < said.index("may fill the quota")
-    assert "frees no page while its snapshot is read" in said
-    assert "has reached its quota, so writes are refused. Run `etcdmaint defrag --all`" in said
-    assert run(cluster, "defrag", "--all", "--wait=30s").returncode == 0
+    assert (done.returncode, compacted_to(member)) == (3, 0)
     member.gateway.put(b"lease", b"")
-    assert "warning" not in run(cluster, "compact", "--interval", "10ms").stderr
+    assert run(cluster, "compact", "--interval", "10ms").returncode == 0
 
 
 def test_a_round_is_held_with_whoever_is_there_when_it_has_waited(

@@ -53,6 +53,8 @@ from etcdmaint.etcd.cluster import ask_any
 # The reasons of a member's row in a dry run that only follow from the command's own selection.
 _NO_OBSTACLE = frozenset({"WouldDefragment", "BelowThreshold", "NotSelected", "Learner"})
 _TOO_LARGE = frozenset({NoDiskSpace.reason, "TurnTooLong"})
+# The --interval of the `compact` that a plan advises, in seconds.
+_ADVISED_INTERVAL = 5.0
 
 
 class _CopyTooLarge(Exception):
@@ -191,11 +193,12 @@ async def _check_defrag(connection: ConnectionOptions, call: AdvisedCall) -> str
 
 async def _check_rescue(connection: ConnectionOptions, call: AdvisedCall) -> str:
     """Return the obstacle of `rescue` and of its brake, or "". Raises if the rescue would be refused."""
+    from etcdmaint.cli.runs.disk_check import DiskCheck
     from etcdmaint.protection._rescue.rescue import Rescue
 
     terminal = TerminalRun(connection, {}, quiet=True)
     timeout = connection.command_timeout
-    await Rescue(
+    findings = await Rescue(
         terminal.dependencies(_request(call)),
         history=ManualCompaction(timeout, timeout),
         reporter=terminal,
@@ -203,28 +206,25 @@ async def _check_rescue(connection: ConnectionOptions, call: AdvisedCall) -> str
     ).look()
     async with await connection.open() as cluster:
         _, root = await ask_any(cluster, lambda member: is_root(member, timeout))
+        if root and findings.full and findings.drops_history():
+            disks = DiskCheck(connection.target, timeout)
+            if lacking := await disks.why_copies_may_not_fit(cluster):
+                return _describe_refusal(lacking)
     if not root:
         return f"For the next command, {another_user_advice()}: {NOT_ROOT}."
     return await _check_brake(connection, call)
 
 
 async def _check_compact(connection: ConnectionOptions, _: AdvisedCall) -> str:
-    """Return a warning that `compact` may fill the disk or the quota, or "". Raises if it is refused."""
-    from etcdmaint.cli.runs._disk_warning import disk_warning
-    from etcdmaint.cli.runs._stepping import describe_fill_risk, why_steps_cannot_help
+    """Return why `compact` may be refused for the quota, or "". Raises if it is refused."""
+    from etcdmaint.cli.runs._stepping import obstacle_to_compact
 
     require_unpaused(connection.target)
-    timeout = connection.command_timeout
     async with await connection.open() as cluster:
-        state = await state_before_round(cluster, timeout)
-        if warning := await disk_warning(
-            cluster, connection.target, timeout, counting_seconds=timeout
-        ):
-            return f"Before the next command: {warning}."
-        # The command goes on if it cannot measure, so that is no obstacle.
+        state = await state_before_round(cluster, connection.command_timeout)
+        # The command measures again, and says itself what to do if that fails.
         with suppress(EtcdError):
-            if reason := await why_steps_cannot_help(connection, cluster, state):
-                return f"The next command {describe_fill_risk(reason)}."
+            return await obstacle_to_compact(connection, cluster, state, _ADVISED_INTERVAL)
     return ""
 
 

@@ -32,6 +32,7 @@ EXAMPLES: Final = {
     },
     "compact": {
         "Compact once": "--endpoints=10.0.0.11:2379",
+        "Show what it would do, or why it would refuse": "--profile=kubeadm --dry-run",
         "Watch how other clients compact": "--profile=kubeadm --watch",
     },
     "rescue": {

@@ -18,7 +18,7 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
-from collections.abc import Collection
+from collections.abc import Awaitable, Callable, Collection
 from dataclasses import replace
 from functools import partial
 from typing import Final, Protocol
@@ -91,7 +91,8 @@ def _no_room(usage: QuotaUsage) -> ClusterNotHealthy:
         "NoRoom",
         f"etcd has no room for the pages that a compaction copies. Its file takes "
         f"{1 - usage.spare / usage.quota:.0%} of the quota, and {usage.share():.0%} is in use. Run "
-        "`etcdmaint defrag --all`, or raise --quota-backend-bytes. Then run this command again.",
+        "`etcdmaint defrag --all`. If that is not enough, run `etcdmaint rescue --without-alarm`, or raise "
+        "--quota-backend-bytes. Then run this command again.",
     )
 
 
@@ -123,9 +124,19 @@ class SteppedCompaction:
     `_plan` keeps state between steps: the last measurement (`_usage`), the reserve, which is chosen once, and
     the last scan's sizes of the values next to old revisions (`_neighbors`). `decide_room` says how many
     revisions of a `Backlog`, the history that is left, fit into a `CompactionRoom`.
+
+    Under NOSPACE, the rest is compacted at once. `require_disk` is called first, and may raise.
     """
 
-    def __init__(self, cluster: ClusterClient, revision: int, store: Store, timeout: float) -> None:
+    def __init__(
+        self,
+        cluster: ClusterClient,
+        revision: int,
+        store: Store,
+        timeout: float,
+        require_disk: Callable[[], Awaitable[None]] | None = None,
+    ) -> None:
+        self._require_disk = require_disk
         self._cluster = cluster
         self._revision = revision
         self._store = store
@@ -177,16 +188,22 @@ class SteppedCompaction:
                 else:
                     raise _no_room(self._usage)
 
-    async def preview(self, *, is_sure: bool = False) -> RoomVerdict:
+    async def preview(self, *, is_sure: bool = False, may_scan: bool = False) -> RoomVerdict:
         """Return how far the first step would go, by a sample. It only reads. Raises EtcdError.
 
-        With `is_sure`, a step counts only if it fits beside any backup that is not ruled out.
+        With `is_sure`, a step counts only if it fits beside any backup that is not ruled out. With `may_scan`,
+        the store is scanned for a better bound wherever a real step would do so.
         """
         history = await read_voter_history(self._cluster, self._timeout)
         if history.revision < self._revision or self._is_done(history):
             return RoomVerdict(0)
         voters = await self._answering_voters()
-        return await self._plan(history, voters, is_preview=True, is_sure=is_sure) or RoomVerdict(0)
+        verdict = None
+        while verdict is None:
+            verdict = await self._plan(
+                history, voters, is_preview=True, is_sure=is_sure, may_scan=may_scan
+            )
+        return verdict
 
     async def predict_slow_steps(self) -> SlowSteps | None:
         """Predict the steps, if they are slow because a backup cannot be ruled out. Raises EtcdError."""
@@ -211,16 +228,16 @@ class SteppedCompaction:
             slow, member=member, shows_read=bool(backups), fits_at_once=without_backup.is_all
         )
 
-    async def take_all_but_last_step(self, key_version: int) -> str:
+    async def take_all_but_last_step(self, key_version: int) -> RoomVerdict | None:
         """Take every step but the last, which is the caller's round of the election. Raises EtcdError.
 
-        Return why the rest may not fit, or "". It returns "" too once that round will compact nothing: if
-        compact_rev_key no longer has this version, or etcd was restored or compacted that far.
+        Return the verdict if the rest may not fit, else None. It is None too once that round will compact
+        nothing: if compact_rev_key no longer has this version, or etcd was restored or compacted that far.
         """
         # The loop first waits for earlier compactions. That wait can block writes behind a long read, so the
         # loop is skipped if no step is needed.
         if not self.steps and (await self.preview(is_sure=True)).is_all:
-            return ""
+            return None
         waits_for_backup = True
         while True:
             voters = await self._answering_voters()
@@ -228,14 +245,14 @@ class SteppedCompaction:
             history = await read_voter_history(self._cluster, self._timeout)
             is_restored = history.revision < self._revision
             if is_restored or self._is_done(history) or history.key_version != key_version:
-                return ""
+                return None
             with contextlib.suppress(RevisionCompacted):
                 if (verdict := await self._plan(history, voters)) is None:
                     continue
                 if verdict.limit is RoomLimit.SNAPSHOT and waits_for_backup:
                     waits_for_backup = await self._backup_ends_soon(voters)
                 elif verdict.is_all or not verdict.revisions:
-                    return verdict.reason
+                    return None if verdict.is_all else verdict
                 else:
                     await self._take_step(voters, history, verdict.revisions)
 
@@ -267,15 +284,18 @@ class SteppedCompaction:
         *,
         is_preview: bool = False,
         is_sure: bool = False,
+        may_scan: bool = True,
     ) -> RoomVerdict | None:
         """Return how far to compact now, or None if the store was scanned, and has to be measured again.
 
-        A preview neither scans nor makes a member commit. If the quota limits the step, this tries in order:
+        A preview makes no member commit. If the quota limits the step, this tries in order:
         to wait for an open read, to scan for a better bound, to assume no backup, to use the last reserve, and
         to take one revision that has deleted many keys.
         """
         wanted = self._revision - self.compacted
         if await self.is_full():
+            if self._require_disk:
+                await self._require_disk()
             return decide_room(CompactionRoom(is_full=True), Backlog(wanted, history.kept))
         usage = self._usage = await self._store.usage()
         if needs_no_steps(usage):
@@ -297,7 +317,7 @@ class SteppedCompaction:
             return partial_verdict(0, replace(room, snapshot_is_read=True))
         # Without a scan, the largest values are assumed to be copied. A scan pays off if many steps are left.
         is_small = verdict.revisions * _FEW_STEPS < wanted
-        if not is_preview and self.steps >= self._next_scan_step and is_small and free > 0:
+        if may_scan and self.steps >= self._next_scan_step and is_small and free > 0:
             deleted = await keys_lost(member, self.compacted, self._revision, self._timeout)
             self._neighbors = await self._store.read_beside(self.compacted, self._revision, deleted)
             # Large values stop counting once the steps have passed them, which only a new scan shows.
@@ -317,7 +337,7 @@ class SteppedCompaction:
             last_room = replace(room, free=usage.spare - purge_reserve(usage, last_resort=True))
             if (whole := await self._decide_step(member, last_room, backlog)).is_all:
                 return whole
-            if not is_preview and await self._bulk_deletion_fits(member, free, backlog):
+            if may_scan and await self._bulk_deletion_fits(member, free, backlog):
                 return RoomVerdict(wanted) if wanted == 1 else partial_verdict(1, room)
         return verdict
 

@@ -1,4 +1,4 @@
-"""`rescue` warns of the raft log and of the disk before it asks. The etcd is a model."""
+"""`rescue` warns of the raft log before it asks. The etcd is a model."""
 
 import re
 from dataclasses import replace
@@ -16,7 +16,6 @@ from tests.unit.cli.modelled_etcd import ModelledEtcd
 GIB = 1 << 30
 STOP_IT = "warning: stop the client that fills etcd first."
 KEEP_IT_STOPPED = "keep the client that filled etcd stopped"
-OF_THE_DISK = "A full disk stops the member"
 
 
 @pytest.fixture
@@ -85,15 +84,6 @@ def test_where_protection_has_not_rescued_a_log_that_may_be_long_is_enough(model
     model.agrees = False
     said = model.run("rescue", "--volume-size=8Gi")
     assert f"{STOP_IT} Quota protection may have left etcd full" in said.err
-
-
-def test_a_person_is_warned_of_copies_that_may_not_fit(model):
-    model.etcd.create(model.etcd.store.blocks[0], 1000)
-    model.fill(0.6)
-    model.agrees = False
-    said = model.run("rescue", "--volume-size=2500Mi")
-    assert OF_THE_DISK in said.err
-    assert model.questions == 1
 
 
 @pytest.mark.parametrize(

@@ -82,7 +82,13 @@ class Stage(Protected):
         async def opened():
             return nullcontext(await self.connect())
 
-        return SimpleNamespace(target=self.target, command_timeout=5.0, open=opened)
+        return SimpleNamespace(
+            target=self.target,
+            command_timeout=5.0,
+            open=opened,
+            flags="--profile=k3s",
+            object_name=None,
+        )
 
     async def regular_round(self, compactors):
         (participant,) = compactors.join.call_args.args

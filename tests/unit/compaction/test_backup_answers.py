@@ -6,7 +6,7 @@ from unittest.mock import AsyncMock, Mock
 
 import pytest
 
-from etcdmaint.cli.runs._stepping import why_steps_cannot_help
+from etcdmaint.cli.runs._stepping import obstacle_to_compact
 from etcdmaint.cli.runs.compacting import compact_until_now, hold_round
 from etcdmaint.compaction.election import State
 from etcdmaint.etcd.metrics import MemberMetrics
@@ -92,7 +92,9 @@ async def purge(stage):
 
 async def advice(stage):
     await stage.grow()
-    why = await why_steps_cannot_help(stage.connection, await stage.connect(), State(0, stage.goal))
+    why = await obstacle_to_compact(
+        stage.connection, await stage.connect(), State(0, stage.goal), 5.0
+    )
     assert not COMMITS & set(stage.world.awaited)
     return "warns" if why else "silent"
 

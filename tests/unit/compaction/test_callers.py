@@ -5,8 +5,8 @@ from unittest.mock import AsyncMock, Mock
 import pytest
 
 from etcdmaint.cli import _advice_checks
-from etcdmaint.cli.runs._disk_warning import disk_warning
-from etcdmaint.cli.runs.compacting import compact_until_now, hold_round
+from etcdmaint.cli.runs.compacting import compact_until_now, hold_round, rehearse_round
+from etcdmaint.cli.runs.disk_check import DiskCheck
 from etcdmaint.defrag.run import Timing
 from etcdmaint.errors import ClusterNotHealthy
 from etcdmaint.handlers.clusters.compaction import CompactionRequest
@@ -20,12 +20,23 @@ from tests.unit.defrag.pretended import timeless
 async def command(stage):
     await stage.grow()
     result = await hold_round(stage.connection, INTERVAL)
-    stage.said.append(f"{result.exit_code:d} {result.reason}")
+    stage.said.append(f"{result.exit_code:d} {result.reason}: {result.message}")
+
+
+async def dry_run(stage):
+    await stage.grow()
+    result = await rehearse_round(stage.connection, INTERVAL)
+    assert not stage.writes
+    assert "probe" not in stage.world.awaited
+    stage.said.append(f"{result.exit_code:d} {result.reason}: {result.message}")
 
 
 async def advice(stage):
     await stage.grow()
-    stage.said.append(await _advice_checks._check_compact(stage.connection, None))
+    try:
+        stage.said.append(await _advice_checks._check_compact(stage.connection, None))
+    except ClusterNotHealthy as refusal:
+        stage.said.append(str(refusal))
 
 
 async def operator_round(stage):
@@ -70,9 +81,11 @@ async def automatic_rescue(stage):
     stage.said.append(await stage.step(Protection(rescue=True)))
 
 
-async def warning_of_rescue(stage):
+async def check_of_rescue(stage):
     await stage.grow()
-    stage.said.append(await disk_warning(await stage.connect(), stage.target, 5.0))
+    stage.said.append(
+        await DiskCheck(stage.target, 5.0).why_copies_may_not_fit(await stage.connect())
+    )
 
 
 DISK = "A full disk stops the member"
@@ -81,6 +94,7 @@ WAITS = "waiting until no snapshot of etcd is read"
 HELD = "is not compacted early: a snapshot is being read"
 NO_ROOM = "is not compacted early: the pages that a compaction copies would not fit"
 EARLY = "compacted early to revision"
+WAY_OUT = "`etcdmaint rescue --without-alarm --keep=5m --profile=k3s`"
 MESSAGES = (FILLS, DISK, COPIES, UNCHECKED, WAITS, HELD, NO_ROOM, EARLY, "warning:")
 
 # For each caller and state: the compactions, the writes of compact_rev_key, and all that is said.
@@ -88,16 +102,37 @@ TABLE = {
     command: {
         "room": ("all", 1, "0 won"),
         "tight quota": ("steps", 1, "0 won", "steps, to stay within the quota"),
-        "no step fits": ("all", 1, "0 won", "warning:", FILLS, "because no step has room"),
-        "snapshot": ("all", 1, "0 won", WAITS, "warning:", FILLS, "while a snapshot is read"),
+        "no step fits": ("nothing", 0, "1 NoRoom", FILLS, "because no step has room", WAY_OUT),
+        "snapshot": (
+            "nothing",
+            0,
+            "3 SnapshotInProgress",
+            WAITS,
+            FILLS,
+            "when the backup has ended",
+        ),
         "NOSPACE": ("all", 0, "0 raw"),
-        "tight disk": ("all", 0, "0 raw", "warning:", DISK),
+        "tight disk": ("nothing", 0, "1 NoDiskSpace", DISK),
         "unknown quota": ("all", 1, "0 won", "warning:", UNCHECKED),
+    },
+    dry_run: {
+        "room": ("nothing", 0, "0 dry_run", "would wait 5m"),
+        "tight quota": ("nothing", 0, "0 dry_run", "would take steps"),
+        "no step fits": ("nothing", 0, "1 NoRoom", FILLS, WAY_OUT),
+        "snapshot": ("nothing", 0, "3 SnapshotInProgress", FILLS),
+        "NOSPACE": ("nothing", 0, "0 dry_run"),
+        "tight disk": ("nothing", 0, "1 NoDiskSpace", DISK),
+        "unknown quota": ("nothing", 0, "0 dry_run", "warning:", UNCHECKED),
     },
     advice: dict.fromkeys(STATES, ("nothing", 0))
     | {
-        "no step fits": ("nothing", 0, FILLS, "because no step has room"),
-        "snapshot": ("nothing", 0, FILLS, "while a snapshot is read"),
+        "no step fits": (
+            "nothing",
+            0,
+            "because no step has room",
+            "rescue --without-alarm --keep=5s",
+        ),
+        "snapshot": ("nothing", 0, "when the backup has ended"),
         "tight disk": ("nothing", 0, DISK),
     },
     operator_round: {
@@ -124,7 +159,7 @@ TABLE = {
         "no step fits": ("nothing", 0, "NoRoom"),
         "snapshot": ("steps", 1, WAITS),
         "NOSPACE": ("all", 0),
-        "tight disk": ("all", 0, "warning:", DISK),
+        "tight disk": ("nothing", 0, "NoDiskSpace"),
         "unknown quota": ("all", 1, "warning:", UNCHECKED),
     },
     early_compaction: {
@@ -145,7 +180,7 @@ TABLE = {
         "tight disk": ("nothing", 0, "NoDiskSpace", DISK),
         "unknown quota": ("nothing", 0),
     },
-    warning_of_rescue: dict.fromkeys(STATES, ("nothing", 0)) | {"tight disk": ("nothing", 0, DISK)},
+    check_of_rescue: dict.fromkeys(STATES, ("nothing", 0)) | {"tight disk": ("nothing", 0, DISK)},
 }
 
 

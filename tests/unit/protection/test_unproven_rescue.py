@@ -5,7 +5,7 @@ from unittest.mock import AsyncMock
 
 import pytest
 
-from etcdmaint.cli.runs._disk_warning import disk_warning
+from etcdmaint.cli.runs.disk_check import DiskCheck
 from etcdmaint.errors import RPCTimeout
 from etcdmaint.health.room import ValueSizes
 from etcdmaint.protection._rescue.live_data import LiveData
@@ -42,16 +42,15 @@ def test_an_acknowledged_disarm_counts_if_the_alarms_cannot_be_read_again(scene,
 
 
 @pytest.mark.parametrize(
-    ("nospace", "counted", "warns"),
+    ("nospace", "counted", "is_refused"),
     [
         (True, ValueSizes.of([(MIB, 2000)]), True),
         (True, ValueSizes.of([(MIB, 10)]), False),
-        (True, RPCTimeout("late"), True),
-        (False, ValueSizes.of([(MIB, 2000)]), False),
+        (False, ValueSizes.of([(MIB, 2000)]), True),
     ],
 )
-def test_a_full_etcd_is_warned_unless_its_copies_are_known_to_fit(
-    scene, monkeypatch, nospace, counted, warns
+def test_a_command_is_refused_unless_its_copies_are_known_to_fit(
+    scene, monkeypatch, nospace, counted, is_refused
 ):
     monkeypatch.setattr(LiveData, "count_values", AsyncMock(side_effect=[counted]))
     scene.use(1.0)
@@ -59,6 +58,6 @@ def test_a_full_etcd_is_warned_unless_its_copies_are_known_to_fit(
 
     async def main():
         target = replace(scene.target, volume_size=QUOTA + 1024 * MIB)
-        return await disk_warning(await scene.connect(), target, 5)
+        return await DiskCheck(target, 5).why_copies_may_not_fit(await scene.connect())
 
-    assert ("A full disk stops the member" in timeless(main())) == warns
+    assert ("A full disk stops the member" in timeless(main())) == is_refused

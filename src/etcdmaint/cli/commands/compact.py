@@ -20,11 +20,11 @@ from etcdmaint.cli.options import DURATION, output_option
 from etcdmaint.cli.runs._preconditions import require_unpaused
 from etcdmaint.cli.runs.compacting import CompactResult as CompactResult
 from etcdmaint.cli.runs.compacting import compact_until_now as compact_until_now
-from etcdmaint.cli.runs.compacting import hold_round
+from etcdmaint.cli.runs.compacting import hold_round, rehearse_round
 from etcdmaint.cli.runs.compacting import result_of as result_of
 from etcdmaint.cli.signals import run
 from etcdmaint.cli.source.connection import ConnectionOptions, with_connection
-from etcdmaint.errors import ClusterNotHealthy, EtcdError
+from etcdmaint.errors import ClusterNotHealthy, EtcdError, InvalidInput
 from etcdmaint.quantities import format_count, format_duration
 
 if TYPE_CHECKING:
@@ -44,19 +44,28 @@ if TYPE_CHECKING:
     is_flag=True,
     help="Only show the compactions that clients announce in compact_rev_key, until Ctrl-C.",
 )
+@click.option("--dry-run", is_flag=True, help="Only show what would be done, without waiting.")
 @output_option()
-def compact(connection: ConnectionOptions, interval: float, watch: bool, style: str) -> int:
+def compact(
+    connection: ConnectionOptions, interval: float, watch: bool, style: str, dry_run: bool = False
+) -> int:
     """Wait for an interval, then compact the history from before it, unless another client has done so.
 
     kube-apiservers and etcdmaint's operator elect by the key compact_rev_key which of them compacts. This
     command takes part in one such election. Where one compaction could fill the quota, it takes steps.
+    It refuses if no step fits, or if a member's disk could fill.
     `etcdmaint status` shows how far history is compacted.
     """
+    if watch and dry_run:
+        raise InvalidInput("--dry-run", "cannot be combined with --watch, which changes nothing")
     if watch:
         run(_follow(connection, style), doing="watching for compactions")
         return ExitCode.DONE
     require_unpaused(connection.target)
-    result = run(hold_round(connection, interval), doing="waiting to compact")
+    if dry_run:
+        result = run(rehearse_round(connection, interval), doing="checking the cluster")
+    else:
+        result = run(hold_round(connection, interval), doing="waiting to compact")
     show(result, style)
     return result.exit_code
 

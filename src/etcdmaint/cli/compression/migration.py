@@ -159,7 +159,7 @@ class Follower:
                         await self._compact()
                         compacted_for = status.migrated_revision
                     except PASSING as error:
-                        if error.reason == "NoRoom":
+                        if error.reason in ("NoRoom", "NoDiskSpace"):
                             raise
                         # The operator may have begun to defragment the member that was asked.
                         await asyncio.sleep(1.0)

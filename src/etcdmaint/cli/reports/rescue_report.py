@@ -60,6 +60,8 @@ class RescueResult(CommandResult):
     known: tuple[str, ...] = ()
     brake: str = ""
     blames_live_data: bool = field(default=False, compare=False, metadata={"shown": False})
+    plan: tuple[str, ...] = ()
+    """The steps that a dry run has found."""
 
     @property
     def _is_estimated(self) -> bool:
@@ -67,7 +69,7 @@ class RescueResult(CommandResult):
         return any(not row.writes for row in self.largest_resources)
 
     def document(self) -> dict[str, Any]:
-        """Return the fields except `known`: programs find those warnings in the notes of each run."""
+        """Return the fields except `known`: each run's notes have those, and a dry run's `warnings`."""
         fields = CommandResult.document(self)
         del fields["known"]
         if self.largest_resources:
@@ -78,6 +80,10 @@ class RescueResult(CommandResult):
             ]
         if not self.brake:
             del fields["brake"]
+        if self.plan:
+            fields["warnings"] = list(self.known)
+        else:
+            del fields["plan"]
         return fields
 
     def tell(self, *, wide: bool) -> None:
@@ -149,6 +155,8 @@ def refused(
     The `statuses` are of the members that have answered. The `flags` lead another command to this etcd.
     """
     from etcdmaint.cli.reports.outcome import CODES, UNREACHABLE
+    from etcdmaint.defrag.record import Ending
+    from etcdmaint.health.versions import refused_releases
 
     step = _next_step(refusal.ending, refusal.reason, flags)
     if statuses and refusal.reason in {*UNREACHABLE, "MemberNotStarted"}:
@@ -160,6 +168,9 @@ def refused(
             step = f"no alarm is armed, so there is nothing to rescue. Run {_diagnose(flags)}"
     # This changes both only if a member's certificate lacks its address.
     why, step = for_wrong_name(str(refusal), step)
+    if refusal.ending is Ending.UNSAFE:
+        unsafe = refused_releases((each.version for each in statuses), "")
+        step = _unsafe_advice(tuple(unsafe))
     advice = f"nothing was touched; {step}" if step else "nothing was touched"
     # A run's message may end with "nothing was touched". Cut that off, because the advice says it.
     why = stored_text.cause_of_refusal(why)
@@ -318,8 +329,50 @@ def _live_data_advice(rescued: Rescued, profile: str, *, with_brake: bool, kuber
     return advice
 
 
+def plan_steps(
+    findings: Findings, keep: float, share: Fraction, brake_step: str, *, without_alarm: bool
+) -> list[str]:
+    """Return the steps of the rescue. The arguments are those of `show_plan`."""
+    tell_others = "tell any other compactor how much history was dropped"
+    if not (findings.full or without_alarm):
+        return [tell_others]
+    kept_revisions = findings.head - findings.compacted
+    when = f", after {format_duration(keep)}" if keep else ""
+    counted = f"{findings.live_keys} " if findings.live_keys else ""
+    history = (
+        f"drop history{when}: {format_count(kept_revisions, 'revision is', 'revisions are')} kept now, "
+        f"and the newest one of each of the "
+        f"{counted}live keys stays; older revisions can no longer be read, and a client that watches "
+        "from one lists again"
+        if kept_revisions
+        else "drop no history, there is none"
+    )
+    steps = []
+    if any(row.reason == "WouldDefragment" for row in findings.rows):
+        steps.append("defragment the members marked above, whose copies fit their volumes")
+    steps.append(history)
+    if unsafe := findings.unsafe_versions:
+        advice = _unsafe_advice(unsafe)
+        steps.append(
+            f"stop, because defragmenting etcd {', '.join(unsafe)} can lose data: {advice}"
+        )
+        return steps
+    percent = f"{float(100 * share):g}"
+    steps.append(
+        f"defragment every member, and disarm NOSPACE once all are below {percent} % of their quota"
+    )
+    if brake_step:
+        steps.append(brake_step)
+    return [*steps, tell_others]
+
+
 def show_plan(
-    findings: Findings, keep: float, share: Fraction = HEADROOM_LIMIT, brake_step: str = ""
+    findings: Findings,
+    keep: float,
+    share: Fraction = HEADROOM_LIMIT,
+    brake_step: str = "",
+    *,
+    without_alarm: bool = False,
 ) -> None:
     """Print the members' sizes, the steps of the rescue, and its warnings.
 
@@ -328,7 +381,7 @@ def show_plan(
     """
     # `full` names the members with NOSPACE. Without any, only a rescue's last step is left: to announce the
     # compaction to the other compactors.
-    if not findings.full:
+    if not (findings.full or without_alarm):
         print_line("NOSPACE is not armed: this etcd takes writes.")
         print_line(
             f"History is dropped up to revision {findings.compacted}, but the API servers were not told."
@@ -336,7 +389,10 @@ def show_plan(
         print_line("An interrupted rescue leaves etcd like this, and so does `etcdctl compact`.")
         print_line("What will be done: tell the API servers. No data is changed.")
         return
-    print_line(f"NOSPACE is armed for {', '.join(findings.full)}: etcd takes no writes.")
+    if findings.full:
+        print_line(f"NOSPACE is armed for {', '.join(findings.full)}: etcd takes no writes.")
+    else:
+        print_line("NOSPACE is not armed. The compaction may arm it until the rescue has ended.")
     print_line()
     # These members are defragmented before history is dropped. The column FIRST marks them.
     before_compaction = [row for row in findings.rows if row.reason == "WouldDefragment"]
@@ -364,36 +420,8 @@ def show_plan(
             f"Another run, by {findings.holder}, is taken over. Make sure that it has ended."
         )
         print_line()
-    kept_revisions = findings.head - findings.compacted
-    when = f", after {format_duration(keep)}" if keep else ""
-    counted = f"{findings.live_keys} " if findings.live_keys else ""
-    history = (
-        f"drop history{when}: {format_count(kept_revisions, 'revision is', 'revisions are')} kept now, "
-        f"and the newest one of each of the "
-        f"{counted}live keys stays; older revisions can no longer be read, and a client that watches "
-        "from one lists again"
-        if kept_revisions
-        else "drop no history, there is none"
-    )
     print_line("What will be done, one member at a time, each step only if still needed:")
-    percent = f"{float(100 * share):g}"
-    steps = [
-        *(
-            ["defragment the members marked above, whose copies fit their volumes"]
-            if before_compaction
-            else []
-        ),
-        history,
-        f"defragment every member, and disarm NOSPACE once all are below {percent} % of their quota",
-        "tell any other compactor how much history was dropped",
-    ]
-    if unsafe := findings.unsafe_versions:
-        # The rescue stops after it has dropped history, so this replaces the last two steps.
-        steps[-2:] = [
-            f"stop, because defragmenting etcd {', '.join(unsafe)} can lose data: {_unsafe_advice(unsafe)}"
-        ]
-    elif brake_step:
-        steps.insert(-1, brake_step)
+    steps = plan_steps(findings, keep, share, brake_step, without_alarm=without_alarm)
     for number, step in enumerate(steps, start=1):
         print_line(f"{number}. {step}")
     warnings = list(findings.warnings)

@@ -1,4 +1,4 @@
-"""Compacts in steps for a command, so that the compaction itself does not fill etcd's quota.
+"""Compacts in steps for a command, so that the compaction itself fills neither etcd's quota nor a disk.
 
 A compaction copies the values next to the revisions that it deletes, so the file can grow. `SteppedCompaction`
 therefore compacts a range of revisions at a time, a *step*. This file measures etcd for it, retries, and prints
@@ -18,20 +18,23 @@ import math
 from collections.abc import Callable
 from contextlib import suppress
 from dataclasses import replace
+from functools import partial
 from typing import Final
 
 from etcdmaint.cli.console import print_note
 from etcdmaint.cli.progress import working
-from etcdmaint.cli.runs._disk_warning import disk_warning
+from etcdmaint.cli.runs.disk_check import DiskCheck
 from etcdmaint.cli.source.connection import ConnectionOptions
 from etcdmaint.cli.source.scanning import Scope, reading_cluster, watched
 from etcdmaint.clock import SystemClock
+from etcdmaint.compaction._decision import RoomLimit, RoomVerdict
+from etcdmaint.compaction._step_size import keys_lost
 from etcdmaint.compaction._steps import SteppedCompaction, needs_no_steps, read_voter_history
 from etcdmaint.compaction.election import State
 from etcdmaint.compression.resources import Keyspace
 from etcdmaint.defrag._locking.lock import ClusterLockObserver
-from etcdmaint.errors import ClusterNotHealthy, EtcdmaintError
-from etcdmaint.etcd.cluster import ClusterClient
+from etcdmaint.errors import ClusterNotHealthy, EtcdmaintError, NoDiskSpace, RevisionCompacted
+from etcdmaint.etcd.cluster import ClusterClient, ask_any
 from etcdmaint.health.consistency import MembersDiffer, require_same_data
 from etcdmaint.health.room import QuotaUsage, ValueSizes, copied_by_compaction
 from etcdmaint.quantities import format_count, format_duration
@@ -47,6 +50,19 @@ _POLL_SECONDS: Final = 2.0
 _FEW_FAILURES: Final = 2
 # The share of the free quota that other clients may fill while `compact` takes steps or measures for them.
 _MAX_FILLED_SHARE: Final = 0.25
+
+NO_ROOM: Final = "NoRoom"
+BACKUP_RUNS: Final = "SnapshotInProgress"
+
+
+class CompactionRefused(ClusterNotHealthy):
+    """A compaction could fill a disk or the quota. The message says what to do instead."""
+
+
+def rescue_command(connection: ConnectionOptions, interval: float) -> str:
+    """Return the command that drops the same history as `compact`, and does not mind the quota."""
+    keep = format_duration(interval)
+    return f"etcdmaint rescue --without-alarm --keep={keep} {connection.flags}".strip()
 
 
 async def compact_after(
@@ -66,15 +82,15 @@ async def compact_after(
     await require_same_data(cluster, timeout=timeout, thorough=False)
     revision = (await read_voter_history(cluster, timeout)).revision
     due = clock.monotonic() + interval
-    if warning := await disk_warning(cluster, connection.target, timeout):
-        print_note(f"warning: {warning}")
+    require_disk = _DiskGuard(connection, cluster, revision, bytes_per_second).require_room
+    await require_disk()
     print_note(
         f"etcd is at revision {revision}; waiting {format_duration(interval)}, so that other clients can "
         "compact first and watchers can keep up"
     )
     # Sample the values now. The compaction keeps them, and may copy them, also if they are deleted meanwhile.
     await store.usage()
-    compaction = SteppedCompaction(cluster, revision, store, timeout)
+    compaction = SteppedCompaction(cluster, revision, store, timeout, require_disk)
     failures = 0
     with suppress(EtcdmaintError):
         await _warn_of_slow_steps(compaction, revision)
@@ -89,6 +105,8 @@ async def compact_after(
                 # Members may have come and gone meanwhile.
                 await cluster.refresh()
                 await require_same_data(cluster, timeout=timeout)
+                if compaction.compacted < revision:
+                    await require_disk()
                 return await compaction.run()
             except ClusterNotHealthy:
                 raise
@@ -100,11 +118,52 @@ async def compact_after(
             await clock.sleep(1.0)
 
 
-def describe_fill_risk(reason: str) -> str:
-    """Return the words that follow the name of a compaction whose copies may not fit."""
-    return (
-        f"may fill the quota, because {reason}. etcd then refuses writes until it is defragmented"
-    )
+class _DiskGuard:
+    """Refuses the compaction to `revision` if it could fill a known disk."""
+
+    def __init__(
+        self,
+        connection: ConnectionOptions,
+        cluster: ClusterClient,
+        revision: int,
+        bytes_per_second: int | None = DEFAULT_BYTES_PER_SECOND,
+    ) -> None:
+        self._connection = connection
+        self._cluster = cluster
+        store = _Store(connection, cluster, bytes_per_second=bytes_per_second)
+        find_neighbors = partial(self._find_neighbors, store, revision)
+        self._check = DiskCheck(
+            connection.target, connection.command_timeout, revision, find_neighbors
+        )
+
+    async def require_room(self, *, within_quota: bool = True) -> None:
+        """Raise CompactionRefused, or EtcdError. `within_quota` is that of `DiskCheck`."""
+        lacking = await self._check.why_copies_may_not_fit(self._cluster, within_quota=within_quota)
+        if not lacking:
+            return
+        connection = self._connection
+        then = "Then run this command again."
+        if connection.target.volume_size and connection.object_name:
+            rescue = f"etcdmaint rescue --volume-size=SIZE {connection.flags}".strip()
+            then = (
+                "Give the EtcdConnection's volumeSize the new size, and run this command again. "
+                f"If etcd is full, run `{rescue}` instead."
+            )
+        raise CompactionRefused(NoDiskSpace.reason, f"{lacking}. {then}")
+
+    async def _find_neighbors(self, store: _Store, revision: int) -> ValueSizes:
+        timeout = self._connection.command_timeout
+        while True:
+            history = await read_voter_history(self._cluster, timeout)
+            # Revision 1 is the empty store.
+            compacted = max(history.compacted_revision, 1)
+            if compacted >= revision:
+                return ValueSizes()
+            # If another client compacts meanwhile, less history is left to scan.
+            with suppress(RevisionCompacted):
+                count = partial(keys_lost, first=compacted, last=revision, timeout=timeout)
+                _, deleted = await ask_any(self._cluster, count)
+                return await store.read_beside(compacted, revision, deleted)
 
 
 async def _warn_of_slow_steps(compaction: SteppedCompaction, revision: int) -> None:
@@ -129,30 +188,43 @@ async def _warn_of_slow_steps(compaction: SteppedCompaction, revision: int) -> N
     )
 
 
-async def why_steps_cannot_help(
-    connection: ConnectionOptions, cluster: ClusterClient, state: State
+async def obstacle_to_compact(
+    connection: ConnectionOptions, cluster: ClusterClient, state: State, interval: float
 ) -> str:
-    """Return why `compact` could fill the quota if it began now, or "". Raises EtcdError."""
+    """Return why `compact` may be refused for the quota, and what to do then, or "". It is for `diagnose`.
+
+    It goes by a sample, where `compact` would scan etcd. Raises CompactionRefused for a disk, and EtcdError.
+    """
+    await _DiskGuard(connection, cluster, state.revision).require_room()
     store = _Store(connection, cluster, tell=lambda _: None)
     compaction = SteppedCompaction(cluster, state.revision, store, connection.command_timeout)
     verdict = await compaction.preview()
     # `revisions` is how many the first step could compact now.
-    return "" if verdict.revisions else verdict.reason
+    if verdict.revisions or verdict.is_all:
+        return ""
+    way_out = (
+        "run it again when the backup has ended"
+        if verdict.limit is RoomLimit.SNAPSHOT
+        else f"run `{rescue_command(connection, interval)}`, which also defragments"
+    )
+    return f"The next command may refuse, because {verdict.reason}. If it does, {way_out}."
 
 
 class StepsBeforeRound:
-    """Takes the steps of `compact` before its round of the election.
+    """Takes the steps of `compact` before its round of the election, and refuses what may not fit.
 
-    If they fail, the round is still run, unless the members' data differs.
-
-    The caller calls `sample` during its wait, and `take` after it. `state` is what it has read of the election;
-    `state.revision` is the revision to compact to.
+    The caller calls `rehearse` before its wait, `sample` during it, and `take` after it. `state` is what it has
+    read of the election; `state.revision` is the revision to compact to. `interval` is the wait in seconds.
     """
 
-    def __init__(self, connection: ConnectionOptions, cluster: ClusterClient, state: State) -> None:
+    def __init__(
+        self, connection: ConnectionOptions, cluster: ClusterClient, state: State, interval: float
+    ) -> None:
         self._cluster = cluster
         self._state = state
         self._timeout = connection.command_timeout
+        self._rescue = rescue_command(connection, interval)
+        self._disks = _DiskGuard(connection, cluster, state.revision)
         self._store = _HurriedStore(connection, cluster)
         self._compaction = SteppedCompaction(cluster, state.revision, self._store, self._timeout)
 
@@ -161,29 +233,78 @@ class StepsBeforeRound:
         """The revision that the steps have reached; 0 without any."""
         return self._compaction.stepped_to
 
+    async def rehearse(self, *, always_scan: bool = False) -> RoomVerdict | None:
+        """Return how far the first step would go now, or None if that cannot be measured. It only reads.
+
+        etcd is scanned before a refusal. With `always_scan`, it is scanned wherever the steps would do so.
+        Raises CompactionRefused, except for a backup, which may end meanwhile. Raises EtcdError.
+        """
+        await self._disks.require_room()
+        # The real steps choose their reserve by the room that is left after the wait.
+        rehearsal = SteppedCompaction(
+            self._cluster, self._state.revision, self._store, self._timeout
+        )
+        try:
+            verdict = await rehearsal.preview(may_scan=always_scan)
+            if _has_no_room(verdict) and not always_scan:
+                verdict = await rehearsal.preview(may_scan=True)
+        except EtcdmaintError as error:
+            if always_scan:
+                await self._go_on_unmeasured(error)
+            return None
+        if _has_no_room(verdict):
+            raise self.refusal(verdict)
+        return verdict
+
+    def refusal(self, verdict: RoomVerdict) -> CompactionRefused:
+        """Return the refusal of a compaction that the quota has no room for."""
+        if verdict.limit is RoomLimit.SNAPSHOT:
+            return CompactionRefused(
+                BACKUP_RUNS,
+                f"a compaction may fill the quota, because {verdict.reason}. "
+                "Run this command again when the backup has ended.",
+            )
+        return self._refusal_for_quota(verdict.reason)
+
+    def _refusal_for_quota(self, reason: str) -> CompactionRefused:
+        return CompactionRefused(
+            NO_ROOM,
+            f"a compaction may fill the quota, because {reason}. To compact, defragment and disarm NOSPACE, "
+            f"run `{self._rescue}`. etcd may refuse writes until that has ended.",
+        )
+
+    async def _go_on_unmeasured(self, error: EtcdmaintError) -> None:
+        """Warn that the room is not known. Raise CompactionRefused if it is known to be short."""
+        if self._store.is_tight:
+            cause = str(error).rstrip(".")
+            raise self._refusal_for_quota(f"its copies cannot be measured: {cause}") from error
+        await self._disks.require_room(within_quota=False)
+        print_note(f"{_UNCHECKED} {error}")
+
     async def sample(self) -> None:
         """Warn of slow steps, and measure: values that are deleted during the wait still get copied."""
         with suppress(EtcdmaintError):
             await _warn_of_slow_steps(self._compaction, self._state.revision)
 
     async def take(self) -> None:
-        """Take steps until the rest fits into one compaction, or warn that it may not fit.
+        """Take steps until the rest fits into one compaction, as the round's is.
 
-        Raises MembersDiffer.
+        Raises CompactionRefused if the rest may not fit, MembersDiffer, and EtcdError.
         """
         compaction = self._compaction
         goal = self._state.revision
+        await self._disks.require_room()
         self._store.watch_writes()
+        verdict = None
         try:
             with working(lambda: f"compacting to revision {goal}: at {compaction.compacted}"):
-                reason = await self._take_steps()
+                verdict = await self._take_steps()
         except MembersDiffer:
             raise
         except _Outrun:
-            reason = "etcd fills too fast for steps"
+            raise self._refusal_for_quota("etcd fills too fast for steps") from None
         except EtcdmaintError as error:
-            reason = ""
-            print_note(f"{_UNCHECKED} {error}")
+            await self._go_on_unmeasured(error)
         finally:
             # Also after Ctrl-C: that history is gone, and the next run goes on from there.
             if steps := compaction.steps:
@@ -191,11 +312,13 @@ class StepsBeforeRound:
                 print_note(
                     f"compacted to revision {self.compacted} in {took}, to stay within the quota"
                 )
-        if reason:
-            print_note(f"warning: this compaction {describe_fill_risk(reason)}")
+        if verdict:
+            raise self.refusal(verdict)
+        # NOSPACE may have been armed meanwhile, and the quota then limits nothing.
+        await self._disks.require_room()
 
-    async def _take_steps(self) -> str:
-        """Take all steps but the last, with retries. Return why the rest may not fit, or ""."""
+    async def _take_steps(self) -> RoomVerdict | None:
+        """Take all steps but the last, with retries. Return the verdict if the rest may not fit."""
         compaction = self._compaction
         failures = 0
         while True:
@@ -212,6 +335,10 @@ class StepsBeforeRound:
                 if failures > (MOST_FAILURES if compaction.steps else _FEW_FAILURES):
                     raise
             await asyncio.sleep(1.0)
+
+
+def _has_no_room(verdict: RoomVerdict) -> bool:
+    return verdict.limit is RoomLimit.QUOTA and not verdict.revisions
 
 
 class _Store:
@@ -237,6 +364,8 @@ class _Store:
         self._keyspace = Keyspace(connection.target.kubernetes_prefix.encode())
         self._sampler = ValueSizeSampler(SystemClock())
         self._knows_quota = True
+        self.is_tight = False
+        """Whether the quota had no room for a copy of all that is in use, when it was last measured."""
         self._has_noted_snapshot = False
 
     async def usage(self) -> QuotaUsage:
@@ -251,7 +380,8 @@ class _Store:
             except ClusterNotHealthy as error:
                 self._knows_quota = False
                 self._tell(f"{_UNCHECKED} {error}")
-        if needs_no_steps(usage):
+        self.is_tight = not needs_no_steps(usage)
+        if not self.is_tight:
             return usage
         return replace(usage, values=await self._sampler.read(self._cluster, self._keyspace))
 
@@ -284,7 +414,7 @@ class _Store:
 
 
 class _Outrun(Exception):
-    """Writes take more room than the steps free, so that the whole compaction is best done at once."""
+    """Writes take more room than the steps free, so that they would not reach their end."""
 
 
 class _HurriedStore(_Store):

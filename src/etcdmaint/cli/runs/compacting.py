@@ -17,7 +17,7 @@ from etcdmaint.cli.progress import working
 from etcdmaint.cli.runs._preconditions import state_before_round
 from etcdmaint.cli.source.connection import ConnectionOptions
 from etcdmaint.errors import EtcdmaintError
-from etcdmaint.quantities import format_duration
+from etcdmaint.quantities import format_count, format_duration
 from etcdmaint.storage._read_rate import DEFAULT_BYTES_PER_SECOND
 
 if TYPE_CHECKING:
@@ -43,10 +43,10 @@ class CompactResult(CommandResult):
 async def hold_round(connection: ConnectionOptions, interval: float) -> CompactResult:
     """Run one round: wait `interval` seconds, and compact what is older, unless another client has.
 
-    If the whole compaction would not fit into the quota, steps come before the round. Raises EtcdError.
+    If the whole compaction would not fit into the quota, steps come before the round. If it could still fill
+    the quota or a disk, the result is a refusal. Raises EtcdError.
     """
-    from etcdmaint.cli.runs._disk_warning import disk_warning
-    from etcdmaint.cli.runs._stepping import StepsBeforeRound
+    from etcdmaint.cli.runs._stepping import CompactionRefused, StepsBeforeRound
     from etcdmaint.compaction.election import ask_until_sent
     from etcdmaint.etcd.cluster import voters_of
     from etcdmaint.health.consistency import require_same_data
@@ -54,20 +54,21 @@ async def hold_round(connection: ConnectionOptions, interval: float) -> CompactR
     timeout = connection.command_timeout
     async with await connection.open() as cluster:
         state = await state_before_round(cluster, timeout)
-        if warning := await disk_warning(cluster, connection.target, timeout):
-            print_note(f"warning: {warning}")
-        print_note(
-            f"etcd is at revision {state.revision}; waiting {format_duration(interval)}, so that other "
-            "clients can compact first and watchers can keep up"
-        )
-        steps = StepsBeforeRound(connection, cluster, state)
-        # `sample` measures etcd during the wait. After it, `take` compacts in steps until the rest fits into
-        # the round's one compaction, or warns that it may not fit.
-        await asyncio.gather(asyncio.sleep(interval), steps.sample())
-        # Members may have come and gone meanwhile.
-        await cluster.refresh()
-        await require_same_data(cluster, timeout=timeout)
-        await steps.take()
+        steps = StepsBeforeRound(connection, cluster, state, interval)
+        try:
+            await steps.rehearse()
+            print_note(
+                f"etcd is at revision {state.revision}; waiting {format_duration(interval)}, so that other "
+                "clients can compact first and watchers can keep up"
+            )
+            await asyncio.gather(asyncio.sleep(interval), steps.sample())
+            # Members may have come and gone meanwhile.
+            await cluster.refresh()
+            await require_same_data(cluster, timeout=timeout)
+            await steps.take()
+        except CompactionRefused as refusal:
+            what = "nothing more was compacted" if steps.compacted else "nothing was compacted"
+            return _refused(what, refusal, steps.compacted)
         voters = list(voters_of(cluster).values())
         # `once`: no round follows, so the election's key is not created in an etcd without Kubernetes.
         finished_round = await ask_until_sent(voters, state, timeout=timeout, once=True)
@@ -76,6 +77,50 @@ async def hold_round(connection: ConnectionOptions, interval: float) -> CompactR
             with working(f"compacting to revision {finished_round.revision}"):
                 await _wait_until_freed(cluster, timeout)
         return _after_steps(result_of(finished_round, state), steps.compacted)
+
+
+async def rehearse_round(connection: ConnectionOptions, interval: float) -> CompactResult:
+    """Return what `hold_round` would do if etcd stayed as it is. It only reads, and does not wait.
+
+    Raises as `hold_round` does.
+    """
+    from etcdmaint.cli.runs._stepping import CompactionRefused, StepsBeforeRound
+    from etcdmaint.compaction._decision import RoomLimit
+    from etcdmaint.compaction._steps import read_voter_history
+    from etcdmaint.health.consistency import require_same_data
+
+    timeout = connection.command_timeout
+    async with await connection.open() as cluster:
+        state = await state_before_round(cluster, timeout)
+        await require_same_data(cluster, timeout=timeout)
+        steps = StepsBeforeRound(connection, cluster, state, interval)
+        try:
+            verdict = await steps.rehearse(always_scan=True)
+        except CompactionRefused as refusal:
+            return _refused("dry run: the command would refuse", refusal)
+        compacted = (await read_voter_history(cluster, timeout)).compacted_revision
+    if verdict and verdict.limit is RoomLimit.SNAPSHOT:
+        what = "dry run: the command would wait for a backup, and refuse if that goes on"
+        return _refused(what, steps.refusal(verdict))
+    # Revision 1 is the empty store.
+    if (revisions := state.revision - max(compacted, 1)) <= 0:
+        text = f"Dry run: there is nothing to compact at revision {state.revision}."
+        return CompactResult(ExitCode.DONE, "dry_run", text, 0)
+    in_steps = " It would take steps, to stay within the quota."
+    text = (
+        f"Dry run: the command would wait {format_duration(interval)}, and compact to revision "
+        f"{state.revision}. That drops the history of {format_count(revisions, 'revision', 'revisions')}."
+        f"{in_steps if verdict and not verdict.is_all else ''} Nothing was changed."
+    )
+    return CompactResult(ExitCode.DONE, "dry_run", text, state.revision)
+
+
+def _refused(what: str, refusal: EtcdmaintError, compacted: int = 0) -> CompactResult:
+    """Return the result of a refusal. Only that for a backup passes by itself."""
+    from etcdmaint.cli.runs._stepping import BACKUP_RUNS
+
+    code = ExitCode.NOT_NOW if refusal.reason == BACKUP_RUNS else ExitCode.FAILED
+    return CompactResult(code, refusal.reason, f"{what}: {refusal}", compacted)
 
 
 def _after_steps(result: CompactResult, compacted: int) -> CompactResult:
@@ -131,7 +176,7 @@ async def compact_until_now(
 
     It compacts in steps that fit into the quota. To find their size, it may read all of etcd, at
     `bytes_per_second`. None is no limit. It returns when members have freed the pages. Raises EtcdError, and
-    ClusterNotHealthy if no step fits.
+    ClusterNotHealthy if no step fits, or if a disk could fill.
     """
     from etcdmaint.cli.runs._stepping import compact_after
 

@@ -59,6 +59,7 @@ from etcdmaint.etcd.client import MemberClient
 from etcdmaint.etcd.cluster import ClusterClient
 from etcdmaint.etcd.types import AlarmKind, MemberStatus
 from etcdmaint.health._defragmenting import DEFRAGMENTING
+from etcdmaint.health._disk import Disk, disk_of
 from etcdmaint.health.availability import ArmedAlarm
 from etcdmaint.health.consistency import MembersDiffer
 from etcdmaint.health.observation import Observation
@@ -106,6 +107,12 @@ class Findings:
     lockable: bool = False
     warnings: tuple[str, ...] = ()
     left_to_a_person: bool = False
+
+    def drops_history(self, limit: Fraction = HEADROOM_LIMIT) -> bool:
+        """Whether the rescue of this full etcd has to compact, if files may take `limit` of their quota."""
+        return not all(
+            row.reason == "WouldDefragment" or _is_small(row, limit) for row in self.rows
+        )
 
 
 @dataclass(frozen=True, slots=True)
@@ -171,6 +178,10 @@ class Rescue:
     """It gets the compacted revision or 0, and raises RunOver if defragmenting the members cannot help."""
     on_wait: Callable[[], None] = lambda: None
     """It is called before the rescue waits for members that come and go."""
+    without_alarm: bool = False
+    """Whether to compact and defragment also if NOSPACE is not armed, or could be disarmed without that."""
+    before_compaction: Callable[[ClusterClient], Awaitable[None]] | None = None
+    """It is called right before history is dropped, and raises RunOver if that is not safe."""
     _braked: str = field(default="", init=False)
     _runs: list[RunResult] = field(default_factory=list, init=False)
     _unsafe: dict[str, str] = field(default_factory=dict, init=False)
@@ -212,10 +223,13 @@ class Rescue:
         full = await self._members_with_nospace(connection)
         client = connection.client()
         tickets = await self._tickets.read(client)
-        holder = (await self._holder(client) or self._tickets.holder(tickets)) if full else ""
+        is_due = bool(full) or self.without_alarm
+        holder = (await self._holder(client) or self._tickets.holder(tickets)) if is_due else ""
         if holder and not self.break_lock:
             raise RunOver(Ending.HELD, LockHeld.reason, f"the cluster is held by {holder}")
-        if full:
+        if self.without_alarm:
+            await self._require_defragmentation(connection, is_full=bool(full))
+        elif full:
             rows = await self._plan_without_compaction(connection) or rows
         compacted = await self.history.compacted(client)
         timeout = self.deps.timing.rpc_timeout
@@ -234,8 +248,32 @@ class Rescue:
             unsafe_versions=tuple(self._unsafe),
             left_to_a_person=bool(full) and tickets.left_to_a_person,
             lockable=self._tickets.suffice(tickets),
-            warnings=await self._warnings() if full and self.warns else (),
+            warnings=await self._warnings() if is_due and self.warns else (),
         )
+
+    async def _require_defragmentation(
+        self, connection: ClusterConnection, *, is_full: bool
+    ) -> None:
+        """Raise RunOver if etcd takes writes, and no defragmentation could follow the compaction.
+
+        The compaction may arm NOSPACE, and the rescue would then leave etcd worse than it found it.
+        """
+        await self._read_versions(connection)
+        if is_full:
+            return
+        if self._unsafe:
+            raise RunOver(Ending.UNSAFE, UnsafeEtcdVersion.reason, "; ".join(self._unsafe.values()))
+        planned = await self._run(dry_run=True, patience=0.0, defragment=True, rule=Rule(all=True))
+        if planned.ending is not Ending.DONE:
+            raise planned.as_error()
+        if not all(row.quota_bytes or row.role is Role.LEARNER for row in planned.state.rows):
+            field = (await self.deps.environment.look()).fields.quota
+            message = f"the quota is not known, so NOSPACE might not be disarmed. Give {field}"
+            raise RunOver(Ending.FAILED, "QuotaUnknown", message)
+        for reason, why in planned.state.obstacles.items():
+            # The dry run takes history for part of the copy. `before_compaction` counts the live data instead.
+            if reason != NoDiskSpace.reason:
+                raise RunOver(Ending.FAILED, reason, why)
 
     async def _warnings(self) -> tuple[str, ...]:
         """Return the notes of a dry run over all members, except those about the alarm."""
@@ -370,7 +408,11 @@ class Rescue:
 
         A result that is returned is final. After a RunOver or an EtcdError, another attempt may follow.
         """
-        if not self._cut.revision and await self._is_full(connection):
+        if self.without_alarm:
+            if not self._cut.revision:
+                is_full = bool(await self._members_with_nospace(connection))
+                await self._require_defragmentation(connection, is_full=is_full)
+        elif not self._cut.revision and await self._is_full(connection):
             if await self._plan_without_compaction(connection):
                 await self._check(connection)
                 await self._run_and_record("defragmenting the members that have enough free space")
@@ -379,7 +421,10 @@ class Rescue:
                 share = HEADROOM_LIMIT if await self._has_history(connection) else self._max_usage
                 message = "checking whether NOSPACE can be disarmed now"
                 await self._run_and_record(message, defragment=False, disarm_below=share)
-        if await self._is_full(connection) and await self._drop_history(connection, keep):
+        is_due = await self._is_full(connection) or (
+            self.without_alarm and not _allowed_writes(self._runs)
+        )
+        if is_due and await self._drop_history(connection, keep):
             # A member runs an etcd release that can lose data in a defragmentation.
             if self._unsafe:
                 defects = "; ".join(self._unsafe.values())
@@ -410,6 +455,8 @@ class Rescue:
             again = "NOSPACE was disarmed, but a client has filled etcd again"
             return self._ended(Ending.ALARM_LEFT, "AlarmArmed", again)
         healed = "NOSPACE is disarmed, etcd takes writes again"
+        if self.without_alarm and not _disarmed(self._runs):
+            healed = "etcd is compacted and defragmented, and takes writes"
         return self._ended(Ending.DONE, "Complete", ". ".join((healed, *_left_out(self._runs))))
 
     async def _defragment(self, connection: ClusterConnection) -> None:
@@ -453,7 +500,7 @@ class Rescue:
     @property
     def _max_usage(self) -> Fraction:
         """The share of its quota with which a member may be left, once nothing can make it smaller."""
-        return self.brake.limit if self.brake else HEADROOM_LIMIT
+        return usage_limit(self.brake, without_alarm=self.without_alarm)
 
     async def _has_history(self, connection: ClusterConnection) -> bool:
         """Whether a compaction could still make room.
@@ -471,15 +518,24 @@ class Rescue:
         self, connection: ClusterConnection
     ) -> tuple[MemberRow, ...]:
         """Return the members' rows if defragmenting them is known to fit and to be enough, else none."""
-        statuses = await connection.cluster.statuses(self.deps.timing.rpc_timeout)
-        versions = (each.version for each in statuses.values() if isinstance(each, MemberStatus))
-        self._unsafe = refused_releases(versions, self.deps.request.allow_unsafe_version)
-        volume = (await self.deps.environment.look()).volume_size
-        if not volume or self._unsafe:
+        statuses = await self._read_versions(connection)
+        target = await self.deps.environment.look()
+        volume = target.volume_size
+        disks = {each: disk_of(target, status) for each, status in statuses.items()}
+        if self._unsafe or not (volume or any(disks.values())):
             return ()
         planned = await self._run(dry_run=True, patience=0.0, defragment=True)
         rows = planned.state.rows
-        return rows if all(_heals_without_compaction(row, volume) for row in rows) else ()
+        heals = (_heals_without_compaction(row, volume, disks.get(row.member_id)) for row in rows)
+        return rows if all(heals) else ()
+
+    async def _read_versions(self, connection: ClusterConnection) -> dict[int, MemberStatus]:
+        """Note the releases that may not be defragmented, and return the statuses that they are read from."""
+        answers = await connection.cluster.statuses(self.deps.timing.rpc_timeout)
+        statuses = {i: each for i, each in answers.items() if isinstance(each, MemberStatus)}
+        versions = (each.version for each in statuses.values())
+        self._unsafe = refused_releases(versions, self.deps.request.allow_unsafe_version)
+        return statuses
 
     def _rule_after_compaction(self) -> Rule:
         """Return a rule for every member, except one that is small and has few free pages already.
@@ -496,9 +552,13 @@ class Rescue:
     async def _drop_history(self, connection: ClusterConnection, keep: float) -> bool:
         """Wait, and compact every member to the revision from before; False if that is not needed any more."""
         await self._cut.announce(connection.client(), keep)
-        if keep and not self._cut.revision and not await self._members_with_nospace(connection):
+        may_be_needless = keep and not (self._cut.revision or self.without_alarm)
+        if may_be_needless and not await self._members_with_nospace(connection):
             self.reporter.say("another client has disarmed NOSPACE: no history is dropped")
             return False
+        if self.before_compaction and not self._cut.revision:
+            check = self.before_compaction(connection.cluster)
+            await self._cut.keeping_ticket(connection.client(), check)
         await self._cut.compact(connection)
         return True
 
@@ -576,6 +636,14 @@ class Rescue:
         )
 
 
+def usage_limit(brake: LateBrake | None, *, without_alarm: bool) -> Fraction:
+    """Return the share of its quota that a file may take for a rescue to disarm NOSPACE at its end."""
+    # etcd may have taken writes with a file just below the quota. The rescue must not leave it refusing them.
+    if without_alarm:
+        return Fraction(1)
+    return brake.limit if brake else HEADROOM_LIMIT
+
+
 def _disarmed(sweeps: Sequence[RunResult]) -> bool:
     return any(run.state.noted("AlarmDisarmed") for run in sweeps)
 
@@ -593,13 +661,24 @@ def _last_notes(sweeps: Sequence[RunResult], *reasons: str) -> list[str]:
     return sweeps[-1].state.noted(*reasons) if sweeps else []
 
 
-def _heals_without_compaction(row: MemberRow, volume: int) -> bool:
-    """Whether a member of a dry run is small enough already, or will be after a defragmentation that fits."""
+def _is_small(row: MemberRow, limit: Fraction = HEADROOM_LIMIT) -> bool:
+    """Whether a member's file does not keep NOSPACE armed."""
+    return row.role is Role.LEARNER or (row.db_size_before or 0) <= limit * (row.quota_bytes or 0)
+
+
+def _heals_without_compaction(row: MemberRow, volume: int | None, disk: Disk | None = None) -> bool:
+    """Whether a member of a dry run is small enough already, or will be after a defragmentation that fits.
+
+    `volume` is the stated size. Without one, the member's `disk` must have been measured.
+    """
     file = row.db_size_before or 0
     in_use = row.db_size_in_use_before or 0
     if row.reason != "WouldDefragment":
-        return row.role is Role.LEARNER or file <= HEADROOM_LIMIT * (row.quota_bytes or 0)
-    # The history that filled the member may all be in its WAL, and a copy that does not fit stops it.
-    fits = disk_need(file, in_use, volume, wal_of_history(file)).total <= volume
+        return _is_small(row)
+    if volume:
+        # The history that filled the member may all be in its WAL, and a copy that does not fit stops it.
+        fits = disk_need(file, in_use, volume, wal_of_history(file)).total <= volume
+    else:
+        fits = disk is not None and disk_need(file, in_use, disk.size, disk.wal).total <= disk.size
     # Where the quota is not known, the alarm is disarmed at half the size of the full file.
     return fits and in_use <= (NEARLY_FULL * row.quota_bytes if row.quota_bytes else file / 2)

@@ -41,7 +41,9 @@ def steps(monkeypatch):
 
 
 async def compact():
-    target = Mock(kubernetes_prefix="/registry", quota_bytes=None)
+    target = Mock(
+        kubernetes_prefix="/registry", quota_bytes=None, volume_size=None, measure_disk=None
+    )
     await _stepping.compact_after(Mock(command_timeout=5, target=target), FakeEtcd(), HISTORY, None)
 
 

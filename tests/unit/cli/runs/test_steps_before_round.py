@@ -1,18 +1,20 @@
 """What happens between the steps of `compact`, on a fake. tests/etcd/test_compact_in_steps.py has real etcd."""
 
 import asyncio
+from dataclasses import replace
 from unittest.mock import AsyncMock
 
 import pytest
 
 from etcdmaint.cli.runs import _stepping
-from etcdmaint.cli.runs.compacting import hold_round
+from etcdmaint.cli.runs.compacting import compact_until_now, hold_round
 from etcdmaint.compaction.election import KEY
-from etcdmaint.errors import MemberUnreachable, PermissionDenied, RPCTimeout
+from etcdmaint.errors import ClusterNotHealthy, MemberUnreachable, PermissionDenied, RPCTimeout
+from etcdmaint.etcd._local_disk import MeasuredDisk
 from etcdmaint.health.consistency import MembersDiffer
 from etcdmaint.storage.value_sizes import ValueSizeSampler
-from tests.unit.compaction.situations import FILLS, INTERVAL, STATES, UNCHECKED, Stage
-from tests.unit.defrag.pretended import Fault, now, timeless
+from tests.unit.compaction.situations import FILLS, INTERVAL, SMALL, STATES, Stage
+from tests.unit.defrag.pretended import MIB, Fault, timeless
 
 
 @pytest.fixture
@@ -35,6 +37,10 @@ def compact(stage):
 
 def after_two_steps(stage, change):
     stage.before("probe", change, when=lambda: len(stage.compactions) == 2)
+
+
+def disk_that_holds_the_quota(status):
+    return MeasuredDisk(1024 * MIB) if status.header.member_id == 2 else None
 
 
 def never_ends(monkeypatch, change):
@@ -88,10 +94,42 @@ def test_under_nospace_the_rest_is_compacted_at_once(stage):
         (lambda stage: stage.use(0.87), "etcd fills too fast for steps"),
     ],
 )
-def test_it_does_not_wait_for_what_takes_its_room(stage, said, change, reason):
+def test_the_rest_is_refused_once_its_room_is_taken(stage, change, reason):
     after_two_steps(stage, lambda: change(stage))
-    assert (compact(stage).reason, stage.compactions[2:]) == ("won", [stage.goal])
-    assert f"{FILLS}, because {reason}" in said()
+    result = compact(stage)
+    assert result.exit_code
+    assert (result.revision, len(stage.compactions)) == (stage.compacted, 2)
+    assert f"nothing more was compacted: a compaction {FILLS}, because {reason}" in result.message
+
+
+def test_an_alarm_between_the_steps_does_not_let_the_rest_fill_a_disk(stage):
+    stage.target = replace(stage.target, measure_disk=disk_that_holds_the_quota)
+    after_two_steps(stage, stage.fill)
+    assert (compact(stage).reason, len(stage.compactions)) == ("NoDiskSpace", 2)
+
+
+def test_an_alarm_between_the_steps_of_a_purge_does_not_either(stage):
+    stage.target = replace(stage.target, measure_disk=disk_that_holds_the_quota)
+    after_two_steps(stage, stage.fill)
+
+    async def main():
+        await stage.grow()
+        await compact_until_now(stage.connection, INTERVAL)
+
+    with pytest.raises(ClusterNotHealthy, match="A full disk stops the member"):
+        timeless(main())
+    assert len(stage.compactions) == 2
+
+
+def test_large_values_that_lie_apart_from_the_history_need_no_room_on_the_disk(monkeypatch):
+    stage = Stage(monkeypatch, STATES["tight disk"])
+    monkeypatch.setattr(_stepping._Store, "read_beside", AsyncMock(return_value=SMALL))
+    assert compact(stage).reason == "raw"
+
+
+def test_a_refusal_comes_before_the_wait(monkeypatch, said):
+    assert compact(Stage(monkeypatch, STATES["no step fits"])).reason == "NoRoom"
+    assert "waiting" not in said()
 
 
 def test_slow_writers_do_not_end_the_steps(stage, said):
@@ -100,10 +138,10 @@ def test_slow_writers_do_not_end_the_steps(stage, said):
     assert "warning" not in said()
 
 
-def test_a_scan_is_given_up_if_writers_fill_etcd(stage, said, monkeypatch):
+def test_a_scan_is_given_up_if_writers_fill_etcd(stage, monkeypatch):
     never_ends(monkeypatch, lambda: stage.use(0.87))
-    assert (compact(stage).reason, stage.compactions) == ("won", [stage.goal])
-    assert "too fast for steps" in said()
+    assert "too fast for steps" in compact(stage).message
+    assert not stage.compactions
 
 
 def test_the_steps_do_not_wait_for_the_lock_of_a_defragmentation(stage, monkeypatch):
@@ -136,11 +174,11 @@ def test_members_that_differ_after_a_fault_are_not_compacted_further(stage):
 
 
 @pytest.mark.parametrize("error", [RPCTimeout("late"), PermissionDenied("no role")])
-def test_values_that_cannot_be_sampled_refuse_nothing(stage, said, monkeypatch, error):
+def test_values_that_cannot_be_sampled_are_not_taken_to_fit(stage, monkeypatch, error):
     async def sample(*_):
         raise error
 
     monkeypatch.setattr(ValueSizeSampler, "read", sample)
-    stage.before("election", when=lambda: now() < 5 * INTERVAL + 10)
-    assert (compact(stage).reason, stage.writes) == ("won", ["compact"])
-    assert f"{UNCHECKED}, because {error}" in said()
+    result = compact(stage)
+    assert (result.reason, stage.writes) == ("NoRoom", [])
+    assert f"cannot be measured: {error}" in result.message

@@ -1,0 +1,124 @@
+"""Keeps a command from compacting if that could fill a member's disk.
+
+A compaction copies the live values next to the revisions that it deletes, so etcd's file can grow. A member
+whose disk is full exits, and may not start again. Only known disks are checked: those of a stated size, and
+those on this host.
+"""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Awaitable, Callable, Sequence
+from dataclasses import replace
+
+from etcdmaint.cli.progress import working
+from etcdmaint.clock import SystemClock
+from etcdmaint.compaction._decision import CompactionRoom, decide_room
+from etcdmaint.defrag._copy_room import why_copy_does_not_fit
+from etcdmaint.defrag.members import member_sizes
+from etcdmaint.errors import RevisionCompacted
+from etcdmaint.etcd.cluster import ClusterClient, ask_any
+from etcdmaint.health._backups import BackupState, backup_of
+from etcdmaint.health._member_room import MemberDisk, known_disks, read_members
+from etcdmaint.health.observation import Observation
+from etcdmaint.health.room import ValueSizes, copied_by_compaction
+from etcdmaint.protection._rescue.live_data import LiveData
+from etcdmaint.target import Target
+
+
+class DiskCheck:
+    """Checks the disks for one compaction, as often as it is asked. Its methods raise EtcdError.
+
+    It measures only as much as it needs to find room. First, all bytes in use are taken to be copied. Then the
+    live values are counted. Last, `find_neighbors` finds those of them that lie next to old revisions.
+    Each of the two reads all of etcd, so their results are kept. The free space is measured each time.
+
+    `revision` is the one to compact to, or 0 for the newest. What is deleted after it still gets copied.
+    """
+
+    def __init__(
+        self,
+        target: Target,
+        timeout: float,
+        revision: int = 0,
+        find_neighbors: Callable[[], Awaitable[ValueSizes]] | None = None,
+    ) -> None:
+        self._target = target
+        self._timeout = timeout
+        self._revision = revision
+        self._find_neighbors = find_neighbors
+        self._live: ValueSizes | None = None
+        self._neighbors: ValueSizes | None = None
+
+    async def why_copies_may_not_fit(
+        self, cluster: ClusterClient, *, within_quota: bool = False
+    ) -> str:
+        """Return why the compaction could fill a disk, or "".
+
+        `within_quota` says that the caller keeps the file below the quota for as long as etcd is not full.
+        A disk that holds the whole quota then needs no check.
+        """
+        survey = await self._survey(cluster)
+        disks: Sequence[MemberDisk] = known_disks(self._target, survey)
+        if within_quota and not survey.is_full:
+            disks = [
+                each
+                for each in disks
+                if each.disk.ends_before(member_sizes(self._target, survey, each.member.id).quota)
+            ]
+
+        def shortage(values: ValueSizes | None) -> str:
+            return decide_room(CompactionRoom(is_full=True, disks=disks, values=values)).reason
+
+        if not shortage(None):
+            return ""
+        reason = shortage(await self._live_values(cluster))
+        if not reason or self._find_neighbors is None:
+            return reason
+        if self._neighbors is None:
+            self._neighbors = await self._find_neighbors()
+        return shortage(self._neighbors)
+
+    async def why_defragmentation_may_not_fit(self, cluster: ClusterClient) -> str:
+        """Return why a disk may lack the room to defragment after the compaction, or ""."""
+        survey = await self._survey(cluster)
+
+        def shortage(values: ValueSizes | None) -> str:
+            for each in known_disks(self._target, survey):
+                disk = each.disk
+                live = copied = disk.status.db_size_in_use
+                if values is not None:
+                    snapshot = backup_of(disk.metrics) is not BackupState.NO
+                    live = min(live, values.bytes)
+                    copied = min(live, copied_by_compaction(values, math.inf, snapshot=snapshot))
+                sizes = replace(
+                    member_sizes(self._target, survey, each.member.id),
+                    db_size=disk.status.db_size + copied,
+                    db_size_in_use=live,
+                )
+                if lacking := why_copy_does_not_fit(
+                    self._target, disk.status, disk.metrics, sizes, urgent=True
+                ):
+                    return f"member {each.member} may not be defragmented after the compaction: {lacking}"
+            return ""
+
+        return shortage(None) and shortage(await self._live_values(cluster))
+
+    async def _survey(self, cluster: ClusterClient) -> Observation:
+        if not (self._target.volume_size or self._target.measure_disk):
+            return Observation(members=(), statuses={})
+        return await read_members(cluster, self._timeout)
+
+    async def _live_values(self, cluster: ClusterClient) -> ValueSizes | None:
+        if self._live is None:
+            with working("measuring what a compaction copies"):
+                member, _ = await ask_any(
+                    cluster, lambda voter: voter.status(timeout=self._timeout)
+                )
+                live_data = LiveData(SystemClock(), self._timeout)
+                try:
+                    self._live = await live_data.count_values(member, self._revision)
+                except RevisionCompacted:
+                    # Another client has compacted further meanwhile.
+                    self._live = await live_data.count_values(member)
+        return self._live

@@ -1,0 +1,127 @@
+"""`rescue` and the room on the disks, without an alarm, and as a dry run. The etcd is a model."""
+
+import asyncio
+import json
+
+import pytest
+
+from etcdmaint.etcd._local_disk import LocalDisks, MeasuredDisk
+from tests.unit.cli.modelled_etcd import ModelledEtcd
+
+MIB = 1 << 20
+OF_THE_DISK = "A full disk stops the member"
+
+
+@pytest.fixture
+def model(etcdmaint, monkeypatch):
+    return ModelledEtcd(etcdmaint, monkeypatch)
+
+
+@pytest.fixture
+def free(monkeypatch):
+    """Have this many bytes measured as free on every member's disk."""
+
+    disks = [None]
+    monkeypatch.setattr(LocalDisks, "measure", lambda *_: disks[-1])
+    return lambda size: disks.append(MeasuredDisk(size))
+
+
+def state(model):
+    store = model.etcd.store
+    defragmented = [bool(each.defragmentations) for each in model.members]
+    return store.revision, store.compacted, bool(model.etcd.alarms), defragmented
+
+
+def fill_with_live_values(model, history=0.6):
+    model.etcd.create(model.etcd.store.blocks[0], 1000)
+    model.fill(history)
+
+
+@pytest.mark.parametrize("flag", ["--keep=0s", "--yes", "--dry-run"])
+def test_copies_that_may_not_fit_are_refused_before_the_question(model, free, flag):
+    fill_with_live_values(model)
+    free(100 * MIB)
+    before = state(model)
+    said = model.run("rescue", flag)
+    assert (said.code, model.questions, state(model)) == (1, 0, before)
+    assert OF_THE_DISK in " ".join(said.err.split())
+    free(4096 * MIB)
+    assert model.run("rescue", flag).code == 0
+
+
+def test_a_disk_that_fills_during_the_question_stops_the_rescue(model, free, monkeypatch):
+    fill_with_live_values(model)
+    free(4096 * MIB)
+    monkeypatch.setattr("click.confirm", lambda *_, **__: free(100 * MIB) or True)
+    compacted = model.etcd.store.compacted
+    assert (model.run("rescue").code, model.etcd.store.compacted) == (1, compacted)
+
+
+def test_history_alone_needs_little_disk(model, free):
+    model.fill(1.01)
+    free(100 * MIB)
+    assert model.run("rescue", "--yes").code == 0
+
+
+def test_an_alarm_that_only_has_to_be_disarmed_needs_no_disk(model, free):
+    fill_with_live_values(model, history=0.1)
+    model.etcd.alarms.add(model.members[0].id)
+    free(100 * MIB)
+    said = model.run("rescue", "--yes")
+    assert (said.code, bool(model.etcd.alarms)) == (0, False), said.everything
+
+
+@pytest.mark.parametrize(("measured", "is_kept"), [(4096 * MIB, True), (None, False)])
+def test_history_is_kept_if_free_pages_suffice_on_a_measured_disk(model, free, measured, is_kept):
+    model.fill(0.9)
+    compacted = model.etcd.store.revision
+    model.fill(0.11)
+    model.etcd.compact(compacted)
+    model.loop.run_until_complete(asyncio.sleep(60))
+    if measured:
+        free(measured)
+    said = model.run("rescue", "--yes")
+    assert (said.code, model.etcd.store.compacted == compacted) == (0, is_kept), said.everything
+
+
+@pytest.mark.parametrize("share", [0.97, 1.01])
+def test_without_alarm_compacts_and_defragments_whether_or_not_it_is_armed(model, share):
+    model.fill(share)
+    head = model.etcd.store.revision
+    said = model.run("rescue", "--without-alarm", "--keep=5s", "--yes")
+    _, compacted, is_armed, defragmented = state(model)
+    assert (said.code, is_armed, defragmented) == (0, False, [True] * 3), said.everything
+    assert compacted >= head
+
+
+def test_without_alarm_compacts_nothing_if_the_release_may_not_be_defragmented(model):
+    model.fill(0.97)
+    model.run_release("3.5.5")
+    before = state(model)
+    said = model.run("rescue", "--without-alarm", "--yes")
+    assert (said.code, state(model)) == (1, before)
+    assert "--allow-unsafe-version 3.5.5" in " ".join(said.err.split())
+
+
+@pytest.mark.parametrize("obstacle", ["lock", "disk", "turn"])
+def test_without_alarm_compacts_nothing_if_no_defragmentation_can_follow(model, free, obstacle):
+    fill_with_live_values(model, history=0.4)
+    if obstacle == "lock":
+        model.hold_lock()
+    if obstacle == "disk":
+        free(1500 * MIB)
+    before = state(model)
+    turn = "1s" if obstacle == "turn" else "1h"
+    said = model.run("rescue", "--without-alarm", "--yes", f"--max-turn={turn}")
+    assert (bool(said.code), state(model)) == (True, before), said.everything
+
+
+@pytest.mark.parametrize("command", ["rescue --keep=1h", "compact --interval=1h"])
+def test_a_dry_run_neither_asks_nor_waits_nor_changes_anything(model, command):
+    model.fill(1.01)
+    before = state(model)
+    began = model.loop.now
+    said = model.run(*command.split(), "--dry-run", "--output=json")
+    assert (said.code, model.questions, state(model)) == (0, 0, before), said.everything
+    assert model.loop.now - began < 60
+    assert "1h" in json.dumps(json.loads(said.out))
