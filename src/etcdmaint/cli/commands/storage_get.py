@@ -17,6 +17,7 @@ import click
 from etcdmaint.cli import console
 from etcdmaint.cli.exits import ExitCode
 from etcdmaint.cli.options import output_option
+from etcdmaint.cli.progress import working
 from etcdmaint.cli.signals import run
 from etcdmaint.cli.source.connection import ConnectionOptions, with_connection
 from etcdmaint.cli.source.file_input import opened
@@ -219,32 +220,42 @@ async def _list(reader: KeyReader, prefix: bytes, namespace: str, style: str | N
 
 async def _history(reader: KeyReader, key: bytes, decoder: Decoder, style: str | None) -> int:
     """Show every revision of a key that is left, also of a deleted one."""
+    from etcdmaint.cli.source.key_reader import SearchLimitReached
+
     items: list[Item] = []
     codes: set[int] = set()
     size = 0
-    async for kv in reader.revisions(key):
-        # A number is a revision that has deleted the key.
-        if isinstance(kv, int):
-            items.append(Item(shown(key), kv, 0, 0, "deleted"))
-            continue
-        decoded = decoder.decode(kv.value, key)
-        item = replace(_item(kv, shown(key)), object=decoded.object)
-        # Another application's value may begin with a zero byte, as a compressed one does.
-        if only_looks_framed(decoder.keyspace, key, kv.value):
-            item = replace(item, form=Content.OPAQUE.value)
-        items.append(item)
-        codes.add(decoded.exit_code)
-        if note := decoded.fault or decoded.warning:
-            console.print_note(f"revision {kv.mod_revision}: {note}")
-        size += len(kv.value)
-        if size > _MAX_HISTORY_BYTES:
-            console.print_note(
-                f"revisions before {kv.mod_revision} are left out, after {format_size(size)}"
-            )
-            break
+    # Says which revisions are left out. It is printed last, so that a long history does not hide it.
+    gap = ""
+    try:
+        with working("searching the history"):
+            async for kv in reader.revisions(key):
+                # A number is a revision that has deleted the key.
+                if isinstance(kv, int):
+                    items.append(Item(shown(key), kv, 0, 0, "deleted"))
+                    continue
+                decoded = decoder.decode(kv.value, key)
+                item = replace(_item(kv, shown(key)), object=decoded.object)
+                # Another application's value may begin with a zero byte, as a compressed one does.
+                if only_looks_framed(decoder.keyspace, key, kv.value):
+                    item = replace(item, form=Content.OPAQUE.value)
+                items.append(item)
+                codes.add(decoded.exit_code)
+                if note := decoded.fault or decoded.warning:
+                    console.print_note(f"revision {kv.mod_revision}: {note}")
+                size += len(kv.value)
+                if size > _MAX_HISTORY_BYTES:
+                    gap = f"revisions before {kv.mod_revision} are left out, after {format_size(size)}"
+                    break
+    except SearchLimitReached as limit:
+        if not items:
+            return _missing(key, f". {limit}")
+        gap = f"the history may be incomplete. {limit}"
     if not items:
         return _missing(key)
     console.show(Listing(items, len(items)), style or console.YAML)
+    if gap:
+        console.print_note(gap)
     return min(codes - {0}, default=0)
 
 

@@ -5,7 +5,13 @@ from __future__ import annotations
 import asyncio
 from dataclasses import dataclass, replace
 
-from etcdmaint.cli.source.key_reader import FileKeyReader, KeyReader, MemberKeyReader
+from etcdmaint.cli.progress import working
+from etcdmaint.cli.source.key_reader import (
+    FileKeyReader,
+    KeyReader,
+    MemberKeyReader,
+    SearchLimitReached,
+)
 from etcdmaint.cli.source.scanning import ClusterReading, watched
 from etcdmaint.compression.resources import Location, named
 from etcdmaint.errors import InvalidInput, RevisionCompacted
@@ -61,21 +67,39 @@ class ExportReader:
         location = self.deleted
         if location is None:
             return self.revision or 0
-        # It is not known whether the resource has namespaces, so try without one first.
-        for namespace in ("", *(self.export.selection.namespaces or ("default",))):
-            key = self.export.keyspace.key(replace(location, namespace=namespace))
-            if revision := await before_deletion(reader.revisions(key), self.plaintext):
-                return revision
-        advice = "use an older snapshot"
+        namespaces = await self._possible_namespaces(reader, location)
         if isinstance(reader, MemberKeyReader):
-            advice = (
-                "save a snapshot and use --file, which searches every revision, or use an older one"
-            )
+            reader = replace(reader, max_reads=reader.max_reads // len(namespaces))
+        advice = "If they are right, use an older snapshot"
+        for namespace in namespaces:
+            key = self.export.keyspace.key(replace(location, namespace=namespace))
+            try:
+                with working("searching for the deletion"):
+                    revision = await before_deletion(reader.revisions(key), self.plaintext)
+            except SearchLimitReached as limit:
+                advice = str(limit)
+                # The next namespace may have another object of this name, which must not take its place.
+                if namespace:
+                    break
+            else:
+                if revision:
+                    return revision
         raise InvalidInput(
             "--before-deletion",
             f"no revision from before a deletion of {named(location.group, location.resource)}/{location.name} "
-            f"was found. Check the name and --namespace; {advice}",
+            f"was found. Check the name and --namespace. {advice}",
         )
+
+    async def _possible_namespaces(self, reader: KeyReader, location: Location) -> tuple[str, ...]:
+        """Return the namespaces in which the deleted object may have been. "" stands for none."""
+        keyspace = self.export.keyspace
+        selected = self.export.selection.namespaces or ("default",)
+        # Any other object of the resource shows whether it has namespaces.
+        other = await reader.any_key(keyspace.prefix(location.group, location.resource))
+        other_location = keyspace.locate(other.key) if other else None
+        if other_location is None:
+            return ("", *selected)
+        return selected if other_location.namespace else ("",)
 
 
 def _require_revision(revision: int, oldest: int, newest: int, source: str) -> None:

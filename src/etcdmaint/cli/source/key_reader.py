@@ -1,8 +1,6 @@
 """Reads single keys and their earlier revisions, from a file or from an etcd that may have no majority.
 
-`storage get` and `storage export` use it. In an etcd, what is left of a key's past is found by small reads at
-chosen revisions. A watch from an old revision would show the same, but etcd answers it by loading every
-revision of every key at once.
+`storage get` and `storage export` use it.
 """
 
 from __future__ import annotations
@@ -12,7 +10,8 @@ import heapq
 from collections.abc import AsyncIterator, Iterator
 from contextlib import aclosing
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Self
+from functools import partial
+from typing import TYPE_CHECKING, Final, Self
 
 from etcdmaint.cli import console
 from etcdmaint.errors import EtcdError, RevisionCompacted
@@ -28,6 +27,21 @@ if TYPE_CHECKING:
     from etcdmaint.etcd.cluster import ClusterClient
     from etcdmaint.etcd.snapshot.database_file import DatabaseFile
     from etcdmaint.etcd.types import KeyValue, RangeResult
+
+MAX_READS: Final = 20_000
+"""The most reads that one command spends on the past of keys in a running etcd."""
+_READS_AT_ONCE: Final = 16
+
+
+class SearchLimitReached(Exception):
+    """The search of a key's past has used up its reads, and etcd keeps older revisions."""
+
+    def __init__(self, searched_to: int) -> None:
+        super().__init__(
+            f"The search of a running etcd stops at revision {searched_to}, to limit the load. To search the "
+            "older revisions, run `etcdctl snapshot save now.db` before they are compacted, and add "
+            "--file=now.db"
+        )
 
 
 @dataclass(frozen=True, slots=True)
@@ -76,13 +90,14 @@ class MemberKeyReader:
     """Reads keys from one member.
 
     `alone` says that no majority confirms what it has. `timeout` is the seconds for a read. `newest` is the
-    revision at which the member was found.
+    revision at which the member was found. `max_reads` limits each call of `revisions`.
     """
 
     client: MemberClient
     alone: bool
     timeout: float
     newest: int
+    max_reads: int = MAX_READS
 
     @classmethod
     async def find(cls, cluster: ClusterClient, key: bytes, timeout: float) -> Self:
@@ -154,42 +169,60 @@ class MemberKeyReader:
     async def revisions(self, key: bytes) -> AsyncIterator[KeyValue | int]:
         """Yield the key's remaining revisions, the newest first. A deletion is yielded as its revision.
 
-        The search may miss a short life of the key that was followed by a longer absence.
+        Raises SearchLimitReached after `max_reads`, and EtcdError.
         """
         revision = self.newest
         oldest = await oldest_revision(self._ranges, key, revision)
+        reads_left = self.max_reads
+        # The oldest revision so far at which the key is absent, or 0 if it existed at the last one read.
+        absent_at = 0
         try:
             while revision >= oldest:
+                if reads_left <= 0:
+                    raise SearchLimitReached(revision + 1)
+                reads_left -= 1
                 if entry := await self.read(key, revision=revision):
+                    if absent_at:
+                        yield absent_at
                     yield entry
+                    absent_at = 0
                     revision = entry.mod_revision - 1
-                elif deleted := await self._deletion(key, revision, oldest):
-                    yield deleted
-                    revision = deleted - 1
                 else:
-                    return
+                    absent_at = await self._absent_since(
+                        key, revision, max(oldest, revision - reads_left)
+                    )
+                    reads_left -= revision - absent_at
+                    revision = absent_at - 1
         except RevisionCompacted:
             # A compaction has just removed the older revisions, so there are no more.
             return
 
-    async def _deletion(self, key: bytes, gone: int, oldest: int) -> int:
-        """Find the revision that deleted the key, which does not exist at `gone`; 0 if it is not found."""
-        # Go back 1, 2, 4, ... revisions until the key exists, so that a recent deletion is found first.
-        step = 1
-        high = gone
-        while not await self.read(key, revision=(low := max(gone - step, oldest)), keys_only=True):
-            if low == oldest:
-                return 0
-            high = low
-            step = 2 * step
-        # Bisect: the key exists at `low`, and not at `high`.
-        while high - low > 1:
-            middle = (low + high) // 2
-            if await self.read(key, revision=middle, keys_only=True):
-                low = middle
-            else:
-                high = middle
-        return high
+    async def _absent_since(self, key: bytes, absent_at: int, oldest: int) -> int:
+        """Return the revision since which the key has been absent up to `absent_at`; at least `oldest`.
+
+        A deleted key leaves no trace at later revisions, and may have existed for only one. So every revision
+        is read. etcd answers a count from its index in memory. Two ways with fewer requests can do harm:
+
+        - For a watch from an old revision, etcd loads every revision of every key at once, while writes wait.
+        - Before etcd 3.4.20, and in 3.5.0 to 3.5.6, even a transaction of reads fails at the quota, and raises
+          NOSPACE.
+        """
+        # The member has already reached `newest`, so it needs no majority to answer for an older revision.
+        count = partial(
+            self.client.range, key, count_only=True, serializable=True, timeout=self.timeout
+        )
+        for batch_start in range(absent_at - 1, oldest - 1, -_READS_AT_ONCE):
+            revisions = range(batch_start, oldest - 1, -1)[:_READS_AT_ONCE]
+            answers = await asyncio.gather(
+                *(count(revision=each) for each in revisions), return_exceptions=True
+            )
+            for revision, answer in zip(revisions, answers, strict=True):
+                # An error counts only if no newer revision has the key.
+                if isinstance(answer, BaseException):
+                    raise answer
+                if answer.count:
+                    return revision + 1
+        return oldest
 
 
 KeyReader = FileKeyReader | MemberKeyReader
