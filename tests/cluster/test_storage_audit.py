@@ -151,7 +151,7 @@ def test_02_an_object_is_shown_as_the_api_server_shows_it(
     ("value", "fault"),
     [
         (objects.DEFLATED, "1 is a frame"),
-        (objects.NEWER, "1 cannot be read"),
+        (objects.NEWER, "1 is a frame of a newer release"),
         (objects.MALFORMED, "1 cannot be read"),
         (b"k8s:enc:aesgcm:v1:nobody:x", "1 is encrypted and was not looked into"),
     ],

@@ -57,10 +57,11 @@ def test_the_counts_are_exactly_what_was_planted(
     assert found["consistent"]
     assert len(found["revisions"]) == 1
     assert {row["resource"]: row["damaged"] for row in found["resources"] if row["damaged"]} == {
-        "pods": 6
+        "pods": 5
     }
     damaged = {record["key"].rpartition("/")[2] for record in found["damaged"]}
-    assert damaged == {"checksum", "newer", "malformed", "envelope", "empty", "opaque"}
+    assert damaged == {"checksum", "malformed", "envelope", "empty", "opaque"}
+    assert [record["key"] for record in found["newer"]] == ["/registry/pods/ns-3/newer"]
 
 
 def test_people_get_a_table_and_nothing_steers_their_terminal(

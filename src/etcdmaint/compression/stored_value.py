@@ -98,7 +98,7 @@ class Content(StrEnum):
 
 FRAMED: Final = frozenset({Content.DEFLATE, Content.STORED})
 DAMAGED: Final = frozenset(
-    {Content.CHECKSUM, Content.MALFORMED, Content.NEWER, Content.ENVELOPE, Content.UNDECRYPTABLE}
+    {Content.CHECKSUM, Content.MALFORMED, Content.ENVELOPE, Content.UNDECRYPTABLE}
 )
 
 

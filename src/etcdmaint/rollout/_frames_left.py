@@ -18,13 +18,13 @@ from typing import Final
 
 from etcdmaint.api.compression import ApiServerStatus, MigrationStatus, ResourceCount
 from etcdmaint.compression.resources import OTHERS
-from etcdmaint.compression.stored_value import FRAMED
+from etcdmaint.compression.stored_value import FRAMED, Content
 from etcdmaint.rollout._selected import ANYTHING, is_selected, merge_selected, selected_by
 from etcdmaint.rollout.observation import Observation
 from etcdmaint.rollout.plan import EVENTS, group_and_plural
 from etcdmaint.rollout.policy import can_compress
 
-_FRAMED_FORMS: Final = frozenset(content.name.lower() for content in FRAMED)
+_FRAMED_FORMS: Final = frozenset(content.name.lower() for content in (*FRAMED, Content.NEWER))
 
 
 def ever_selected(seen: Observation) -> dict[str, bool] | None:

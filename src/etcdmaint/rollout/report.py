@@ -26,6 +26,7 @@ from etcdmaint.api.compression import (
 )
 from etcdmaint.api.conditions import Condition, find_condition, ready
 from etcdmaint.api.fields import format_time
+from etcdmaint.compression.stored_value import Content
 from etcdmaint.errors import EtcdmaintError
 from etcdmaint.quantities import format_list
 from etcdmaint.rollout._advice import REWRITE_NEEDED, with_next_step
@@ -229,6 +230,13 @@ def audited(
         return Condition(False, failure.reason, f"{failure}{old_count}")
     if audit is None:
         return Condition(None, "AuditPending", "nothing has been counted yet")
+    if newer := sum(each.values for each in audit.forms if each.form == Content.NEWER.name.lower()):
+        return Condition(
+            False,
+            "NewerFormat",
+            f"a newer release has compressed {newer} of {audit.values} values. They are intact, but this "
+            "release cannot read them: upgrade etcdmaint",
+        )
     caveat = f". Another API server may use this etcd: {unproven}" if unproven else ""
     if audit.consistent:
         message = f"{audit.values} values at revision {audit.last_revision}{caveat}"

@@ -33,6 +33,7 @@ from etcdmaint.errors import (
     EncryptionKeyMissing,
     FrameError,
     LeaseNotFound,
+    UnsupportedAlgorithm,
 )
 from etcdmaint.etcd.client import MemberClient
 from etcdmaint.etcd.cluster import ClusterClient, voters_of
@@ -75,7 +76,8 @@ class RewriteReport:
     """How many values were `written`, were `changed` by other clients meanwhile, and are `damaged`.
 
     `unreadable` has the first keys of the damaged ones. `unopened` counts encrypted values that could not be
-    decrypted, or not encrypted again, and `unopened_keys` has the first of them with the reason.
+    decrypted, or not encrypted again, and `unopened_keys` has the first of them with the reason. `newer` counts
+    intact frames that only a newer release can read.
     """
 
     written: int = 0
@@ -84,6 +86,7 @@ class RewriteReport:
     unreadable: list[str] = field(default_factory=list)
     unopened: int = 0
     unopened_keys: list[UnopenedKey] = field(default_factory=list)
+    newer: int = 0
 
 
 @dataclass(frozen=True, slots=True)
@@ -312,6 +315,9 @@ def _convert(entries: Iterable[KeyValue], found: RewritePass) -> Iterator[tuple[
     for kv in entries:
         try:
             value = found.goal.form_of(kv)
+        except UnsupportedAlgorithm:
+            report.newer += 1
+            continue
         except FrameError:
             report.damaged += 1
             if len(report.unreadable) < _MAX_NAMED:

@@ -156,6 +156,12 @@ def _faults(row: ResourceStatistics) -> tuple[str, ...]:
         )
     if damaged := row.damaged:
         faults.append(f"{damaged} cannot be read")
+    if row.newer:
+        faults.append(
+            format_count(
+                row.newer, "is a frame of a newer release", "are frames of a newer release"
+            )
+        )
     return tuple(faults)
 
 

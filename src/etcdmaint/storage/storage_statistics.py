@@ -21,8 +21,8 @@ from etcdmaint.storage.groups import ValueCount
 # More than any cluster has; hostile values could make up any number.
 _MOST_FORMS: Final = 200
 _NO_OBJECT: Final = frozenset({Content.OPAQUE, Content.EMPTY})
-# Neither a frame nor damage.
-_ORDINARY: Final = frozenset(Content) - FRAMED - DAMAGED - _NO_OBJECT
+# Neither a frame of any release nor damage.
+_ORDINARY: Final = frozenset(Content) - FRAMED - DAMAGED - _NO_OBJECT - {Content.NEWER}
 NEAR_LIMIT: Final = 1 << 20
 """Bytes. etcd takes 1.5 MiB in a request: an object at that limit can be neither changed nor deleted."""
 
@@ -45,7 +45,7 @@ class ResourceStatistics:
     - `writes`: how often its keys were written since they were created.
     - `near_limit`: the values above NEAR_LIMIT.
     - `stale`: the values that the compression policy or the encryption configuration would write otherwise.
-    - `undecided`: those of which that is not known, since they were not decrypted or are damaged.
+    - `undecided`: those of which that is not known, since they were not decrypted or cannot be read.
     - `compressed_away`: the bytes that its frames save.
     """
 
@@ -72,8 +72,13 @@ class ResourceStatistics:
 
     @property
     def damaged(self) -> int:
-        """The number of unreadable values. Under an object's key, an opaque or empty value is one too."""
+        """The number of damaged values. Under an object's key, an opaque or empty value is one too."""
         return self.of(*DAMAGED, *(_NO_OBJECT if self.located else ()))
+
+    @property
+    def newer(self) -> int:
+        """The number of intact frames that only a newer release can read."""
+        return self.of(Content.NEWER)
 
 
 def none_for(_group: str, _resource: str) -> None:
@@ -84,7 +89,7 @@ class StorageStatistics:
     """Counts values by resource. One thread at a time may add.
 
     `rule_for` and `decrypt_for` take an API group and a resource, and return its compression rule and its
-    decryption, or None. `keep` is how many `damaged` values are remembered, and how many that are `near_limit`.
+    decryption, or None. `keep` is how many values each of `damaged`, `newer` and `near_limit` remembers.
     `top` is how many of the `largest` and of the `busiest`, which were written most often since their creation.
     """
 
@@ -103,6 +108,7 @@ class StorageStatistics:
             return ResourceStatistics(name, True, rule_for(*resource), decrypt_for(*resource))
 
         self.damaged: list[KeyRecord] = []
+        self.newer: list[KeyRecord] = []
         self.near_limit: list[KeyRecord] = []
         self.largest: list[KeyRecord] = []
         self.busiest: list[KeyRecord] = []
@@ -170,11 +176,14 @@ class StorageStatistics:
                 elif stale or (row.rule and row.rule.stale(content in FRAMED, plaintext)):
                     row.stale += ValueCount(1, size)
             damaged = content in DAMAGED or (row.located and content in _NO_OBJECT)
-            if self._top or damaged or size > NEAR_LIMIT:
+            is_newer = content is Content.NEWER
+            if self._top or damaged or is_newer or size > NEAR_LIMIT:
                 record = KeyRecord(key, size, version, mod_revision, lease, form)
                 records.append(record)
                 if damaged and len(self.damaged) < self._keep:
                     self.damaged.append(record)
+                if is_newer and len(self.newer) < self._keep:
+                    self.newer.append(record)
                 if size > NEAR_LIMIT:
                     row.near_limit += 1
                     if len(self.near_limit) < self._keep:

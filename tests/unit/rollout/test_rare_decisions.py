@@ -104,6 +104,11 @@ def test_only_frames_that_were_counted_in_this_etcd_start_a_migration_again():
         assert audited_frames(replace(APPLIED, **facts)) == []
 
 
+def test_a_frame_of_a_newer_release_is_a_frame():
+    newer = audit(resources=(ResourceCount(resource="pods", forms={"newer": 1}),))
+    assert audited_frames(replace(APPLIED, **newer)) == ["pods"]
+
+
 def test_an_old_api_server_counts_whichever_way_it_has_answered():
     for facts in ({"server": read_version(V1_37)}, {"fleet": servers(version=V1_37)}):
         assert has_old_server(replace(APPLIED, **facts))

@@ -49,7 +49,7 @@ def test_what_was_seen_and_counted_alike_is_verified() -> None:
         (objects.DEFLATED, "1 is a frame"),
         (objects.STORED, "1 is a frame"),
         (objects.DAMAGED_CHECKSUM, "1 cannot be read"),
-        (objects.NEWER, "1 cannot be read"),
+        (objects.NEWER, "1 is a frame of a newer release"),
         (objects.MALFORMED, "1 cannot be read"),
         (b"", "1 cannot be read"),
         (b"k8s:enc:aesgcm:v1:k:x", "1 is encrypted and was not looked into"),

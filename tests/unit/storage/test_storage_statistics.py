@@ -96,10 +96,10 @@ def test_an_object_that_is_opaque_or_empty_is_damaged_and_another_key_is_not() -
     """A1: under an object's key no serializer left that; compact_rev_key is no object."""
     statistics = counted()
     damaged = {row.name: row.damaged for row in statistics if row.damaged}
-    assert damaged == {"configmaps": 1, "pods": 4}
+    assert damaged == {"configmaps": 1, "pods": 3}
     assert [record.key for record in statistics.damaged] == [
         b"/registry/configmaps/b/5",
-        *(b"/registry/pods/a/" + name for name in (b"p", b"q", b"r", b"s")),
+        *(b"/registry/pods/a/" + name for name in (b"q", b"r", b"s")),
     ]
     assert statistics.damaged[0].mod_revision == 5
 

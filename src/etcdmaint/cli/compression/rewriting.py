@@ -51,7 +51,8 @@ with_history = click.option(
 class Rewritten(console.CommandResult):
     """How many values were written, and which cannot be read; `complete` if none is left in the old form.
 
-    `unopened` values are encrypted and could not be checked or converted.
+    `unopened` values are encrypted and could not be checked or converted. `newer` values are intact, and
+    only a newer release can read them.
     """
 
     form: str
@@ -61,6 +62,7 @@ class Rewritten(console.CommandResult):
     unreadable: Sequence[str] = ()
     unopened: int = 0
     unopened_keys: Sequence[UnopenedKey] = ()
+    newer: int = 0
 
     def tell(self, *, wide: bool) -> None:
         """Print the keys that could not be converted, and how many values were written."""
@@ -70,9 +72,16 @@ class Rewritten(console.CommandResult):
             console.print_line(f"{more} more values cannot be read")
         for each in self.unopened_keys:
             console.print_line(f"{each.key} stays as it is: {each.reason}")
-        rest = "" if self.complete else "; other clients kept changing some of them: run it again"
+        rest = ""
+        if not (self.complete or self.unopened or self.newer):
+            rest = "; other clients kept changing some of them: run it again"
+        if self.newer:
+            rest += (
+                f". A newer release has compressed {format_count(self.newer, 'intact value')}, which this "
+                "one cannot read. Upgrade etcdmaint, and run the command again"
+            )
         if self.unopened:
-            rest = (
+            rest += (
                 f". {format_count(self.unopened, 'encrypted value')} could not be checked or converted. "
                 "Such values may be compressed if an API server ever ran with "
                 "--storage-compression-config. To check them, "
@@ -135,10 +144,11 @@ async def rewrite_all(
         form,
         written,
         report.damaged,
-        complete and not report.unopened,
+        complete and not (report.unopened or report.newer),
         report.unreadable,
         report.unopened,
         report.unopened_keys,
+        report.newer,
     )
 
 

@@ -60,7 +60,7 @@ class ScannedResource:
 
     `writes`: how often its keys were written since they were created. `near_limit`: values above 1 MiB.
     `stale`: values that the policy would have written differently. `undecided`: values for which that is not
-    known. Those two are None without a policy.
+    known. Those two are None without a policy. `newer`: intact values that a newer release has compressed.
     """
 
     resource: str
@@ -74,6 +74,7 @@ class ScannedResource:
     undecided: int | None
     forms: list[ScannedForm]
     key_bytes: int = 0
+    newer: int = 0
 
 
 @dataclass(frozen=True, slots=True)
@@ -157,6 +158,8 @@ class ScanReport(console.CommandResult):
     kms_calls: dict[str, int] | None = None
     beside_keys: dict[str, int] = field(default_factory=dict)
     """The bytes of leases and the like, by part. They are estimates for a running etcd."""
+    newer: list[ScannedKey] = field(default_factory=list)
+    """Intact values that a newer release has compressed."""
 
     def tell(self, *, wide: bool) -> None:
         """Print the tables. `wide` adds each key's revision and lease."""
@@ -175,6 +178,11 @@ class ScanReport(console.CommandResult):
         old_fields = ("name", "old_revisions", "bytes")
         for title, rows, fields in (
             ("Damaged values (at most 20 are listed):", self.damaged, key_fields),
+            (
+                "Intact values that only a newer release of etcdmaint can read (at most 20 are listed):",
+                self.newer,
+                key_fields,
+            ),
             (
                 "Values above 1 MiB (etcd takes 1.5 MiB in a request by default; at most 20 are listed):",
                 self.near_limit,
@@ -394,6 +402,7 @@ async def build_report(
         by=scanned.by,
         groups=scanned.rows(redact=redact),
         damaged=keys(statistics.damaged),
+        newer=keys(statistics.newer),
         near_limit=keys(statistics.near_limit),
         largest=keys(statistics.largest),
         most_written=keys(statistics.busiest),
@@ -457,6 +466,7 @@ def resource_of(row: ResourceStatistics, *, redact: bool) -> ScannedResource:
         bytes=row.total.bytes,
         writes=row.writes,
         damaged=row.damaged,
+        newer=row.newer,
         near_limit=row.near_limit,
         stale=row.stale.values if row.rule else None,
         undecided=row.undecided if row.rule else None,

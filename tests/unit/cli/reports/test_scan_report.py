@@ -152,6 +152,16 @@ def test_each_exit_code_comes_with_a_sentence(etcd, etcdmaint, tmp_path, value, 
     assert f"exit code {code}, because values cannot be read: {words}." in one_sentence(said)
 
 
+def test_a_frame_of_a_newer_release_is_not_listed_as_damaged(etcd, etcdmaint):
+    etcd.put(b"/registry/secrets/ns/a", objects.NEWER)
+    said = etcdmaint("storage", "scan")
+    assert "Damaged" not in said.out
+    assert "/registry/secrets/ns/a" in said.out.partition("Intact values that only a newer")[2]
+    report = json.loads(etcdmaint("storage", "scan", "-ojson").out)
+    (row,) = (each for each in report["resources"] if each["resource"] == "secrets")
+    assert (row["damaged"], row["newer"], report["damaged"], len(report["newer"])) == (0, 1, [], 1)
+
+
 @pytest.mark.parametrize("flag", ["--file=snapshot.db", "--history", "--resource=pods"])
 def test_what_an_api_server_cannot_tell_is_refused_and_not_ignored(
     flag: str, etcdmaint: CommandLine

@@ -29,6 +29,7 @@ from etcdmaint.storage.storage_statistics import StorageStatistics
 from etcdmaint.target import Target
 from tests.unit.api.compression_cases import PODS, policy
 from tests.unit.api.documents import stored
+from tests.unit.compression.objects import NEWER
 from tests.unit.kube.identity import protobuf
 from tests.unit.rollout.states import FILE
 from tests.unit.storage.fake_etcd import FakeEtcd
@@ -199,6 +200,16 @@ def test_damage_is_a_condition(values: dict[str, bytes], status: bool, reason: s
     verdict = damaged(counted(values))
     assert (verdict.status, verdict.reason) == (status, reason)
     assert damaged(None).status is None
+
+
+def test_frames_of_a_newer_release_ask_for_an_upgrade_and_not_for_a_restore() -> None:
+    audit = counted({**of("pods", 3), **of("configmaps", 2, NEWER)})
+    assert (audit.damaged, damaged(audit).status) == (0, False)
+    ref = {"name": "etcd", "kind": "EtcdConnection"}
+    spec = StorageCompressionConfiguration.parse(stored(policy(PODS, clusterRef=ref))).spec
+    verdict = audited(spec, audit, None, "")
+    assert (verdict.status, verdict.reason) == (False, "NewerFormat")
+    assert "2 of 5 values" in verdict.message
 
 
 def test_damage_names_resources_and_how_many() -> None:
