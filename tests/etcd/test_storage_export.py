@@ -59,6 +59,16 @@ def etcd(tmp_path_factory):
         gateway.delete(b"/registry/configmaps/gone/late")
         gateway.delete(b"/registry/namespaces/gone")
         put("namespaces/gone", "Namespace")
+        put("configmaps/twice/c", labels={"life": "earlier"})
+        for _ in range(5):
+            put("configmaps/other/c")
+        gateway.delete(b"/registry/configmaps/twice/c")
+        put("configmaps/other/c")
+        put("configmaps/twice/c", labels={"life": "last"})
+        gateway.delete(b"/registry/configmaps/twice/c")
+        # A search that goes back 1, 2, 4 and 8 revisions meets only the earlier life.
+        put("configmaps/other/c")
+        put("configmaps/other/c")
         cluster.etcdctl("snapshot", "save", str(folder / "snapshot.db"))
         yield SimpleNamespace(
             live=endpoints(cluster), file=folder / "snapshot.db", compacted=compacted
@@ -92,6 +102,11 @@ def names(said):
 def test_the_selected_objects_are_exported_after_their_namespace(export, words, exported):
     said = export(words)
     assert (said.code, names(said)) == (0, exported), said.err
+
+
+def test_an_object_that_was_created_twice_has_its_last_content(export):
+    said = export("-n twice cm/c --before-deletion=cm/c")
+    assert yaml.safe_load(said.out)["metadata"]["labels"] == {"life": "last"}
 
 
 def test_only_a_revision_that_is_left_is_exported(export, etcd):
