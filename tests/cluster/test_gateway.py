@@ -49,7 +49,9 @@ class Behind:
         gateway: GatewayProcess,
         plane: ControlPlane,
         prefix: str = "/registry",
+        operator: OperatorProcess | None = None,
     ) -> None:
+        self.operator = operator
         self.prefix = prefix
         self.etcd = cluster
         self.gateway = gateway
@@ -129,7 +131,7 @@ def operated(
             control_plane_namespaces=["default"],
             compression_intervals={"interval": 1.0, "routes": 3600.0 if restarts else 10.0},
         ) as operator:
-            yield Behind(cluster, gateway, plane)
+            yield Behind(cluster, gateway, plane, operator=operator)
             # An API server refuses requests until it has read the roles.
             assert restarts or operator.forbidden() == []
 
@@ -151,29 +153,36 @@ def behind(standing: Behind) -> Iterator[Behind]:
     yield standing
     for path in (path_of(f"{KIND.lower()}s", "default"), "/api/v1/namespaces/default/configmaps"):
         standing.plane.api.request("DELETE", path)
+    # A policy outlasts its object while there are compressed values, such as those in kube-system.
     etcd = standing.etcd.leader().gateway
-    until(lambda: etcd.get_value(policy_key("/registry")) is None, "the policy is withdrawn")
+
+    def stays_removed() -> bool:
+        stored = etcd.get_value(policy_key("/registry"))
+        etcd.delete(policy_key("/registry"))
+        return stored is None
+
+    until(stays_removed, "the policy is removed")
 
 
-def test_gateways_stop_compressing_when_the_object_is_deleted(behind: Behind) -> None:
-    """G17: and what is compressed stays readable."""
+def test_gateways_go_on_when_the_object_is_deleted_until_they_are_disabled(behind: Behind) -> None:
+    """G17, G23."""
     behind.etcdmaint("gateway", "enable", "configmaps", "--yes", "--history=0.2s")
     behind.fill(range(1))
     assert is_framed(behind.stored(0))
-    events = "/api/v1/namespaces/default/events?fieldSelector=reason=CompressionStopped"
+    events = "/api/v1/namespaces/default/events?fieldSelector=reason=ConfigurationMissing"
     assert not behind.plane.api.request("GET", events)["items"], "this is the file's first test"
     behind.plane.kubectl("delete", KIND.lower(), "gateway", "--namespace=default")
-    etcd = behind.etcd.leader().gateway
-    until(lambda: etcd.get_value(policy_key("/registry")) is None, "the policy is withdrawn")
-    # No waiting for the gateway: etcd refuses what it still compresses by the old policy.
-    behind.fill(range(1, 2))
-    assert not is_framed(behind.stored(1))
-    assert is_framed(behind.stored(0))
-    assert [behind.read(number) for number in range(2)] == [f"{TEXT}0", f"{TEXT}1"]
     until(lambda: behind.plane.api.request("GET", events)["items"], "the operator warns")
+    behind.fill(range(1, 2))
+    assert is_framed(behind.stored(1))
+    assert "stays in etcd, and compresses configmaps" in behind.run("gateway", "status").stdout
     stored = json.loads(behind.run("gateway", "status", "-o", "json").stdout)["stored"]
     assert stored["values"]["configmaps"] >= 1
     assert len(TEXT) / 2 < stored["growth"] < stored["uncompressed"] < stored["quota"] == 2 << 30
+    said = behind.etcdmaint("gateway", "disable", "configmaps", "--yes", "--history=0.2s")
+    assert "No value in etcd is compressed" in said
+    assert behind.etcd.leader().gateway.get_value(policy_key("/registry")) is None
+    assert [behind.read(number) for number in range(2)] == [f"{TEXT}0", f"{TEXT}1"]
 
 
 @pytest.mark.core
@@ -228,9 +237,7 @@ def test_an_absent_api_server_is_reported_and_compression_goes_on(
     assert is_framed(behind.stored(1))
     assert behind.read(0) == f"{TEXT}0"
     behind.plane.api.request("DELETE", path_of(f"{KIND.lower()}s", "default", "gateway"))
-    until(lambda: not behind.etcd.leader().gateway.get_value(policy_key("/registry")), "it stops")
-    said = behind.run("gateway", "status").stdout
-    assert "Gateways have stopped compressing configmaps" in said
+    assert "stays in etcd, and compresses configmaps" in behind.run("gateway", "status").stdout
     behind.etcdmaint("gateway", "enable", "configmaps", "--yes", "--history=0.2s")
     behind.fill(range(3, 4))
     assert is_framed(behind.stored(3))
@@ -485,3 +492,37 @@ def test_a_bypass_is_reported_after_a_restart_although_kubeadm_config_is_a_frame
         )
         assert behind.configuration()["status"]["gateways"].get("compressed", []) == []
         assert "cannot read the compressed configmaps" in behind.etcdmaint("diagnose")
+
+
+def test_without_the_crd_a_new_operator_pauses_for_a_bypass_and_resumes(
+    etcd_cluster_factory, tmp_path
+):
+    """G17, G20."""
+    cluster = etcd_cluster_factory(size=1)
+
+    def in_etcd():
+        return GatewayPolicy.parse(cluster.leader().gateway.get_value(policy_key("/registry")))
+
+    with operated(cluster, tmp_path, restarts=True) as behind:
+        plane = behind.plane
+        behind.etcdmaint("gateway", "enable", "configmaps", "--yes", "--history=0.2s")
+        behind.fill(range(1))
+        plane.kubectl("delete", "crd", f"{KIND.lower()}s.etcdmaint.io")
+        behind.operator.terminate()
+
+        words = plane.server.arguments
+        through = f"--etcd-servers={','.join(behind.gateway.urls)}"
+        flag = words.index(through)
+        words[flag] = f"--etcd-servers={','.join(cluster.client_urls)}"
+        plane.restart()
+        behind.operator.start()
+        until(lambda: in_etcd().paused == ("configmaps",), "the bypass pauses compression")
+        assert "has bypassed the gateways" in behind.run("gateway", "status").stdout
+
+        words[flag] = through
+        plane.restart()
+        until(lambda: in_etcd().compress == ("configmaps",), "compression resumes")
+        behind.operator.terminate()
+        said = behind.etcdmaint("gateway", "disable", "configmaps", "--yes", "--history=0.2s")
+        assert "No value in etcd is compressed" in said
+        assert behind.read(0) == f"{TEXT}0"

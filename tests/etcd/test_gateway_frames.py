@@ -169,25 +169,38 @@ async def test_frames_without_an_object_need_a_proof_for_each_old_api_server(
     assert ("Readable" in await operator.faults()) is is_reported
 
 
-async def test_a_policy_is_withdrawn_only_if_its_object_is_certainly_gone(etcd, door, monkeypatch):
+async def test_a_policy_outlasts_its_object_and_a_bypass_pauses_it(etcd, door, monkeypatch):
+    """G17, G20: each step is taken by a new operator process."""
+
+    async def faults(routes):
+        operator = Operator(etcd, monkeypatch)
+        operator.routes = routes
+        return await operator.faults()
+
+    publish(etcd, policy("pods"))
+    assert await faults(Routes(1, 1)) == {"Configured"}
+    bypass = Routes(1, 0, "it reads past", bypassed=True, direct=("a",))
+    assert await faults(bypass) == {"Configured", "Compressing", "Readable"}
+    assert await faults(Routes(1, 1)) == {"Configured"}
+    assert door.get_value(policy_key("/registry")) == policy("pods")
+
+
+async def test_an_idle_policy_is_removed_only_if_its_object_is_certainly_gone(
+    etcd, door, monkeypatch
+):
     """G17: it was deleted while no operator ran."""
+    door.delete(KEY)
     publish(etcd, policy("pods"))
     await Operator(etcd, monkeypatch, namespaces=("ns",)).faults()
     operator = Operator(etcd, monkeypatch)
     operator.unproven = "it is another API server's etcd"
     await operator.faults()
     operator = Operator(etcd, monkeypatch)
-    operator.api.put(
-        COMPRESSIONS, {"metadata": {"name": "new", "namespace": ""}, "spec": {"gateway": {}}}
-    )
+    metadata = {"name": "new", "namespace": "", "generation": 1}
+    operator.api.put(COMPRESSIONS, {"metadata": metadata, "spec": {"gateway": {}}})
     assert await operator.faults() == set()
     assert door.get_value(policy_key("/registry"))
-    operator = Operator(etcd, monkeypatch)
-    refused = {"type": "Converged", "status": "Unknown", "reason": "NotThisCluster", "message": ""}
-    status = {"conditions": [refused | {"lastTransitionTime": "2026-01-01T00:00:00Z"}]}
-    tenants = {"metadata": {"name": "tenant", "namespace": ""}, "spec": {"gateway": {}}}
-    operator.api.put(COMPRESSIONS, tenants | {"status": status})
-    assert await operator.faults() == {"Compressing"}
+    assert await Operator(etcd, monkeypatch).faults() == set()
     assert door.get_value(policy_key("/registry")) is None
 
 

@@ -123,6 +123,11 @@ class GatewayPolicy:
     policy: Policy = field(default_factory=Policy.absent, repr=False)
     paused: tuple[str, ...] = ()
 
+    @property
+    def begun(self) -> tuple[str, ...]:
+        """The resources that are compressed, or will be again when no API server bypasses the gateways."""
+        return (*self.compress, *self.paused)
+
     @classmethod
     def parse(cls, data: bytes) -> Self:
         """Read the policy. Raises InvalidInput where this release cannot apply it."""

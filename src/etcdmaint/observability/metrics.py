@@ -482,7 +482,7 @@ GATEWAY_RESOURCES = StateGauge(
 GATEWAY_CONDITION = StateGauge(
     "etcdmaint_storage_gateway_condition",
     "Compressing, Readable and Reversible, while etcd stores compressed values of a resource that gateways no "
-    "longer compress; always 1.",
+    "longer compress. Configured and Readable, while no object controls the gateway policy. Always 1.",
     [*_CONFIGURATION, "condition", "status", "reason"],
 )
 GATEWAY_LAST_DAMAGE = StateGauge(

@@ -220,7 +220,6 @@ def test_gateways_may_go_once_no_revision_has_a_frame(plane, etcd):
     [
         (FakePlane.become_another_cluster, "another API server's etcd"),
         (lambda plane: plane.etcd.fill(0.895), "would then use"),
-        (lambda plane: compress(plane.etcd, "configmaps"), "still compresses configmaps"),
     ],
 )
 def test_the_way_back_does_not_begin_where_it_cannot_end(plane, etcd, scene, why):
@@ -231,11 +230,15 @@ def test_the_way_back_does_not_begin_where_it_cannot_end(plane, etcd, scene, why
 
 @pytest.mark.parametrize("still_compressed", ["configmaps", "pods"])
 def test_no_resource_is_written_back_while_the_policy_compresses_any_of_them(
-    plane, etcd, still_compressed
+    etcdmaint, monkeypatch, still_compressed
 ):
+    operator = FakeOperator(etcdmaint, monkeypatch)
+    operator.configure(name="other", clusterRef={"name": "other"}, gateway={})
+    etcd = operator.etcd
+    etcd.write(KEY, FRAME)
     etcd.write(POD, FRAME)
     compress(etcd, still_compressed)
-    assert f"still compresses {still_compressed}," in plane.run(*DISABLE, "pods").err
+    assert f"still compresses {still_compressed}," in operator.run(*DISABLE, "pods").err
     assert (etcd.value(KEY), etcd.value(POD), etcd.compactions) == (FRAME, FRAME, [])
 
 

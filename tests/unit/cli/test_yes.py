@@ -90,6 +90,20 @@ def writing_back(words):
     return scene
 
 
+def controlled_by_another_object(plane):
+    compress(plane.etcd, "configmaps")
+    metadata = {"namespace": "other", "name": "etcd", "generation": 1}
+    other = {"metadata": metadata, "spec": {"gateway": {}}}
+    list_others = plane.list
+
+    async def list_objects(resource, namespace="", **options):
+        if resource.kind == "StorageCompressionConfiguration" and not namespace:
+            return [other]
+        return await list_others(resource, namespace, **options)
+
+    plane.list = list_objects
+
+
 def gateway_enable(*fixtures, **_):
     operator = FakeOperator(*fixtures)
     operator.reports = [report("Converged")]
@@ -254,7 +268,7 @@ COMMANDS = {
             "damaged": DAMAGED,
             "another cluster": Guard("another API server's etcd", another_cluster),
             "API servers compress": MOVED,
-            "gateways go on": Guard("still compresses", lambda it: compress(it.etcd, "configmaps")),
+            "gateways go on": Guard("still compresses", controlled_by_another_object),
         },
     ),
     "gateway enable": (

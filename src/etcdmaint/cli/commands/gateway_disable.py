@@ -61,7 +61,7 @@ def disable(
     Checks that etcd has room for them, has gateways stop compressing, writes every value back, waits until old
     revisions are compacted, and says whether API servers may read etcd directly again. Keep their flags until
     then. With little room, it writes in batches. It has the members defragmented between them only with --yes,
-    or if you agree at a terminal.
+    or if you agree at a terminal. It also works after the StorageCompressionConfiguration was deleted.
 
     Gateways compress no encrypted values, but API servers of Kubernetes 1.38 may have. To find those and write
     them back too, give --encryption-config.
@@ -89,7 +89,7 @@ async def _disable(
         async with connection.kubernetes.api(REQUEST_TIMEOUT) as api:
             await check_etcd(connection, etcd.cluster, api, scope.keyspace)
             # Without an object, there may be no operator to defragment.
-            has_object = await GatewayObject(api, connection.object_name).find() is not None
+            obj = await GatewayObject(api, connection.object_name).find_if_installed()
         # Raise if the API servers have taken over from the gateways, and compress by themselves.
         await refuse_after_the_move(connection.kubernetes, f"disable {' '.join(names)}")
         count = await count_frames(scope, etcd)
@@ -120,26 +120,12 @@ async def _disable(
         f"Afterwards, this command waits at least {format_duration(history)} until old revisions are "
         "compacted."
     )
-    rewrite = ProposedRewrite(connection, scope, BARE, history, defragments=has_object)
+    rewrite = ProposedRewrite(connection, scope, BARE, history, defragments=obj is not None)
     if not yes and not await rewrite.confirm(
         f"Stop compressing {listed}, and write the values back?"
     ):
         return ExitCode.DONE
-    async with connection.kubernetes.api(REQUEST_TIMEOUT) as api:
-        gateway_object = GatewayObject(api, connection.object_name)
-        if await gateway_object.find() is not None:
-            await gateway_object.wait(
-                await gateway_object.deselect(names), partial(_are_disabled, names)
-            )
-    # Check the policy in etcd, and not the object: etcd compares that one with each write.
-    async with await connection.open() as cluster:
-        policy, _ = await gateway_policy(scope, cluster)
-    if active := format_list(name for name in names if name in policy.compress):
-        raise click.ClickException(
-            f"the policy in etcd still compresses {active}, and no StorageCompressionConfiguration was found "
-            "that says so: check that --connection names its EtcdConnection, and that the operator runs. "
-            "Without one, run `etcdmaint storage rewrite --to bare`, which also removes the policy"
-        )
+    await _stop_gateways(connection, names, scope)
     result = await rewrite.run()
     result.tell(wide=False)
     if result.damaged or not result.complete:
@@ -156,16 +142,48 @@ async def _disable(
     return await _conclude(connection, names, replace(scope, resources=()))
 
 
+async def _stop_gateways(connection: ConnectionOptions, names: list[str], scope: Scope) -> None:
+    """Take the resources out of the object, if there is one, and out of the policy in etcd.
+
+    Raises ClickException if another object would bring them back.
+    """
+    from etcdmaint.storage.gateway_keys import read_keys, stop_compressing
+
+    prefix = scope.keyspace.root.decode()
+    async with await connection.open() as cluster:
+        keys = await read_keys(cluster, prefix)
+    async with connection.kubernetes.api(REQUEST_TIMEOUT) as api:
+        gateway_object = GatewayObject(api, connection.object_name, keys.policy)
+        if await gateway_object.find_if_installed() is not None:
+            await gateway_object.wait(
+                await gateway_object.deselect(names), partial(_are_disabled, names)
+            )
+        # Check the policy in etcd, and not the object: etcd compares that one with each write.
+        async with await connection.open() as cluster:
+            policy, _ = await gateway_policy(scope, cluster)
+            if not (active := format_list(name for name in names if name in policy.begun)):
+                return
+            if other := await gateway_object.other_in_control():
+                raise click.ClickException(
+                    f"the policy in etcd still compresses {active}, and the StorageCompressionConfiguration "
+                    f"{other} controls it: name that object's EtcdConnection with --connection"
+                )
+            chosen = set(map(keys.prefix_of, names))
+            await stop_compressing(cluster, prefix, lambda each: each in chosen)
+
+
 def _are_disabled(names: list[str], status: StorageCompressionStatus) -> bool:
-    """Whether gateways leave these resources alone. Raises ClickException if waiting cannot help."""
+    """Whether the operator has acted on the change. Raises ClickException if waiting cannot help."""
     # `verified` has every resource in the gateways' policy, also the compressed ones.
     if status.gateways is None or set(names).isdisjoint(status.gateways.verified):
         return True
-    if (condition := condition_of(status)).get("reason") == "InvalidSpec":
+    condition = condition_of(status)
+    if condition.get("reason") == "InvalidSpec":
         raise click.ClickException(
             f"correct the StorageCompressionConfiguration first: {condition['message']}"
         )
-    return False
+    # The operator's check of room is more cautious than this command's, and may lack the quota.
+    return condition.get("reason") == "NoRoom"
 
 
 async def _conclude(connection: ConnectionOptions, names: list[str], everything: Scope) -> int:

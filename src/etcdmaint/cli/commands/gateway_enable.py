@@ -43,6 +43,7 @@ from etcdmaint.quantities import format_list, format_size
 
 if TYPE_CHECKING:
     from etcdmaint.api.compression import StorageCompressionStatus
+    from etcdmaint.storage.gateway_keys import GatewayKeys
 
 
 @click.command("enable")
@@ -109,29 +110,31 @@ async def _enable(
             if await served_resource(api, *resource) is None:
                 # Gateways would never converge, for any resource.
                 raise click.ClickException(f"the API server serves no {named(*resource)}")
-        gateway_object = GatewayObject(api, connection.object_name)
         # Raise if the API servers have taken over from the gateways, and compress by themselves.
         await refuse_after_the_move(connection.kubernetes, f"enable {' '.join(names)}")
+        keys = await _read_keys(connection)
+        gateway_object = GatewayObject(api, connection.object_name, keys.policy)
         before = await gateway_object.find()
         for name in names:
-            if not compress and name in compressed(before):
+            if not compress and name in (*compressed(before), *keys.policy.compress):
                 console.print_note(
-                    f"{name} was compressed until now, so etcd grows with each update: `etcdmaint gateway "
-                    "status` shows whether it fits. To compress it again, leave out --verify"
+                    f"{name} is compressed. With --verify, etcd grows with each update. To go on compressing "
+                    "it, leave out --verify"
                 )
         if compress and SECRETS in resources:
             console.print_note(
                 "warning: the stored size of a compressed Secret tells something about its content. "
                 "`etcdmaint gateway disable secrets` stops that"
             )
-        with_frames = await _with_frames(connection)
         obj = await gateway_object.select(names, min_size, compress=compress)
         # The printed flags must lead all of these through a gateway too, or an API server could not read their
         # frames.
-        others = [*selected(obj), *with_frames]
+        others = [*selected(obj), *keys.resources]
         show_flags = partial(print_flags, resources[0], gateway, others)
         try:
-            await gateway_object.wait(obj, partial(_are_enabled, names), show_flags)
+            await gateway_object.wait(
+                obj, partial(_are_enabled, names, compress=compress), show_flags
+            )
         except _Refused as refusal:
             # Restore only the refused resources. Gateways may have compressed values of the accepted ones by
             # now, and those would grow again.
@@ -192,19 +195,20 @@ async def _compress_stored(
     return ExitCode.DONE
 
 
-async def _with_frames(connection: ConnectionOptions) -> list[str]:
-    """Return the resources that may have compressed values, also if no object selects them any more."""
-    from etcdmaint.storage.gateway_keys import read_keys
+async def _read_keys(connection: ConnectionOptions) -> GatewayKeys:
+    """Return what etcd knows of earlier compression, or empty keys if it does not answer."""
+    from etcdmaint.storage.gateway_keys import GatewayKeys, read_keys
 
+    prefix = connection.target.kubernetes_prefix
     try:
         async with await connection.open() as cluster:
-            return (await read_keys(cluster, connection.target.kubernetes_prefix)).resources
+            return await read_keys(cluster, prefix)
     except EtcdmaintError as error:
         console.print_note(
             f"etcd cannot be asked what was compressed earlier ({error}): before you change any flags, compare "
             "them with those of `etcdmaint gateway status`"
         )
-        return []
+        return GatewayKeys(prefix)
 
 
 class _Refused(click.ClickException):
@@ -215,7 +219,7 @@ class _Refused(click.ClickException):
         self.names = names or []
 
 
-def _are_enabled(names: list[str], status: StorageCompressionStatus) -> bool:
+def _are_enabled(names: list[str], status: StorageCompressionStatus, *, compress: bool) -> bool:
     """Whether gateways apply the policy to these resources, whatever is wrong with others.
 
     Raises _Refused where waiting changes nothing.
@@ -231,8 +235,11 @@ def _are_enabled(names: list[str], status: StorageCompressionStatus) -> bool:
     encrypted = [name for name in names if stored_text.encryption_of(name, message)]
     if reason == "Encrypted" and encrypted:
         raise _Refused(stored_text.encryption_of(encrypted[0], message), encrypted)
-    # These two reasons may be about other resources, so check the wanted ones by name.
-    if reported and reported.gateways and reason in ("Encrypted", "NotThroughGateways"):
+    still_compressed = [name for name in names if reported and name in reported.compressed]
+    if reason == "NoRoom" and still_compressed and not compress:
+        raise _Refused(message, still_compressed)
+    # These reasons may be about other resources, so check the wanted ones by name.
+    if reported and reported.gateways and reason in ("Encrypted", "NoRoom", "NotThroughGateways"):
         applied = all(
             each.policy_revision == reported.policy_revision for each in reported.gateways
         )

@@ -27,9 +27,10 @@ from etcdmaint.cli.compression.gateway_object import (
     is_converged,
     selected,
 )
+from etcdmaint.cli.compression.object import CONNECTION
 from etcdmaint.cli.compression.rewriting import count_frames
 from etcdmaint.cli.exits import ExitCode
-from etcdmaint.cli.options import output_option
+from etcdmaint.cli.options import ObjectName, output_option
 from etcdmaint.cli.signals import run
 from etcdmaint.cli.source.connection import ConnectionOptions, with_connection
 from etcdmaint.cli.source.scanning import Scope, limit_rate, reading_cluster, storage_prefix
@@ -41,7 +42,7 @@ if TYPE_CHECKING:
     from datetime import datetime
 
     from etcdmaint.api.compression import GatewaysStatus, StorageCompressionStatus
-    from etcdmaint.kube.client import Json
+    from etcdmaint.kube.client import Json, KubeApi
 
 _MAX_CHECK_AGE = 900.0
 """Seconds. The operator checks the API servers every ten minutes."""
@@ -53,7 +54,8 @@ class StoredFrames:
 
     `uncompressed` is what the fullest member would then have in use. It and `quota` are None without a quota.
     `compressing` has the resources that the policy in etcd compresses. Those in `stopped` have compressed
-    values, but the policy no longer compresses them.
+    values, but the policy no longer compresses them. Those in `paused` wait until no API server bypasses the
+    gateways.
     """
 
     values: Mapping[str, int]
@@ -63,6 +65,7 @@ class StoredFrames:
     fits: bool | None = None
     compressing: Sequence[str] = ()
     stopped: Sequence[str] = ()
+    paused: Sequence[str] = ()
 
     def tell(self) -> None:
         """Print the counts, and compare the uncompressed size with the quota."""
@@ -81,9 +84,13 @@ class StoredFrames:
         )
         console.print_line(f"Uncompressed, etcd would use {size}.{warning}")
         for name in self.stopped:
+            remedy = (
+                f"`etcdmaint gateway enable {name}` resumes, and `disable` writes the values back."
+            )
+            if name in self.paused:
+                remedy = "An API server has bypassed the gateways. Correct its flags to resume."
             console.print_line(
-                f"Gateways have stopped compressing {name}, so etcd grows with each update. `etcdmaint gateway "
-                f"enable {name}` resumes, and `disable` writes the values back."
+                f"Gateways have stopped compressing {name}, so etcd grows with each update. {remedy}"
             )
 
 
@@ -127,7 +134,8 @@ class GatewaysResult(console.CommandResult):
                 reported.through_gateways or 0, reported.api_servers, "API server", "reads", "read"
             )
             console.print_line(f"{read} these resources through gateways")
-        console.print_line(self.message)
+        for line in self.message.splitlines():
+            console.print_line(line)
         console.print_line()
         if self.stored is not None:
             self.stored.tell()
@@ -178,8 +186,9 @@ async def _read(connection: ConnectionOptions, scope: Scope) -> GatewaysResult:
     from etcdmaint.api.compression import GatewaysStatus
 
     fault = None
+    without_object = ""
     try:
-        result = await _read_report(connection)
+        result, without_object = await _read_report(connection)
     except (EtcdmaintError, click.ClickException) as error:
         fault = error
         result = GatewaysResult(
@@ -192,7 +201,29 @@ async def _read(connection: ConnectionOptions, scope: Scope) -> GatewaysResult:
         result = replace(result, unknown=str(error))
     if fault and not result.resources:
         raise fault
+    if without_object:
+        return _without_object(result, without_object)
     return result if fault else _compared(result)
+
+
+def _without_object(result: GatewaysResult, operator: str) -> GatewaysResult:
+    """Describe a policy in etcd that no object controls. `operator` says whether the operator watches it."""
+    if result.stored is None:
+        message = (
+            "No StorageCompressionConfiguration controls the gateways. They may still compress."
+        )
+    elif names := [*result.stored.compressing, *result.stored.paused]:
+        words = " ".join(names)
+        message = (
+            "No StorageCompressionConfiguration controls the gateways. Their policy stays in etcd, and "
+            f"compresses {format_list(result.stored.compressing) or 'nothing at present'}.\n"
+            f"{operator}\n"
+            f"To go on, create the object again, or run `etcdmaint gateway enable {words}`.\n"
+            f"To stop, run `etcdmaint gateway disable {words}`."
+        )
+    else:
+        return result
+    return replace(result, converged=False, message=message)
 
 
 def _compared(result: GatewaysResult) -> GatewaysResult:
@@ -210,13 +241,20 @@ def _compared(result: GatewaysResult) -> GatewaysResult:
     return replace(result, converged=False, message=message)
 
 
-async def _read_report(connection: ConnectionOptions) -> GatewaysResult:
-    """Read the operator's report. One that is outdated does not count as converged."""
+async def _read_report(connection: ConnectionOptions) -> tuple[GatewaysResult, str]:
+    """Read the operator's report. One that is outdated does not count as converged.
+
+    If no object controls the gateways, also return what the operator does for their policy, and else "".
+    """
     from etcdmaint.api.compression import GatewaysStatus, StorageCompressionStatus
     from etcdmaint.kube._refused_probe import with_grant
 
+    without_object = ""
     async with connection.kubernetes.api() as api:
-        obj = await GatewayObject(api, connection.object_name).find()
+        gateway_object = GatewayObject(api, connection.object_name)
+        obj = await gateway_object.find_if_installed()
+        if not (obj and "gateway" in obj["spec"]) and not await gateway_object.other_in_control():
+            without_object = await _operators_part(api, connection.object_name or CONNECTION)
         now = api.server_now()
     status = StorageCompressionStatus.of(obj or {})
     message = "No resource is selected for gateways: run `etcdmaint gateway enable RESOURCE`."
@@ -228,7 +266,26 @@ async def _read_report(connection: ConnectionOptions) -> GatewaysResult:
         converged = False
         message = f"{outdated}: check that it runs. Its last report: {message}"
     # If RBAC has refused the operator's check of the API servers, `with_grant` adds how to allow it.
-    return GatewaysResult(converged, with_grant(message), gateways, resources=selected(obj))
+    result = GatewaysResult(converged, with_grant(message), gateways, resources=selected(obj))
+    return result, without_object
+
+
+async def _operators_part(api: KubeApi, name: ObjectName) -> str:
+    """Say whether an operator can probe the API servers without an object. It needs the EtcdConnection."""
+    from etcdmaint.api.connection import ETCD_CONNECTIONS
+    from etcdmaint.kube.client import NotFound
+
+    unwatched = "Nothing pauses compression if an API server bypasses the gateways"
+    try:
+        found = await api.get(ETCD_CONNECTIONS, name.namespace, name.name)
+    except NotFound:
+        return f"{unwatched}, because the EtcdConnection {name} does not exist."
+    if "kubernetesStorage" not in found["spec"]:
+        return (
+            f"{unwatched} after a restart of the operator, because the EtcdConnection {name} has no "
+            "spec.kubernetesStorage."
+        )
+    return "While the operator runs, it pauses compression if an API server bypasses the gateways."
 
 
 def _outdated(obj: Json, status: StorageCompressionStatus, now: datetime) -> str:
@@ -273,6 +330,7 @@ async def _read_stored(
         max(count.growth, 0),
         compressing=keys.policy.compress,
         stopped=[name for name in keys.stopped if name in count.resources],
+        paused=keys.policy.paused,
     )
     # An empty `QuotaUsage()` means that no quota is known.
     if usage != QuotaUsage():

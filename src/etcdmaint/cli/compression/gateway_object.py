@@ -4,7 +4,8 @@ The `gateway` commands use it. A *gateway* is a proxy between an API server and 
 resource is *selected* if an entry of `spec.resources` names it. Gateways then *verify* it: they compress,
 decompress and compare each value. They store it compressed only if `spec.gateway.compress` names it too.
 
-Only the operator writes the gateways' policy to etcd, after it has checked the object.
+The operator writes the gateways' policy to etcd, after it has checked the object. That policy stays when the
+object or its spec.gateway is deleted.
 """
 
 from __future__ import annotations
@@ -19,12 +20,14 @@ from etcdmaint.cli.compression.gateway_flags import GATEWAY_URL as GATEWAY_URL
 from etcdmaint.cli.compression.gateway_flags import api_server_flags as api_server_flags
 from etcdmaint.cli.compression.gateway_flags import print_flags as print_flags
 from etcdmaint.cli.compression.object import CONNECTION as CONNECTION
-from etcdmaint.cli.compression.object import CompressionObject
+from etcdmaint.cli.compression.object import CompressionObject, KindMissing
 from etcdmaint.compression.policy_edit import Entry, without
 
 if TYPE_CHECKING:
     from etcdmaint.api.compression import StorageCompressionStatus
-    from etcdmaint.kube.client import Json
+    from etcdmaint.cli.options import ObjectName
+    from etcdmaint.compression.gateway_policy import GatewayPolicy
+    from etcdmaint.kube.client import Json, KubeApi
 
 
 class GatewayObject(CompressionObject):
@@ -35,7 +38,41 @@ class GatewayObject(CompressionObject):
     It inherits the client `_api` and three methods. `find` returns the object, or None. `_change` applies a
     function to its spec and writes it: it creates the object if needed, and calls the function again after a
     conflict. `newest` polls the object, and yields None while the API is unavailable.
+
+    `in_etcd` is the gateways' present policy. An edit that adds spec.gateway begins with the resources that
+    this policy compresses. Otherwise the operator would stop compressing them.
     """
+
+    def __init__(
+        self, api: KubeApi, connection: ObjectName | None, in_etcd: GatewayPolicy | None = None
+    ) -> None:
+        super().__init__(api, connection)
+        self._in_etcd = in_etcd
+
+    async def find_if_installed(self) -> Json | None:
+        """As `find`, but return None also if the CRD was deleted."""
+        try:
+            return await self.find()
+        except KindMissing:
+            return None
+
+    async def other_in_control(self) -> str:
+        """Return NAMESPACE/NAME of another object that controls the gateways, or ""."""
+        from etcdmaint.api.compression import COMPRESSIONS
+        from etcdmaint.kube.client import NotFound
+        from etcdmaint.rollout.gateway_control import controls_gateways
+
+        try:
+            objects = await self._api.list(COMPRESSIONS, "")
+        except NotFound:
+            return ""
+        own = await self.find()
+        others = (
+            _name_of(each)
+            for each in objects
+            if controls_gateways(each) and not (own and _name_of(own) == _name_of(each))
+        )
+        return next(others, "")
 
     async def select(
         self, resource: str | Sequence[str], min_size: str | None, *, compress: bool
@@ -90,6 +127,8 @@ class GatewayObject(CompressionObject):
                     raise click.ClickException(
                         "the API servers of this cluster compress by themselves: use `etcdmaint compression`"
                     )
+            if "gateway" not in spec and self._in_etcd:
+                _adopt(spec, self._in_etcd)
             for name in [resource] if isinstance(resource, str) else resource:
                 change(spec, name)
 
@@ -157,6 +196,22 @@ def selected(obj: Json | None) -> list[str]:
 def compressed(obj: Json | None) -> list[str]:
     """Return the names of the resources that the object has gateways compress."""
     return list((obj["spec"].get("gateway") or {}).get("compress") or ()) if obj else []
+
+
+def _name_of(obj: Json) -> str:
+    return f"{obj['metadata']['namespace']}/{obj['metadata']['name']}"
+
+
+def _adopt(spec: Json, in_etcd: GatewayPolicy) -> None:
+    """Have the spec compress what the policy in etcd compresses, from the same sizes."""
+    from etcdmaint.storage.gateway_keys import stored_resource
+
+    for name in in_etcd.begun:
+        entry = _entry_of(spec, name) or {}
+        if entry.get("algorithm") != "Deflate":
+            min_size = in_etcd.policy.rule_for(*stored_resource(name)).min_size
+            entry = {"algorithm": "Deflate", "minSize": min_size}
+        _set(spec, name, entry, compress=True)
 
 
 def _entry_of(spec: Json, resource: str) -> Entry | None:

@@ -25,6 +25,10 @@ _POLL_SECONDS: Final = 0.5
 _STARTS_WITHIN: Final = 30.0
 
 
+class KindMissing(click.ClickException):
+    """The CRD of StorageCompressionConfiguration is not installed."""
+
+
 class CompressionObject:
     """The StorageCompressionConfiguration of an EtcdConnection, by default of `etcdmaint connect`'s.
 
@@ -49,7 +53,7 @@ class CompressionObject:
         try:
             objects = await self._api.list(COMPRESSIONS, self._connection.namespace)
         except NotFound:
-            raise click.ClickException(
+            raise KindMissing(
                 f"this Kubernetes API has no kind {COMPRESSIONS.kind}: install the chart first, with "
                 "--set features.storageCompression=true"
             ) from None

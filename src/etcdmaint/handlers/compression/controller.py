@@ -41,6 +41,7 @@ from etcdmaint.handlers.compression._unverified_status import with_claims_unknow
 from etcdmaint.handlers.compression.audit import count_stored
 from etcdmaint.handlers.compression.gateway import GatewayPublisher
 from etcdmaint.handlers.compression.rollout import RolloutCache
+from etcdmaint.handlers.compression.room_to_stop import RoomToStop
 from etcdmaint.handlers.compression.status import show_statuses
 from etcdmaint.handlers.runtime.controller import Controller, Tracked
 from etcdmaint.handlers.runtime.dependencies import Dependencies
@@ -125,6 +126,7 @@ class TrackedConfiguration(Tracked):
     cache: RolloutCache | None = None
     gateway_publisher: GatewayPublisher | None = None
     """Set while etcd may store a gateway policy that this process has written."""
+    room_to_stop: RoomToStop | None = None
     readable_check: ReadableCheck | None = None
     audits: _Audits = field(default_factory=_Audits)
 
@@ -296,6 +298,7 @@ class CompressionController(Controller[TrackedConfiguration]):
         )
         await self.release(tracked)
         tracked.cache = None
+        tracked.room_to_stop = None
         tracked.audits = _Audits(tracked.audits.last)
 
     async def _connect(
@@ -412,7 +415,7 @@ class CompressionController(Controller[TrackedConfiguration]):
         """Carry out one action, and return the observation with its result.
 
         - The policy file: `_write_config_map`.
-        - The gateways' policy: `_write_gateway_policy`, which calls `GatewayPublisher.converge` or `withdraw`.
+        - The gateways' policy: `_write_gateway_policy`, which calls `GatewayPublisher.converge` or `keep`.
         - The search for values that an API server cannot read: `ReadableCheck.observe`.
         - An audit: `_audit`, in a background task.
         - All others: `RolloutCache.act`, which passes those of a migration on to `Migration.act`.
@@ -473,7 +476,7 @@ class CompressionController(Controller[TrackedConfiguration]):
     async def _write_gateway_policy(
         self, tracked: TrackedConfiguration, facts: Observation, cluster: ClusterClient
     ) -> Observation:
-        """Write the gateways' policy to etcd, or remove it if the spec has no `gateway`.
+        """Write the gateways' policy to etcd, or leave it to `FrameController` if the spec has no `gateway`.
 
         `GatewayPublisher.converge` chooses the resources that are safe to compress.
         """
@@ -489,11 +492,16 @@ class CompressionController(Controller[TrackedConfiguration]):
         self._deps.leadership.assert_held()
         try:
             if spec.gateway is None:
-                await publisher.withdraw(cluster)
+                await publisher.keep(cluster)
                 tracked.gateway_publisher = None
                 return replace(facts, gateways=None, wrote_gateway_policy=False)
             edited = facts.stored.observed_generation != facts.generation
-            converged, gateways = await publisher.converge(cluster, spec, edited=edited)
+            if tracked.room_to_stop is None:
+                tracked.room_to_stop = RoomToStop(self._deps, 2 * self._intervals.rpc_timeout)
+            why_go_on = partial(tracked.room_to_stop.obstacle, target.quota_bytes)
+            converged, gateways = await publisher.converge(
+                cluster, spec, edited=edited, why_go_on=why_go_on
+            )
         except Unavailable:
             raise
         except EtcdmaintError as error:
@@ -579,29 +587,6 @@ class CompressionController(Controller[TrackedConfiguration]):
         if it.audits.task is not None:
             it.audits.task.cancel()
             it.audits = replace(it.audits, task=None)
-
-    def on_delete(self, uid: str) -> None:
-        """Forget the object, and remove its gateway policy from etcd in the background."""
-        tracked = self._tracked.get(uid)
-        super().on_delete(uid)
-        if (
-            tracked is not None
-            and tracked.gateway_publisher
-            and tracked.etcd.target
-            and self.listed
-        ):
-            work = self._withdraw(tracked.gateway_publisher, tracked.etcd.target)
-            self.start_beside(work, f"withdraw {tracked.ref}")
-
-    async def _withdraw(self, publisher: GatewayPublisher, target: Target) -> None:
-        """Connect, and remove the gateway policy. A failure is only logged."""
-        timeout = self._intervals.rpc_timeout
-        try:
-            async with await self._deps.dial(target, timeout=timeout) as cluster:
-                await publisher.withdraw(cluster)
-        except EtcdmaintError as error:
-            # FrameController tries again.
-            log.info("the policy of gateways stays for a while", extra={"why": str(error)})
 
     def show_metrics(self) -> None:
         """Set the gauges of the objects' conditions, and of what their last audits counted."""

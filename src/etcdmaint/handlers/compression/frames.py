@@ -3,6 +3,7 @@
 A gateway is a proxy in front of etcd that compresses values. Frames outlast their
 StorageCompressionConfiguration and the operator's process. So this controller goes by *markers*, keys in etcd
 that name the resources that may have frames. It reports on the EtcdConnection, in Events and metrics.
+The gateways' policy outlasts its object too. This controller then goes on probing the API servers for it.
 
 A resource is *stopped* if it has a marker, but the gateways' policy no longer compresses it. Then etcd grows,
 and API servers before 1.38 still need a gateway to read it. This controller also exports what gateways report
@@ -24,10 +25,9 @@ from etcdmaint.api.compression import (
     COMPRESSIONS,
     DEFAULT_AUDIT_RATE,
     AuditStatus,
-    CompressionCondition,
     StorageCompressionStatus,
 )
-from etcdmaint.api.conditions import Condition, find_condition
+from etcdmaint.api.conditions import Condition
 from etcdmaint.api.connection import ETCD_CONNECTIONS
 from etcdmaint.api.defrag import ClusterRef
 from etcdmaint.api.objects import part_of
@@ -53,6 +53,7 @@ from etcdmaint.observability import metrics
 from etcdmaint.quantities import format_list
 from etcdmaint.rollout._readers import faults_of, old_servers, probe_routes, readable_condition
 from etcdmaint.rollout.fleet import read_fleet
+from etcdmaint.rollout.gateway_control import controls_gateways
 from etcdmaint.rollout.policy import can_compress, read_version
 from etcdmaint.rollout.report import reversible
 from etcdmaint.rollout.routes import RouteChecker
@@ -72,6 +73,7 @@ class FrameState(Tracked):
 
     - `used`: whether gateways are or were configured for this etcd.
     - `keys`: the gateways' policy, records and markers in etcd. None while this etcd is not watched.
+    - `keeper`: maintains the gateways' policy while no configuration controls it.
     - `counted`: the resources that were stopped at the last count of frames. None before the first count.
     - `count_due`: the monotonic time of the next count.
     - `growth`: by how many bytes etcd's file would grow if the counted frames were stored uncompressed.
@@ -81,6 +83,7 @@ class FrameState(Tracked):
     used: bool = False
     keys: GatewayKeys | None = None
     checker: RouteChecker | None = None
+    keeper: GatewayPublisher | None = None
     counted: list[str] | None = None
     count_due: float = 0.0
     growth: int = 0
@@ -151,9 +154,9 @@ class FrameController(Controller[FrameState]):
     async def _examine(
         self, state: FrameState, cluster: ClusterClient, target: Target
     ) -> dict[str, Condition]:
-        """Read the gateways' keys, update the markers, and return the conditions of the stopped resources.
+        """Read the gateways' keys, update the markers, and return the conditions.
 
-        A policy whose configuration is gone is removed from etcd.
+        They are about the stopped resources, and about those of a policy that no configuration controls.
         """
         prefix = target.kubernetes_prefix
         timeout = self._intervals.rpc_timeout
@@ -167,23 +170,53 @@ class FrameController(Controller[FrameState]):
             state.keys = None
             return {}
         state.keys = keys
+        kept: Sequence[str] = ()
         if keys.stored and await self._object_is_gone():
-            self._deps.leadership.assert_held()
-            # The 0 is the publisher's period for checking routes, which `withdraw` does not do.
-            await GatewayPublisher(self._deps.api, self._deps.clock, prefix, 0).withdraw(cluster)
+            await self._keep_policy(state, cluster, keys)
             keys = await read_keys(cluster, prefix)
+            kept = keys.policy.begun
+        else:
+            state.keeper = None
         state.keys = keys = await self._update_markers(state, cluster, keys)
-        if not (stopped := keys.stopped):
-            return {}
-        message = (
-            f"{format_list(stopped)} still have compressed values, and are now written uncompressed, so etcd "
-            "grows: run `etcdmaint gateway status`"
-        )
-        return {
-            "Compressing": Condition(False, "CompressionStopped", message),
-            **await self._readable(state, cluster, keys),
-            "Reversible": await _reversible(cluster, target, state.growth),
-        }
+        conditions = {}
+        if kept:
+            message = (
+                f"no StorageCompressionConfiguration asks gateways to compress {format_list(kept)}. Their "
+                "policy stays, because etcd could fill without it: run `etcdmaint gateway status`"
+            )
+            conditions["Configured"] = Condition(False, "ConfigurationMissing", message)
+        if stopped := keys.stopped:
+            message = (
+                f"{format_list(stopped)} still have compressed values, and are now written uncompressed, so "
+                "etcd grows: run `etcdmaint gateway status`"
+            )
+            conditions["Compressing"] = Condition(False, "CompressionStopped", message)
+        conditions |= await self._readable(state, cluster, keys, kept)
+        if stopped:
+            conditions["Reversible"] = await _reversible(cluster, target, state.growth)
+        return conditions
+
+    async def _keep_policy(
+        self, state: FrameState, cluster: ClusterClient, keys: GatewayKeys
+    ) -> None:
+        """Maintain a policy that no configuration controls, or remove it if API servers have taken over."""
+        if state.keeper is None or state.keeper.prefix != keys.prefix:
+            state.keeper = GatewayPublisher(
+                self._deps.api, self._deps.clock, keys.prefix, self._intervals.routes
+            )
+        is_in_use = keys.records and keys.policy.compress
+        is_obsolete = not is_in_use and await self._api_servers_compress()
+        self._deps.leadership.assert_held()
+        if is_obsolete:
+            await state.keeper.withdraw(cluster)
+        else:
+            await state.keeper.keep(cluster)
+
+    async def _api_servers_compress(self) -> bool:
+        """Return whether all API servers need no gateway, and one has loaded a policy file of its own."""
+        if not await self._api_servers_read_frames():
+            return False
+        return bool((await read_fleet(self._deps.api)).files)
 
     async def _object_is_gone(self) -> bool:
         """Return whether it is certain that no configuration asks for a gateway policy.
@@ -192,11 +225,11 @@ class FrameController(Controller[FrameState]):
         """
         if self._deps.namespaces or not self._configurations.listed:
             return False
-        if any(_may_have_policy(each.obj) for each in self._configurations):
+        if any(controls_gateways(each.obj) for each in self._configurations):
             return False
         try:
             objects = await self._deps.api.list(COMPRESSIONS, "")
-            return not any(map(_may_have_policy, objects))
+            return not any(map(controls_gateways, objects))
         except NotFound:
             return True
 
@@ -253,17 +286,17 @@ class FrameController(Controller[FrameState]):
         return not fleet.fault and all(_reads_frames(each.version) for each in fleet.servers)
 
     async def _readable(
-        self, state: FrameState, cluster: ClusterClient, keys: GatewayKeys
+        self, state: FrameState, cluster: ClusterClient, keys: GatewayKeys, kept: Sequence[str]
     ) -> dict[str, Condition]:
-        """Return the condition Readable: whether every API server can read the frames of the stopped resources.
+        """Return the condition Readable: whether every API server can read the stopped and `kept` resources.
 
         Resources that a configuration covers in its condition Converged are skipped. If none is left, there is
         no condition.
         """
-        names = set(keys.stopped)
+        names = {*keys.stopped, *kept}
         for each in self._configurations:
             gateways = StorageCompressionStatus.of(each.obj).gateways
-            if each.etcd.cluster_id == cluster.cluster_id and gateways:
+            if each.etcd.cluster_id == cluster.cluster_id and gateways and not each.deleting:
                 names.difference_update(gateways.verified)
         if not names:
             return {}
@@ -318,14 +351,6 @@ def _controls(configuration: TrackedConfiguration, connection: ObjectRef) -> boo
 def _reads_frames(version: Json) -> bool:
     server = read_version(version)
     return server is not None and can_compress(server)
-
-
-def _may_have_policy(obj: Json) -> bool:
-    """Return whether a configuration asks for gateways, unless it is for another etcd and never published."""
-    status = StorageCompressionStatus.of(obj)
-    converged = find_condition(status.conditions, CompressionCondition.CONVERGED)
-    foreign = converged and converged.get("reason") == "NotThisCluster" and status.gateways is None
-    return "gateway" in part_of(obj, "spec") and not foreign
 
 
 async def _reversible(cluster: ClusterClient, target: Target, growth: int) -> Condition:

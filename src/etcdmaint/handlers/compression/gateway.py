@@ -5,7 +5,8 @@ directly, a *bypass*, cannot read them. So gateways begin to compress a resource
 *proven* to read it through a gateway.
 
 Once compressed values exist, stopping protects no reader and may fill etcd. From then on a missing proof is
-only reported, and compression is paused only for a bypass that was seen.
+only reported, and compression is paused only for a bypass that was seen. For the same reason the policy
+outlasts its object: `FrameController` then calls `keep`.
 
 A resource's *route* is the result of that check. It is proven if it has no `fault`. `erring` means that an API
 server has answered the check with an error. `keys` is what etcd stores for gateways: their `policy`, and the
@@ -15,12 +16,19 @@ compress yet, gateways only *verify*: they compress and decompress each value, a
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Awaitable, Callable, Iterable, Iterator, Sequence
 from contextlib import suppress
+from dataclasses import replace
 from functools import partial
 from typing import Final, NamedTuple
 
-from etcdmaint.api.compression import GatewayRow, GatewaysStatus, StorageCompressionSpec
+from etcdmaint.api.compression import (
+    EntrySpec,
+    GatewayRow,
+    GatewaySpec,
+    GatewaysStatus,
+    StorageCompressionSpec,
+)
 from etcdmaint.api.conditions import Condition
 from etcdmaint.clock import Clock
 from etcdmaint.compression.frame import MAX_PLAINTEXT_BYTES
@@ -50,6 +58,7 @@ from etcdmaint.storage.gateway_keys import (
     read_keys,
     replace_policy,
     stored_name,
+    stored_resource,
 )
 
 # Running gateways apply a new policy within 20 polls of 0.1 s.
@@ -58,6 +67,9 @@ _POLL_SECONDS: Final = 0.1
 # How much of each resource is searched for an encrypted value in each reconcile. The search never ends, because
 # encryption can begin without a restart, and with any key.
 _SEARCH_BYTES: Final = 4 << 20
+
+WhyGoOn = Callable[[ClusterClient, GatewayKeys, Sequence[str]], Awaitable[str]]
+"""Returns why gateways must not stop compressing these resources, or ""."""
 
 
 class _Choice(NamedTuple):
@@ -98,15 +110,45 @@ class GatewayPublisher:
         return self._checker.routes
 
     async def converge(
-        self, cluster: ClusterClient, spec: StorageCompressionSpec, *, edited: bool = False
+        self,
+        cluster: ClusterClient,
+        spec: StorageCompressionSpec,
+        *,
+        edited: bool = False,
+        why_go_on: WhyGoOn | None = None,
     ) -> tuple[Condition, GatewaysStatus]:
         """Write the policy to etcd, and return the condition Converged and `status.gateways`.
 
         The policy in etcd shows for which resources compression has begun. So whoever removes it there has
-        asked to stop. A spec that was just `edited` asks to go on with every resource that it names. Raises
-        EtcdError and KubeError.
+        asked to stop. A spec that was just `edited` asks to go on with every resource that it names. A
+        resource that has left the spec is still compressed while `why_go_on` gives a reason, or until a bypass
+        stops it. Raises EtcdError and KubeError.
         """
-        keys = await self._refresh_checks(cluster, spec)
+        keys = await read_keys(cluster, self.prefix)
+        wanted = {stored_name(name) for name in _requested(spec).intersection(_named(spec))}
+        dropped = [name for name in keys.policy.compress if name not in wanted]
+        obstacle = await why_go_on(cluster, keys, dropped) if dropped and why_go_on else ""
+        if not obstacle:
+            return await self._publish(cluster, keys, spec, edited=edited)
+        spec = _with_resources(spec, dropped, keys.policy)
+        condition, status = await self._publish(cluster, keys, spec, edited=edited)
+        if not (held := [name for name in status.compressed if stored_name(name) in dropped]):
+            return condition, status
+        message = f"gateways go on compressing {format_list(held)}, against the spec. {obstacle}"
+        if not condition.status:
+            message += f". Also, {condition.message}"
+        return Condition(False, "NoRoom", message), status
+
+    async def _publish(
+        self,
+        cluster: ClusterClient,
+        keys: GatewayKeys,
+        spec: StorageCompressionSpec,
+        *,
+        edited: bool,
+    ) -> tuple[Condition, GatewaysStatus]:
+        """Write the policy for exactly this spec, and return what `converge` returns."""
+        await self._refresh_checks(cluster, keys, spec)
         choice = await self._choose(cluster, keys, spec, edited=edited)
         revision = await self._write_policy(cluster, keys, spec, choice)
         if isinstance(revision, Condition):
@@ -118,20 +160,18 @@ class GatewayPublisher:
         return _judge(spec, choice, status, route_faults), status
 
     async def _refresh_checks(
-        self, cluster: ClusterClient, spec: StorageCompressionSpec
-    ) -> GatewayKeys:
-        """Repeat the checks of the API servers and of etcd if they are due. Return the gateways' keys."""
+        self, cluster: ClusterClient, keys: GatewayKeys, spec: StorageCompressionSpec
+    ) -> None:
+        """Repeat the checks of the API servers and of etcd if they are due."""
         requested = _requested(spec)
         if not requested <= self._requested:
             # An older proof is good enough to go on compressing, but not to begin with another resource.
             self._checker.checked_at = None
-        keys = await read_keys(cluster, self.prefix)
         # `refresh` updates the routes if a check is due, and then returns True. Measure etcd's limit again too.
         if await self._checker.refresh(cluster, _named(spec), keys.policy.compress):
             self._max_value_bytes = 0
         self._max_value_bytes = self._max_value_bytes or await _largest_value(cluster)
         self._requested = requested
-        return keys
 
     async def _choose(
         self,
@@ -144,7 +184,7 @@ class GatewayPublisher:
         """Choose the resources that gateways may compress."""
         named = _named(spec)
         encrypted = [name for name in named if await self._is_encrypted(cluster, keys, name)]
-        begun = {*keys.policy.compress, *keys.policy.paused, *(keys.marked if edited else ())}
+        begun = {*keys.policy.begun, *(keys.marked if edited else ())}
         # Keep an encrypted resource whose compression has begun. Gateways pass encrypted values on, and
         # another API server may not encrypt yet.
         requested = _requested(spec)
@@ -216,7 +256,7 @@ class GatewayPublisher:
                 may_hide_bypass = route.erring or not route.through_gateways
                 if route.bypassed or (may_hide_bypass and stored_name(name) in keys.policy.paused):
                     paused.append(stored_name(name))
-                elif (await ask_any(cluster, partial(has_frames, prefix=keys.prefix_of(name))))[1]:
+                elif await _has_frames(cluster, keys, name):
                     compress.append(name)
         return compress, tuple(paused)
 
@@ -230,6 +270,24 @@ class GatewayPublisher:
                 break
             await self._clock.sleep(_POLL_SECONDS)
         return records
+
+    async def keep(self, cluster: ClusterClient) -> None:
+        """Maintain a policy that no object controls. Raises EtcdError and KubeError.
+
+        Its resources are probed, paused and resumed as under `converge`. One without compressed values leaves
+        the policy, because stopping cannot make it grow. The policy is removed with its last resource.
+        """
+        keys = await read_keys(cluster, self.prefix)
+        policy = keys.policy
+        # Only a policy that this release can read has an owner. Newer gateways may compress by another one.
+        if not policy.owner:
+            return
+        names = list(policy.begun)
+        if names and await self._checker.refresh(cluster, names, policy.compress):
+            names = [name for name in names if await _has_frames(cluster, keys, name)]
+        compress, paused = await self._sort_by_route(cluster, keys, names, set(names))
+        kept = replace(policy, compress=tuple(compress), paused=paused)
+        await self._replace(cluster, keys, await self._owner(), kept if kept.begun else None)
 
     async def withdraw(self, cluster: ClusterClient) -> None:
         """Remove the policy from etcd, unless another cluster owns it. Gateways then compress nothing."""
@@ -331,6 +389,11 @@ def _converged(status: GatewaysStatus, faults: list[str]) -> Condition:
     return Condition(True, "Converged", message)
 
 
+async def _has_frames(cluster: ClusterClient, keys: GatewayKeys, name: str) -> bool:
+    """Return whether etcd has a compressed value of this resource."""
+    return (await ask_any(cluster, partial(has_frames, prefix=keys.prefix_of(name))))[1]
+
+
 async def _renew_lease(member: MemberClient, lease: int) -> bool:
     """Renew the policy's etcd lease, and return whether it is a long one. Earlier releases granted an hour."""
     if lease:
@@ -377,6 +440,27 @@ def _requested(spec: StorageCompressionSpec) -> frozenset[str]:
     """Return the resources in `spec.gateway.compress`."""
     assert spec.gateway is not None
     return frozenset(spec.gateway.compress)
+
+
+def _with_resources(
+    spec: StorageCompressionSpec, names: list[str], policy: GatewayPolicy
+) -> StorageCompressionSpec:
+    """Return a spec that also compresses these resources. One without an entry gets its rule in `policy`."""
+    spellings = {stored_name(name): name for name in _named(spec)}
+    entries = [
+        EntrySpec.model_validate(
+            {
+                "resources": [name],
+                "algorithm": "Deflate",
+                "minSize": policy.policy.rule_for(*stored_resource(name)).min_size,
+            }
+        )
+        for name in names
+        if name not in spellings
+    ]
+    compress = _requested(spec).union(spellings.get(name, name) for name in names)
+    gateway = GatewaySpec(compress=tuple(sorted(compress)))
+    return spec.model_copy(update={"resources": (*entries, *spec.resources), "gateway": gateway})
 
 
 def _policy_file(spec: StorageCompressionSpec, allowed: list[str]) -> bytes:

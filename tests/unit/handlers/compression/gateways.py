@@ -19,11 +19,12 @@ class Policies(dict[int, tuple[str, ...]]):
     prefix = "/registry"
 
     async def converge(
-        self, cluster: Any, spec: StorageCompressionSpec, *, edited: bool
+        self, cluster: Any, spec: StorageCompressionSpec, **_: Any
     ) -> tuple[Condition, GatewaysStatus]:
         assert spec.gateway is not None
         self[cluster.cluster_id] = spec.gateway.compress
         return Condition(True, "Converged", "they do"), GatewaysStatus(policy_revision=7)
 
-    async def withdraw(self, cluster: Any) -> None:
-        self.pop(cluster.cluster_id, None)
+    async def keep(self, cluster: Any) -> None:
+        if not self.get(cluster.cluster_id):
+            self.pop(cluster.cluster_id, None)

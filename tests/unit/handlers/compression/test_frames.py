@@ -114,7 +114,8 @@ async def test_the_policy_stays_while_any_object_may_have_written_it(
     cluster = Cluster()
     monkeypatch.setattr(CompressionController, "listed", True)
     for name in "ab":
-        obj = {"metadata": {"name": name}, "spec": {"gateway": {}} if name == with_gateway else {}}
+        spec = {"gateway": {}} if name == with_gateway else {}
+        obj = {"metadata": {"name": name, "generation": 1}, "spec": spec}
         cluster.put(COMPRESSIONS, obj)
         if is_watched:
             cluster.configurations.on_update(obj)

@@ -1,4 +1,4 @@
-"""When gateways have a policy and when it is withdrawn; the publisher itself is tested in tests/etcd."""
+"""When gateways have a policy; the publisher itself is tested in tests/etcd."""
 
 from __future__ import annotations
 
@@ -46,20 +46,19 @@ async def test_no_event_warns_of_a_file_that_no_api_server_needs(world: World) -
     assert world.events == []
 
 
-async def test_the_policy_is_withdrawn_when_spec_gateway_goes(
-    world: World, policies: Policies
-) -> None:
+async def test_the_policy_stays_when_spec_gateway_goes(world: World, policies: Policies) -> None:
     """G17."""
     world.put(spec=WITHOUT, generation=2)
-    await world.until(lambda: not policies)
     await world.until(lambda: world.said("Converged") == ("", ""))
+    assert policies == {7: ("configmaps",)}
 
 
-async def test_a_new_process_withdraws_what_an_earlier_one_has_published(
+async def test_a_new_process_removes_a_policy_that_only_verifies(
     world: World, policies: Policies, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """G17: the status says that there is a policy."""
-    world.controller.on_delete = lambda _: None  # type: ignore[method-assign]  # it has ended
+    world.controller.on_delete("uid-policy")  # That process has ended.
+    policies[7] = ()
     async with World(monkeypatch, world.api).running() as again:
         again.put(spec=WITHOUT, generation=2)
         await again.until(lambda: not policies)
@@ -68,21 +67,22 @@ async def test_a_new_process_withdraws_what_an_earlier_one_has_published(
 async def test_a_faulty_spec_in_between_does_not_hide_the_policy(
     world: World, policies: Policies
 ) -> None:
-    """G17: gateways go by the last good one, and by none once spec.gateway is gone."""
+    """G17: gateways go by the last good one."""
     world.put(spec=COMPRESS | entry(resources=["configmaps"], minSize=63), generation=2)
     await world.until(lambda: world.said("Valid") == ("False", "InvalidSpec"))
     assert policies
     assert world.said("Converged") == ("Unknown", "InvalidSpec")
     world.put(spec=WITHOUT, generation=3)
-    await world.until(lambda: not policies)
+    await world.until(lambda: world.said("Converged") == ("", ""))
 
 
-async def test_the_policy_is_withdrawn_when_the_object_is_deleted(
+async def test_the_policy_stays_when_the_object_is_deleted(
     world: World, policies: Policies
 ) -> None:
     """G17."""
     delete(world)
-    await world.until(lambda: not policies)
+    await world.a_few_rounds()
+    assert policies == {7: ("configmaps",)}
 
 
 async def test_a_younger_object_for_the_same_etcd_takes_nothing_with_it(
@@ -119,16 +119,3 @@ async def test_a_deletion_after_that_of_the_connection_does_not_stop_the_control
     await world.a_few_rounds()
     world.put("next")
     await world.until(lambda: world.said("Published", "next") == ("True", "Published"))
-
-
-async def test_a_controller_that_does_not_run_only_forgets_a_deleted_object(monkeypatch, policies):
-    """The watch begins before the first list, and ends after the controller."""
-    world = World(monkeypatch)
-    world.put("early", COMPRESS)
-    delete(world, "early")
-    async with world.running():
-        world.put(spec=COMPRESS)
-        await world.until(lambda: policies)
-    delete(world)
-    await world.a_few_rounds()
-    assert (list(world.controller), policies) == ([], {7: ("configmaps",)})

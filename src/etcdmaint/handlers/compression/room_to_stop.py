@@ -1,0 +1,68 @@
+"""Checks that etcd has room before gateways stop compressing a resource that has left the spec.
+
+Once they stop, each update stores an object uncompressed. `GatewayPublisher.converge` calls this file.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import Final
+
+from etcdmaint.api.compression import DEFAULT_AUDIT_RATE
+from etcdmaint.compression.resources import Keyspace
+from etcdmaint.errors import ClusterNotHealthy
+from etcdmaint.etcd.cluster import ClusterClient
+from etcdmaint.etcd.types import prefix_end
+from etcdmaint.handlers.compression.audit import background_scanner
+from etcdmaint.handlers.runtime.dependencies import Dependencies
+from etcdmaint.health.room import can_hold
+from etcdmaint.storage.frame_count import FrameCount
+from etcdmaint.storage.gateway_keys import GatewayKeys
+from etcdmaint.storage.quota_usage import quota_usage
+from etcdmaint.storage.scan import ScanProgress, spans_of
+
+_RECOUNT_SECONDS: Final = 3600.0
+
+
+class RoomToStop:
+    """Compares the uncompressed size of resources with the quota. `timeout` is in seconds, for each request."""
+
+    def __init__(self, deps: Dependencies, timeout: float) -> None:
+        self._deps = deps
+        self._timeout = timeout
+        self._counted: list[str] = []
+        self._recount_at = 0.0
+        self._growth = 0
+
+    async def obstacle(
+        self, quota: int | None, cluster: ClusterClient, keys: GatewayKeys, names: Sequence[str]
+    ) -> str:
+        """Return why gateways must go on compressing these resources, or "". Raises EtcdError.
+
+        `quota` is for members that do not report theirs. A count reads all values of the resources, so one is
+        reused for an hour, but only to refuse.
+        """
+        now = self._deps.clock.monotonic()
+        is_recent = self._counted == sorted(names) and now < self._recount_at
+        if is_recent and (obstacle := await self._compare(cluster, quota)):
+            return obstacle
+        count = FrameCount(Keyspace(keys.prefix.encode()))
+        prefixes = map(keys.prefix_of, names)
+        progress = ScanProgress(spans_of([(each, prefix_end(each)) for each in prefixes]))
+        scanner = background_scanner(self._deps, cluster, DEFAULT_AUDIT_RATE, self._timeout)
+        await scanner.feed(progress, count.add)
+        self._growth = count.file_growth
+        self._counted = sorted(names)
+        self._recount_at = now + _RECOUNT_SECONDS
+        return await self._compare(cluster, quota)
+
+    async def _compare(self, cluster: ClusterClient, quota: int | None) -> str:
+        if self._growth <= 0:
+            return ""
+        try:
+            usage = await quota_usage(cluster, quota)
+        except ClusterNotHealthy as error:
+            return f"It is not known whether the values fit uncompressed: {error}"
+        if can_hold(usage, self._growth):
+            return ""
+        return "The values do not fit uncompressed: raise --quota-backend-bytes, or delete objects"

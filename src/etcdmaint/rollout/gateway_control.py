@@ -1,0 +1,25 @@
+"""Says whether a StorageCompressionConfiguration controls the gateways' policy in etcd. Pure.
+
+A policy that no object controls is kept by the operator, and `gateway disable` changes it in etcd itself.
+"""
+
+from __future__ import annotations
+
+from etcdmaint.api.compression import CompressionCondition, StorageCompressionStatus
+from etcdmaint.api.conditions import find_condition
+from etcdmaint.api.metadata import generation_of
+from etcdmaint.api.objects import part_of
+from etcdmaint.kube.client import Json
+
+
+def controls_gateways(obj: Json) -> bool:
+    """Return whether the operator writes this object's policy to etcd, or may be about to."""
+    if "gateway" not in part_of(obj, "spec") or obj["metadata"].get("deletionTimestamp"):
+        return False
+    status = StorageCompressionStatus.of(obj)
+    if status.gateways is not None:
+        return True
+    # It has published nothing. That is final if it is for another etcd, or the operator has seen this spec.
+    converged = find_condition(status.conditions, CompressionCondition.CONVERGED) or {}
+    is_foreign = converged.get("reason") == "NotThisCluster"
+    return not is_foreign and status.observed_generation != generation_of(obj)
