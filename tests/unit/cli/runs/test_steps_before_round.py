@@ -104,13 +104,13 @@ def test_the_rest_is_refused_once_its_room_is_taken(stage, change, reason):
 
 def test_an_alarm_between_the_steps_does_not_let_the_rest_fill_a_disk(stage):
     stage.target = replace(stage.target, measure_disk=disk_that_holds_the_quota)
-    after_two_steps(stage, stage.fill)
+    after_two_steps(stage, lambda: stage.world.set_nospace(True))
     assert (compact(stage).reason, len(stage.compactions)) == ("NoDiskSpace", 2)
 
 
 def test_an_alarm_between_the_steps_of_a_purge_does_not_either(stage):
     stage.target = replace(stage.target, measure_disk=disk_that_holds_the_quota)
-    after_two_steps(stage, stage.fill)
+    after_two_steps(stage, lambda: stage.world.set_nospace(True))
 
     async def main():
         await stage.grow()
