@@ -15,9 +15,8 @@ from dataclasses import dataclass, replace
 from typing import Final
 
 from etcdmaint.health.room import QuotaUsage, file_room
-from etcdmaint.quantities import format_count, format_duration, format_size
+from etcdmaint.quantities import format_count, format_duration
 from etcdmaint.rollout._worklist import Worklist
-from etcdmaint.storage._read_rate import DEFAULT_BYTES_PER_SECOND
 
 # Any further batches are assumed to be like the simulated ones.
 _MAX_SIMULATED_BATCHES: Final = 100
@@ -49,46 +48,49 @@ def is_worth_defragmenting(
 
 @dataclass(frozen=True, slots=True)
 class BatchForecast:
-    """What a rewrite is expected to take. With 0 `batches`, all fits at once. `left` values find no room.
-
-    A compaction that needs many steps reads all of etcd first. `read_bytes` is one such read for each batch.
-    """
+    """What a rewrite is expected to take. With 0 `batches`, all fits at once. `left` values find no room."""
 
     batches: int = 0
     left: int = 0
-    read_bytes: int = 0
 
-    def effort(
-        self, history: float, bytes_per_second: int | None = DEFAULT_BYTES_PER_SECOND
-    ) -> str:
+    def effort(self, history: float) -> str:
         """Return the words after "it takes". Each batch waits `history` seconds for a compaction.
 
-        Whether a compaction reads etcd shows only when it begins, so the time is given without and with that.
+        They give no total time. That is mostly writes and compactions, whose pace only the rewrite shows.
         """
         batches = format_count(self.batches, "batch", "batches")
-        waits = self.batches * history
-        text = f"about {batches}, and so at least {format_duration(waits)}"
-        if bytes_per_second is None:
-            return f"{text}, or longer if each compaction has to read etcd first"
-        reads = round(self.read_bytes / bytes_per_second)
-        if not reads:
-            return text
-        return (
-            f"{text}, or {format_duration(waits + reads)} if each compaction has to read etcd first, "
-            f"at {format_size(bytes_per_second)} a second"
-        )
+        return f"about {batches}, each after a compaction that keeps {format_duration(history)} of history"
 
 
-def forecast_batches(work: Worklist, usage: QuotaUsage, *, defragments: bool) -> BatchForecast:
+@dataclass(slots=True)
+class MeasuredPace:
+    """The seconds that a rewrite has spent on writing `values`, and on its `pauses` between two batches."""
+
+    values: int = 0
+    writing_seconds: float = 0.0
+    pauses: int = 0
+    pause_seconds: float = 0.0
+
+    def seconds_for(self, values: int, batches: int) -> float:
+        """Return the time for so many more values, in so many batches, of which the first begins now."""
+        writing = values * self.writing_seconds / self.values
+        return writing + (batches - 1) * self.pause_seconds / self.pauses
+
+
+def forecast_batches(
+    work: Worklist, usage: QuotaUsage, *, defragments: bool, first: int = 0
+) -> BatchForecast:
     """Simulate the rewrite on a file that grows only by what is written.
 
-    `work` must know all keys of the store. `defragments` says whether the rewrite may defragment.
+    `work` must know all keys of the store. `defragments` says whether the rewrite may defragment. The values
+    before `first` are written already.
     """
-    if work.fits_at_once(usage):
+    if not first and work.fits_at_once(usage):
         return BatchForecast()
     total = len(work.values)
-    usage = replace(usage, history=0, in_use=min(usage.in_use, work.defragmented(0)))
-    done = batches = read_bytes = 0
+    usage = replace(usage, history=0, in_use=min(usage.in_use, work.defragmented(first)))
+    done = first
+    batches = 0
     while done < total and batches < _MAX_SIMULATED_BATCHES:
         end = work.end_of_batch(usage, done)
         # `end == done`: not even one value fits.
@@ -97,13 +99,12 @@ def forecast_batches(work: Worklist, usage: QuotaUsage, *, defragments: bool) ->
             usage = replace(usage, spare=usage.quota - work.defragmented(done))
             end = work.end_of_batch(usage, done)
         if end == done:
-            return BatchForecast(batches, total - done, read_bytes)
+            return BatchForecast(batches, total - done)
         peak = usage.in_use + work.new_bytes(done, end)
         spare = min(usage.spare, usage.quota - peak)
         in_use = usage.in_use + work.defragmented(end) - work.defragmented(done)
         usage = replace(usage, in_use=in_use, spare=spare)
         batches += 1
-        read_bytes += work.bytes_to_scan(done)
         done = end
     # Scale up if the simulation has stopped early: 100 batches for a quarter of the values make 400.
-    return BatchForecast(batches * total // done, read_bytes=read_bytes * total // done)
+    return BatchForecast(batches * (total - first) // (done - first))

@@ -13,6 +13,7 @@ added), `_history` (the earlier revisions that are not compacted) and `_usage` (
 
 from __future__ import annotations
 
+import asyncio
 from collections.abc import Awaitable, Callable, Collection, Sequence
 from dataclasses import dataclass, replace
 from typing import Final
@@ -20,7 +21,12 @@ from typing import Final
 from etcdmaint.errors import ClusterNotHealthy
 from etcdmaint.health.room import QuotaUsage, file_room
 from etcdmaint.quantities import format_count
-from etcdmaint.rollout._batch_plan import is_worth_defragmenting, may_shrink
+from etcdmaint.rollout._batch_plan import (
+    MeasuredPace,
+    forecast_batches,
+    is_worth_defragmenting,
+    may_shrink,
+)
 from etcdmaint.rollout._worklist import Feed, Worklist, largest_count_that_fits
 from etcdmaint.rollout.plan import PendingValue
 from etcdmaint.storage._portions import Portions
@@ -44,6 +50,8 @@ class RoomMaker:
     """Reads the keys that are not rewritten. Without it, a compaction is assumed to copy the largest values."""
     announce: Callable[[Worklist, QuotaUsage], object] | None = None
     """Is called once, before the first compaction."""
+    tell_time_left: Callable[[int, float], object] | None = None
+    """Gets the batches and the seconds that are left, before each batch but the first, if they are known."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -83,6 +91,8 @@ class Batches(Portions[PendingValue]):
         self._is_defragmented = False
         # False if the last defragmentation has not shrunk the file. Only a lack of room then causes another.
         self._defragmenting_helps = True
+        self._pace = MeasuredPace()
+        self._batch_began = 0.0
         self._reset_batch()
 
     def _reset_batch(self) -> None:
@@ -110,6 +120,7 @@ class Batches(Portions[PendingValue]):
             if maker.announce:
                 maker.announce(work, self._usage)
             await self._begin_batch()
+        self._batch_began = _now()
         await self._write_in_portions(work.values)
 
     async def _measure(self) -> QuotaUsage:
@@ -174,11 +185,13 @@ class Batches(Portions[PendingValue]):
         self._usage = replace(self._usage, history=self._history)
         self._written = 0
         self._grown = 0
+        self._batch_began = _now()
         self._reset_batch()
 
     async def _begin_batch(self) -> None:
         """Compact, measure again, and defragment if that saves batches."""
         last_batch = self._written
+        paused_at = _now()
         if self.maker.feed:
             await self.work.read_other_keys(self.maker.feed)
         await self._compact()
@@ -188,6 +201,25 @@ class Batches(Portions[PendingValue]):
             self.work, self._usage, self._done, last_batch
         ):
             self._is_defragmented = await self._defragment()
+        if last_batch:
+            self._pace.values += last_batch
+            self._pace.writing_seconds += paused_at - self._batch_began
+            self._pace.pauses += 1
+            self._pace.pause_seconds += _now() - paused_at
+            self._tell_time_left()
+        self._batch_began = _now()
+
+    def _tell_time_left(self) -> None:
+        """Forecast the remaining batches, and report their time at the measured pace."""
+        work = self.work
+        maker = self.maker
+        if not (maker.tell_time_left and work.is_exact and work.knows_store):
+            return
+        defragments = maker.defragment is not None
+        forecast = forecast_batches(work, self._usage, defragments=defragments, first=self._done)
+        if not forecast.left:
+            seconds = self._pace.seconds_for(len(work.values) - self._done, forecast.batches)
+            maker.tell_time_left(forecast.batches, seconds)
 
     async def _compact(self) -> None:
         """Compact. If no step of the compaction has room, defragment and try again, a few times at most."""
@@ -230,3 +262,7 @@ class Batches(Portions[PendingValue]):
             f"{1 - usage.spare / usage.quota:.0%} of the quota, and {usage.share():.0%} is in use. "
             f"{remedy}, or raise --quota-backend-bytes. Then run this command again.",
         )
+
+
+def _now() -> float:
+    return asyncio.get_running_loop().time()

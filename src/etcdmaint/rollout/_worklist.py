@@ -50,7 +50,6 @@ class Worklist:
         self._pending = PackedRows()
         self._lengths = PackedRows()
         self._sizes = Counter[int]()
-        self._scanned_bytes = 0
         # A page is copied whole, also if little stays on it.
         self._neighbors = Neighbors(self._revisions(), slack=PAGE)
 
@@ -59,7 +58,6 @@ class Worklist:
         self._neighbors.take(entries)
         self._lengths.extend((kv.mod_revision, len(kv.key) + len(kv.value)) for kv in entries)
         self._sizes.update(map(size_of, entries))
-        self._scanned_bytes += sum(len(kv.key) + len(kv.value) for kv in entries)
 
     def add(self, pending: Iterable[PendingValue]) -> None:
         """Record values that are to be written again."""
@@ -107,13 +105,6 @@ class Worklist:
         # of a store that packs into 400 MB, and 20 MB of new values, the file has 320 MB.
         unwritten = 1 - self.old_bytes(0, done) / max(1, self._stored.bytes)
         return int(unwritten * self._packed_bytes) + self.new_bytes(0, done)
-
-    def bytes_to_scan(self, done: int) -> int:
-        """Estimate the bytes that a scan of all keys reads after so many values are written; 0 if unknown.
-
-        That is less than the file, whose pages are not full.
-        """
-        return self._scanned_bytes * self.defragmented(done) // max(1, self.defragmented(0))
 
     def room(self, usage: QuotaUsage, first: int, end: int, size: int, staying: int = 0) -> int:
         """Return the bytes that can be written, if these values are one batch that writes `size` bytes.

@@ -228,7 +228,7 @@ class FileForecast:
     then: int
     batches: int | None
     effort: str = field(default="", metadata={"shown": False})
-    """The batches and their time in words, where the order of the file is known."""
+    """The batches in words, where the order of the file is known."""
 
     @property
     def fits(self) -> bool | None:

@@ -72,24 +72,21 @@ def test_storage_rewrite_goes_by_last_change_in_the_batches_that_it_has_named(op
     etcd = operator.etcd
     store(etcd, BARE, 0.83)
     said = operator.run("storage", "rewrite", "--to=framed", "--history=1m", "--yes")
-    batches, minutes = re.search(r"about (\d+) batches, and so at least (\d+)m", said.err).groups()
-    assert (
-        int(batches)
-        == int(minutes)
-        == pytest.approx(said.err.count("waiting for a compaction"), abs=1)
-    )
+    (batches,) = re.findall(r"This takes about (\d+) batches", said.err)
+    assert int(batches) == pytest.approx(said.err.count("waiting for a compaction"), abs=1)
+    before_the_second_batch, _ = said.err.split("At the pace so far", 1)
+    assert before_the_second_batch.count("waiting for a compaction") == 2
     assert (said.code, "defragment" in operator.story) == (0, False)
     assert sorted(KEYS, key=lambda key: etcd.entries[key].mod_revision) == KEYS
 
 
 @pytest.mark.parametrize(("form", "old"), [("framed", BARE), ("bare", FRAME)], ids=["in", "back"])
-def test_storage_rewrite_reads_for_its_compactions_at_the_rate_that_it_has_announced(
+def test_storage_rewrite_reads_for_its_compactions_at_the_given_rate(
     operator, monkeypatch, form, old
 ):
     store(operator.etcd, old, 0.83)
     rates = rates_of_exact_scans(monkeypatch)
-    said = operator.run("storage", "rewrite", f"--to={form}", "--limit-rate=100Ki", "--yes")
-    assert "if each compaction has to read etcd first, at 100Ki a second" in said.err
+    operator.run("storage", "rewrite", f"--to={form}", "--limit-rate=100Ki", "--yes")
     assert rates == {100 << 10}
 
 
@@ -102,7 +99,7 @@ def test_the_estimate_and_the_questions_name_the_same_batches(operator):
     operator.plane.agrees = False
     commands = ("storage", "estimate"), ENABLE, ("compression", "migrate")
     for command in commands:
-        assert "about 2 batches, and so at least 10m" in operator.run(*command).everything
+        assert "about 2 batches, each after a compaction" in operator.run(*command).everything
 
 
 def test_no_batch_is_waited_for_once_the_policy_has_changed(operator):

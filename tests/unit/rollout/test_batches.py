@@ -8,7 +8,8 @@ import pytest
 from etcdmaint.clock import SystemClock
 from etcdmaint.errors import ClusterNotHealthy
 from etcdmaint.health.room import QuotaUsage
-from etcdmaint.rollout._batch_plan import BatchForecast, forecast_batches, is_worth_defragmenting
+from etcdmaint.rollout import _batches
+from etcdmaint.rollout._batch_plan import forecast_batches, is_worth_defragmenting
 from etcdmaint.rollout._batches import Batches, RoomMaker, UnwrittenValues
 from etcdmaint.rollout._worklist import Worklist
 from etcdmaint.rollout.plan import PendingValue
@@ -45,8 +46,6 @@ class File:
         self.replaced = {}
         self.batches = self.defragmentations = self.written = 0
         self.is_denied = lambda _: False
-        self.live = self.size
-        self.live_at_compactions = []
 
     async def measure(self):
         return QuotaUsage(self.in_use, QUOTA, QUOTA - self.size)
@@ -58,13 +57,11 @@ class File:
                 self.replaced[value.revision] = value.size
                 self.size += value.size
                 self.in_use += value.size
-                self.live += value.size - self.sizes[value.revision]
                 self.written += 1
         assert self.in_use <= 0.9 * QUOTA
         return UnwrittenValues({value.key for value in values if self.is_denied(value)})
 
     async def compact(self):
-        self.live_at_compactions.append(self.live)
         self.in_use -= sum(map(self.sizes.pop, self.replaced))
         beside = {at + side for at in self.replaced for side in (-1, 1)}
         self.size += sum(self.sizes.get(at, 0) for at in beside) + sum(self.replaced.values())
@@ -100,27 +97,32 @@ async def test_a_backup_during_each_compaction_leaves_the_reserve(shape, fill):
 
 
 @pytest.mark.parametrize(("shape", "fill"), [(A_THIRD_LARGE, 0.8), (GROWING, 0.46)])
-async def test_the_forecast_counts_a_read_of_the_live_values_before_each_batch(shape, fill):
+@pytest.mark.parametrize(("per_value", "per_compaction"), [(0.1, 15), (0.001, 300)])
+async def test_the_time_left_follows_the_measured_writes_and_compactions(
+    monkeypatch, shape, fill, per_value, per_compaction
+):
     file = File(shape, fill)
-    forecast = forecast_batches(file.work, await file.measure(), defragments=True)
-    await file.rewrite()
-    # The last compaction comes after the batches.
-    reads = file.live_at_compactions[:-1]
-    assert forecast.read_bytes / forecast.batches == pytest.approx(sum(reads) / len(reads), rel=0.1)
+    clock = SimpleNamespace(now=0.0)
+    monkeypatch.setattr(_batches, "_now", lambda: clock.now)
+    ends = []
 
+    async def write(values):
+        clock.now += per_value * len(values)
+        return await file.write(values)
 
-@pytest.mark.parametrize(
-    ("rate", "ending"),
-    [
-        (20 << 20, ", or 25m if each compaction has to read etcd first, at 20Mi a second"),
-        (200 << 20, ", or 20m30s if each compaction has to read etcd first, at 200Mi a second"),
-        (None, ", or longer if each compaction has to read etcd first"),
-        (1 << 40, ""),
-    ],
-)
-def test_the_announced_time_has_the_reads_at_the_given_rate(rate, ending):
-    effort = BatchForecast(batches=4, read_bytes=6000 << 20).effort(300, rate)
-    assert effort == f"about 4 batches, and so at least 20m{ending}"
+    async def compact():
+        clock.now += per_compaction
+        await file.compact()
+
+    def tell(_, seconds):
+        assert file.written
+        ends.append(clock.now + seconds)
+
+    maker = RoomMaker(compact, file.defragment, tell_time_left=tell)
+    await Batches(file.work, file.measure, write, maker, history=0).run()
+    # The forecast may be one batch off.
+    assert ends == pytest.approx([clock.now] * (file.batches - 1), abs=1.01 * per_compaction)
+    assert ends
 
 
 async def test_values_that_are_denied_count_as_neighbors():

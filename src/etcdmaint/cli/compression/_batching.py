@@ -19,7 +19,7 @@ from etcdmaint.clock import SystemClock
 from etcdmaint.compaction._steps import read_voter_history
 from etcdmaint.etcd.types import KeyValue
 from etcdmaint.health.room import QuotaUsage
-from etcdmaint.quantities import format_count
+from etcdmaint.quantities import format_count, rough_duration
 from etcdmaint.rollout._batch_plan import forecast_batches
 from etcdmaint.rollout._batches import RoomMaker
 from etcdmaint.rollout._worklist import Worklist
@@ -45,10 +45,17 @@ def room_maker(
         )
         await compact_until_now(connection, history, bytes_per_second=scope.bytes_per_second)
 
-    announce = partial(
-        print_forecast, scope=scope, history=history, defragments=defragment is not None
+    announce = partial(print_forecast, history=history, defragments=defragment is not None)
+    return RoomMaker(compact, defragment, partial(_feed, etcd), announce, _print_time_left)
+
+
+def _print_time_left(batches: int, seconds: float) -> None:
+    if seconds >= 120:
+        seconds = 60 * round(seconds / 60)
+    console.print_note(
+        f"about {format_count(batches, 'batch is', 'batches are')} left. At the pace so far, the writing ends "
+        f"in about {rough_duration(seconds)}"
     )
-    return RoomMaker(compact, defragment, partial(_feed, etcd), announce)
 
 
 async def measure_for_forecast(
@@ -64,10 +71,8 @@ async def measure_for_forecast(
     return usage
 
 
-def print_forecast(
-    work: Worklist, usage: QuotaUsage, scope: Scope, history: float, *, defragments: bool
-) -> None:
-    """Print how many batches the rewrite takes, and how long. Print nothing if all fits at once."""
+def print_forecast(work: Worklist, usage: QuotaUsage, history: float, *, defragments: bool) -> None:
+    """Print how many batches the rewrite takes. Print nothing if all fits at once."""
     if work.fits_at_once(usage):
         return
     if not work.is_exact:
@@ -76,7 +81,7 @@ def print_forecast(
         )
         return
     forecast = forecast_batches(work, usage, defragments=defragments)
-    text = f"etcd has little room. This takes {forecast.effort(history, scope.bytes_per_second)}"
+    text = f"etcd has little room. This takes {forecast.effort(history)}"
     # `left` counts the values for which no batch is expected to have room.
     if forecast.left:
         left = format_count(forecast.left, "value")

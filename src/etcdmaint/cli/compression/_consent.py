@@ -50,7 +50,7 @@ class ProposedRewrite:
             return console.confirm(question, otherwise)
         # Ask this extra question only at a terminal. A script's answers are meant for the other questions.
         self.defragments &= bool(sys.stdin and sys.stdin.isatty())
-        forecast = partial(print_forecast, self._first_pass.work, usage, self.scope, self.history)
+        forecast = partial(print_forecast, self._first_pass.work, usage, self.history)
         forecast(defragments=self.defragments)
         if not console.confirm(question, otherwise):
             return False

@@ -186,7 +186,7 @@ class ControlPlane:
             usage = await measure_for_forecast(self.connection, self.scope, etcd, work)
         # If all fits, the operator uses StorageVersionMigrations, which need no batches.
         if not has_room(usage, work.new_bytes(0, len(work.values)), len(work.values)):
-            print_forecast(work, usage, self.scope, history, defragments=True)
+            print_forecast(work, usage, history, defragments=True)
 
     async def _check_growth(self, rows: Sequence[ResourcePlan], *, force: bool) -> None:
         """Raise ClickException unless the uncompressed values are known to fit. `force` only warns."""
