@@ -5,6 +5,7 @@ A *run* is one pass over the members, and `Sweep` carries it out.
 
 from __future__ import annotations
 
+import os
 from dataclasses import replace
 from functools import partial
 from typing import TYPE_CHECKING, Any
@@ -19,11 +20,13 @@ from etcdmaint.cli.reports.refusals import FULL, STILL_ARMED
 from etcdmaint.cli.runs.run_options import ALLOW_UNSAFE_VERSION, RunOptions, with_run_options
 from etcdmaint.cli.signals import run
 from etcdmaint.cli.source.connection import ConnectionOptions, with_connection
-from etcdmaint.errors import EtcdError
+from etcdmaint.errors import EtcdError, InvalidInput
 
 if TYPE_CHECKING:
     from etcdmaint.defrag.record import RunResult
     from etcdmaint.etcd.cluster import ClusterClient
+
+_TRUE_IN_GO = ("1", "t", "T", "true", "TRUE", "True")
 
 
 @click.command("defrag")
@@ -78,6 +81,12 @@ def defrag(
     from etcdmaint.defrag.run import LeaderTransfer
     from etcdmaint.defrag.sweep import Sweep
 
+    # A CronJob that was changed from etcd-defrag to this command keeps its variables.
+    if os.environ.get("ETCD_DEFRAG_DRY_RUN") in _TRUE_IN_GO and not dry_run:
+        raise InvalidInput(
+            "ETCD_DEFRAG_DRY_RUN",
+            "asks etcd-defrag for a dry run. Add --dry-run, or unset the variable to defragment",
+        )
     connection.target.access.absences.accepted = options.accept_down
     request = options.request(
         "defrag",
