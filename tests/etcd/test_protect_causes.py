@@ -41,6 +41,15 @@ async def test_a_field_manager_does_not_give_away_the_name_of_a_secret(cluster):
         assert (cause.resource, cause.namespace, cause.writer) == ("secrets", "shop", shown)
 
 
+async def test_two_managers_of_the_same_second_are_both_named(cluster):
+    managers = [
+        {"manager": name, "time": "2026-11-30T12:00:00Z"} for name in ("sync-payroll", "argocd")
+    ]
+    secret = json.dumps({"metadata": {"managedFields": managers}})
+    put(cluster, b"/registry/secrets/shop/payroll", secret.encode(), 10)
+    assert (await cause_in(cluster)).writer == "argocd or sync-*"
+
+
 async def test_small_values_are_named_in_a_large_file(cluster, monkeypatch):
     monkeypatch.setattr(module, "MOST_REVISIONS", 16)
     monkeypatch.setattr("etcdmaint.storage.latest_changes.MOST_REVISIONS", 16)

@@ -13,6 +13,7 @@ from etcdmaint.api.protection import IncidentCause
 from etcdmaint.clock import SystemClock
 from etcdmaint.compaction.manual import read_history
 from etcdmaint.compression.resources import Keyspace
+from etcdmaint.diagnosis._model.ties import ActivityWithTies
 from etcdmaint.diagnosis._top_writers import top_by_bytes
 from etcdmaint.errors import EtcdmaintError
 from etcdmaint.etcd.client import MemberClient
@@ -41,17 +42,21 @@ async def latest_writer(member: MemberClient, prefix: str) -> IncidentCause | No
                 latest_changes(member, history.revision, history.kept - 1)
             ) as windows:
                 async for changes in windows:
-                    activity = Activity(
+                    activity = ActivityWithTies(
                         SystemClock(), Keyspace(prefix.encode()), lambda _group, _resource: None
                     )
                     activity.add(entry for entry in changes if entry.version)
     if activity is None or _written_bytes(activity) <= min_bytes:
         return None
     top_group = top_by_bytes(activity)[0]
+    # Kubernetes dates a write to the second, so two managers can both be the latest.
+    writers = {
+        _without_names(each, activity) for each in (top_group.writer, *top_group.other_writers)
+    }
     return IncidentCause(
         resource=top_group.resource[:_LONGEST_NAME],
         namespace=top_group.namespace[:_LONGEST_NAME] or None,
-        writer=_without_names(top_group.writer, activity)[:_LONGEST_NAME] or None,
+        writer=" or ".join(sorted(writers))[:_LONGEST_NAME] or None,
         percent=top_group.percent,
     )
 

@@ -104,6 +104,20 @@ def test_the_client_that_creates_objects_now_is_blamed_and_not_the_one_with_most
     assert (steps[0].text, steps[1].command) == ("Stop trivy, or etcd fills up.", BRAKE)
 
 
+@pytest.mark.parametrize(("seen", "is_stopped"), [("rewriter", True), ("other", False)])
+def test_the_writer_of_the_history_is_stopped_only_if_the_watch_saw_it(seen, is_stopped):
+    history = replace(EVENTS, writer="rewriter")
+    diagnosis = diagnosed(
+        member(size=95, in_use=95, quota=100),
+        live=10 * MIB,
+        old=85 * MIB,
+        rewritten=(history,),
+        growing=(replace(history, writer=seen),),
+    )
+    assert "written by rewriter" in diagnosis.findings[0].cause
+    assert ("Stop rewriter" in texts(diagnosis)) == is_stopped
+
+
 def texts(diagnosis):
     return " ".join(step.text for finding in diagnosis.findings for step in finding.steps)
 

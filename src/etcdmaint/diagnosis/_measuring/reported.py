@@ -82,10 +82,12 @@ def _with_incident(facts: Facts, incident: Incident, ago: float) -> Facts:
     is_missing = not facts.rewritten and (facts.old is None or facts.rescuing)
     if not ((cause := incident.cause) and is_missing and ago < HOUR):
         return facts
+    writer, *tied = (cause.writer or "").split(" or ")
     cause_row = Evidence(
         cause.resource,
         cause.namespace or "",
-        writer=cause.writer or "",
+        writer=writer,
+        other_writers=tuple(tied),
         objects=1,
         percent=cause.percent,
         sampled=True,

@@ -193,7 +193,7 @@ def _stop_writers(
             and not writers.can_be_stopped(facts.growing)
         )
         yield from stop_now(facts, Role.FOLLOW_UP if can_wait else role)
-    elif cause.part == OLD and (written := writers.excluding_deletions(cause.evidence)):
+    elif cause.part == OLD and (written := _still_written(facts, cause.evidence)):
         yield writers.stop_writer_step(facts, written, Role.FOLLOW_UP)
     elif cause.part == LIVE and (adding := _adding_groups(space)):
         yield from stop_now(replace(facts, growing=adding), role if facts.pace else Role.CURE)
@@ -201,6 +201,18 @@ def _stop_writers(
         yield writers.stop_writer_step(
             facts, facts.largest, Role.FOLLOW_UP, "if their number keeps growing."
         )
+
+
+def _still_written(facts: Facts, history: tuple[Evidence, ...]) -> tuple[Evidence, ...]:
+    """Return the groups of the history, unless a watch has not seen the writer of the largest.
+
+    That writer may have ended. The finding's cause still says what it wrote.
+    """
+    written = writers.excluding_deletions(history)
+    if not (facts.pace or facts.growing):
+        return written
+    seen = {(each.resource, each.writer) for each in facts.growing}
+    return written if written and (written[0].resource, written[0].writer) in seen else ()
 
 
 def _adding_groups(space: SpaceAnalysis) -> tuple[Evidence, ...]:
