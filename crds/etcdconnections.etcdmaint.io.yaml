@@ -238,9 +238,9 @@ spec:
                   x-kubernetes-validations:
                     - rule: >-
                         string(self).matches('^[+-]?([0-9]+(\\.[0-9]*)?|\\.[0-9]+)([KMGTPE]i|[numkMGTPE]|[eE][+-]?[0-9]{1,3})?$') &&
-                        quantity(string(self)).isGreaterThan(quantity('0')) &&
+                        quantity(string(self)).compareTo(quantity(string(self).endsWith('m') ? '1Ki' : '1')) >= 0 &&
                         quantity(string(self)).compareTo(quantity('1Ei')) <= 0
-                      message: volumeSize must be a quantity such as 200Mi, greater than 0 and at most 1Ei
+                      message: volumeSize must be a quantity such as 200Mi, greater than 0 and at most 1Ei, and m means thousandths of a byte
                 quotaBackendBytes:
                   description: >-
                     The members' --quota-backend-bytes; used only for members that do not report their quota, as
@@ -250,9 +250,9 @@ spec:
                   x-kubernetes-validations:
                     - rule: >-
                         string(self).matches('^[+-]?([0-9]+(\\.[0-9]*)?|\\.[0-9]+)([KMGTPE]i|[numkMGTPE]|[eE][+-]?[0-9]{1,3})?$') &&
-                        quantity(string(self)).isGreaterThan(quantity('0')) &&
+                        quantity(string(self)).compareTo(quantity(string(self).endsWith('m') ? '1Ki' : '1')) >= 0 &&
                         quantity(string(self)).compareTo(quantity('1Ei')) <= 0
-                      message: quotaBackendBytes must be a quantity such as 200Mi, greater than 0 and at most 1Ei
+                      message: quotaBackendBytes must be a quantity such as 200Mi, greater than 0 and at most 1Ei, and m means thousandths of a byte
                 maxTurn:
                   description: >-
                     How long the defragmentation of one member may take, a duration such as 5m, from 1s to 24h:
@@ -610,7 +610,7 @@ spec:
                             description: The namespace of the objects.
                             type: string
                           writer:
-                            description: The field manager that wrote last. Absent for encrypted objects.
+                            description: The field manager that wrote last, or "a or b" if both wrote in the same second. Absent for encrypted objects.
                             type: string
                           percent:
                             description: This cause's share of the bytes in the revisions that were read.

@@ -96,7 +96,8 @@ def mistaken_unit(value: object) -> str:
     if match is None or (size := parse_quantity(match[0])) <= 0:
         return ""
     amount = "less than a byte" if size < 1 else f"only {size.normalize():f} bytes"
-    if match[2] == "m":
+    # A large size in thousandths is no mistake: Go writes 1.1Gi as 1181116006400m.
+    if match[2] == "m" and size < _BINARY["Ki"]:
         return f"{quoted(value)} is {amount}, because m means thousandths: write {match[1]}Mi or {match[1]}M"
     return f"{quoted(value)} is {amount}: write a size such as 200Mi" if size < 1 else ""
 

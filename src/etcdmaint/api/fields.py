@@ -6,12 +6,10 @@ field's path, which `schema.parse` adds.
 
 from __future__ import annotations
 
-import logging
 import re
 from datetime import UTC, datetime
 from enum import StrEnum
 from fractions import Fraction
-from functools import lru_cache
 from typing import Annotated, Final, TypeVar
 
 from pydantic import AfterValidator, BeforeValidator, Field, PlainSerializer
@@ -102,14 +100,8 @@ def _size(value: object) -> int:
     if size > MAX_SIZE:
         raise InvalidInput("", f"must be at most {format_bytes(MAX_SIZE)}, not {quoted(value)}")
     if mistake := mistaken_unit(value):
-        # Not refused: that would stop the maintenance that a stored object asks for.
-        _warn_once(mistake)
+        raise InvalidInput("", mistake)
     return size
-
-
-@lru_cache(maxsize=64)
-def _warn_once(mistake: str) -> None:
-    logging.getLogger(__name__).warning("In a custom resource, the size %s", mistake)
 
 
 def _member_id(value: object) -> int:
@@ -129,7 +121,7 @@ def _tuple(value: object) -> object:
 
 
 Size = Annotated[int, BeforeValidator(_size)]
-"""Bytes, more than 0 and at most 1Ei, written as a Kubernetes quantity."""
+"""Bytes, from 1 to 1Ei, written as a Kubernetes quantity."""
 
 MaxTurn = Annotated[
     float, BeforeValidator(lambda value: _duration(value, (1.0, MAX_TURN), "from 1s to 24h"))

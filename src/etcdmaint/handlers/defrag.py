@@ -44,8 +44,6 @@ from etcdmaint.handlers._run_metrics import RunMetrics
 from etcdmaint.handlers.policy_runs import controller_of
 from etcdmaint.handlers.runtime._finished_run import corrected_status
 from etcdmaint.handlers.runtime._precedence import RoutineJob
-from etcdmaint.handlers.runtime._run_advice import how_to_change_spec
-from etcdmaint.handlers.runtime._size_warnings import warn_of_sizes
 from etcdmaint.handlers.runtime.controller import Controller, Tracked
 from etcdmaint.handlers.runtime.dependencies import Dependencies
 from etcdmaint.handlers.runtime.environment import DefragEnvironment, write_record
@@ -176,7 +174,6 @@ class DefragController(Controller[SharedObject]):
         if _is_unfinished(it):
             if self._draining:
                 return None  # the next leader resumes the run
-            warn_of_sizes(it, self._deps.events, how_to_change_spec(it.obj))
             if not (it.deleting or has_finalizer(it.obj)):
                 self._deps.leadership.assert_held()
                 await set_finalizer(self._deps.api, it.ref, present=True)

@@ -46,7 +46,6 @@ from etcdmaint.handlers.policy_runs import (
     controller_of,
     make,
 )
-from etcdmaint.handlers.runtime._size_warnings import warn_of_sizes
 from etcdmaint.handlers.runtime.controller import Controller, Tracked
 from etcdmaint.handlers.runtime.dependencies import Dependencies
 from etcdmaint.handlers.runtime.other_controller import OTHER_CONTROLLER, is_for_etcd_cluster
@@ -358,7 +357,6 @@ class PolicyController(Controller[PolicyState]):
         it.defer(deferral, self._deps.events)
         if deferral is not None:
             return deferral.seconds or _DEFERRED_SECONDS
-        warn_of_sizes(it, self._deps.events)
         try:
             policy = EtcdDefragPolicy.parse(it.obj)
         except InvalidInput as error:

@@ -71,8 +71,7 @@ def _defrag_accepted() -> Iterator[Case]:
     )
     for size in (
         "1e9",
-        "0.5",
-        "100m",
+        "1181116006400m",
         "200Mi",
         "200M",
         "1E",
@@ -83,9 +82,7 @@ def _defrag_accepted() -> Iterator[Case]:
         "1e3",
     ):
         yield Case(f"row 11: freeSpaceAbove {size}", rule(freeSpaceAbove=size))
-    yield Case("freeSpaceAbove 1n", rule(freeSpaceAbove="1n"))
     yield Case("freeSpaceAbove 1 as integer", rule(freeSpaceAbove=1))
-    yield Case("freeSpaceAbove 1e-200", rule(freeSpaceAbove="1e-200"))
     yield Case(
         "row 14: minReclaim equals freeSpaceAbove",
         rule(freeSpaceAbove="200Mi", minReclaim="200Mi", quotaUsageAbove="80%"),
@@ -149,7 +146,7 @@ NO_SIZES: Final[tuple[Any, ...]] = (
 )
 WRONG_SIZES: Final[tuple[Any, ...]] = (
     *("0", 0, "-1Gi", -1, "-0", "0Mi", "0.0", "-100m", "1.1Ei", "1e19", "8Ei", "9E", 2**60 + 1),
-    *(2**63 - 1, "1e999", "9" * 64),
+    *(2**63 - 1, "1e999", "9" * 64, "0.5", "1n", "1e-200", "100m", "2048m"),
 )
 NO_STRINGS: Final[tuple[Any, ...]] = (0, 1, True, 1.5, [], {}, ["etcd"])
 NO_NAMES: Final[tuple[str, ...]] = (
@@ -304,7 +301,7 @@ def _connection_accepted() -> Iterator[Case]:
         yield Case(f"serverName {name}", connection(tls={**TLS, "serverName": name}))
     for port in (1, 2381, 65535):
         yield Case(f"metricsPort {port}", connection(metricsPort=port))
-    for size in ("20Gi", 21474836480, "1Ei", "0.5", "8e9"):
+    for size in ("20Gi", 21474836480, "1Ei", "1.5", "8e9"):
         yield Case(f"volumeSize {size}", connection(volumeSize=size))
         yield Case(f"quotaBackendBytes {size}", connection(quotaBackendBytes=size))
     for turn in TURNS:

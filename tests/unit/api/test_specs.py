@@ -109,10 +109,10 @@ def test_an_omitted_least_win_is_the_smaller_of_its_default_and_the_threshold(
 
 
 def test_thresholds_are_exact() -> None:
-    given = spec_of(rule(freeSpaceAbove="1.5Gi", quotaUsageAbove="33%", minReclaim="0.5")).rule
+    given = spec_of(rule(freeSpaceAbove="1.5Gi", quotaUsageAbove="33%", minReclaim="1.5")).rule
     assert given.free_space_above == 1610612736
     assert given.quota_usage_above == Fraction(33, 100)
-    assert given.min_reclaim == 1
+    assert given.min_reclaim == 2
 
 
 def test_what_is_left_out_has_its_default() -> None:

@@ -10,7 +10,6 @@ import yaml
 from rich.console import Console
 from rich.live import Live
 
-from etcdmaint.api import fields
 from etcdmaint.cli import console
 from etcdmaint.cli.commands.top import WriterRow, WritersReport, _Screen
 from etcdmaint.cli.options import SIZE
@@ -50,12 +49,6 @@ def test_a_size_with_a_mistaken_unit_is_refused(text, told):
 def test_crds_and_api_services_are_named_as_in_kubectl():
     assert resource_named("crd") == ("apiextensions.k8s.io", "customresourcedefinitions")
     assert resource_named("APIService") == ("apiregistration.k8s.io", "apiservices")
-
-
-def test_a_stored_size_with_a_mistaken_unit_keeps_its_meaning_and_is_logged_once(caplog):
-    assert [fields._size("321m"), fields._size("321m"), fields._size("321M")] == [1, 1, 321_000_000]
-    (message,) = caplog.messages
-    assert "'321m' is less than a byte" in message
 
 
 @pytest.mark.parametrize("read", [EncryptionConfiguration.read, read_policy, read_address_map])

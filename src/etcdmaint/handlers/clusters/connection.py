@@ -35,7 +35,6 @@ from etcdmaint.handlers.clusters.cluster_object import ClusterObject, ClusterObj
 from etcdmaint.handlers.clusters.compaction import TOO_SHORT
 from etcdmaint.handlers.clusters.floods import FloodController
 from etcdmaint.handlers.clusters.protection import ProtectionController
-from etcdmaint.handlers.runtime._size_warnings import warn_of_sizes
 from etcdmaint.handlers.runtime._summary import SUMMARIES
 from etcdmaint.health.measurement import Measurement
 from etcdmaint.kube.client import Json
@@ -62,7 +61,6 @@ class ConnectionController(ClusterObjectController):
 
     async def reconcile(self, it: ClusterObject) -> float:
         """Measure the etcd, keep its compaction going, and write the status if that is worth a write."""
-        warn_of_sizes(it, self._deps.events)
         measurement = await self.measure(it)
         if it.etcd.target is not None:
             # Do this even if no member answers, because an expired certificate may be the cause.

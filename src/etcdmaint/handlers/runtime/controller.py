@@ -107,8 +107,6 @@ class Tracked:
     missing: bool = False
     """Whether the last list lacked the object."""
     failures: Failures = field(default_factory=Failures)
-    reported_sizes: tuple[str, ...] = field(default=(), kw_only=True)
-    """The mistaken sizes in its spec for which a Warning was posted."""
 
     @property
     def deleting(self) -> bool:

@@ -147,9 +147,9 @@ spec:
                       x-kubernetes-validations:
                         - rule: >-
                             string(self).matches('^[+-]?([0-9]+(\\.[0-9]*)?|\\.[0-9]+)([KMGTPE]i|[numkMGTPE]|[eE][+-]?[0-9]{1,3})?$') &&
-                            quantity(string(self)).isGreaterThan(quantity('0')) &&
+                            quantity(string(self)).compareTo(quantity(string(self).endsWith('m') ? '1Ki' : '1')) >= 0 &&
                             quantity(string(self)).compareTo(quantity('1Ei')) <= 0
-                          message: freeSpaceAbove must be a quantity such as 200Mi, greater than 0 and at most 1Ei
+                          message: freeSpaceAbove must be a quantity such as 200Mi, greater than 0 and at most 1Ei, and m means thousandths of a byte
                     quotaUsageAbove:
                       description: >-
                         Also defragment a member whose file is larger than this share of its backend quota, if
@@ -182,9 +182,9 @@ spec:
                       x-kubernetes-validations:
                         - rule: >-
                             string(self).matches('^[+-]?([0-9]+(\\.[0-9]*)?|\\.[0-9]+)([KMGTPE]i|[numkMGTPE]|[eE][+-]?[0-9]{1,3})?$') &&
-                            quantity(string(self)).isGreaterThan(quantity('0')) &&
+                            quantity(string(self)).compareTo(quantity(string(self).endsWith('m') ? '1Ki' : '1')) >= 0 &&
                             quantity(string(self)).compareTo(quantity('1Ei')) <= 0
-                          message: minReclaim must be a quantity such as 200Mi, greater than 0 and at most 1Ei
+                          message: minReclaim must be a quantity such as 200Mi, greater than 0 and at most 1Ei, and m means thousandths of a byte
                 ttlSecondsAfterFinished:
                   description: >-
                     Delete this object this many seconds after the run has finished. If unset, it is kept.
