@@ -6,7 +6,7 @@ import pytest
 import yaml
 
 from etcdmaint._chart.model import RECORD_ANNOTATION
-from etcdmaint._chart.secrets import MADE_FOR
+from etcdmaint._chart.secrets import MADE_BY
 from tests.cluster.chart import CHART, ROOT
 from tests.cluster.objects import condition
 from tests.cluster.team import CONNECTION, POLICY, PROTECTED, RenderingTeam, Team, reachable_plane
@@ -20,6 +20,22 @@ PROFILE = "--set=connect.profile=kubeadm"
 CHART_0_12 = ROOT / "tests/compat/charts/0b170741.tgz"
 SECRETS = "/api/v1/namespaces/kube-system/secrets"
 BOTH = {"kube-etcd-ca", "kube-etcd-client"}
+GUARD = """
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata: {name: guard}
+spec:
+  matchConstraints:
+    resourceRules:
+    - {apiGroups: [""], apiVersions: [v1], resources: [secrets], operations: [DELETE]}
+  validations:
+  - expression: oldObject.metadata.name != "kube-etcd-client"
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata: {name: guard}
+spec: {policyName: guard, validationActions: [Deny]}
+"""
 
 
 @pytest.fixture(scope="module")
@@ -50,7 +66,7 @@ def as_0_12_left_it(team):
         team.plane.api.request(
             "PATCH", path, {"metadata": {"annotations": {RECORD_ANNOTATION: record}}}
         )
-    team.plane.kubectl("annotate", "secrets", "--all", "-n", "kube-system", f"{MADE_FOR}-")
+    team.plane.kubectl("annotate", "secrets", "--all", "-n", "kube-system", f"{MADE_BY}-")
 
 
 def delete_jobs(team):
@@ -71,7 +87,9 @@ def uninstall(team):
 
 @pytest.mark.parametrize("values", [{}, {"mode": None}, {"policy": True}], ids=str)
 def test_a_profile_alone_begins_the_trial_and_a_rollback_returns_to_it(team, values):
-    assert "This is a trial" in team.release(**values).err
+    said = team.release(**values).err
+    assert "This is a trial" in said
+    assert said.count("connect.mode=protect") == 1
     trial = team.specs()
     assert (team.settings(), trial[1]["dryRun"]) == ({}, True)
     team.release(mode="protect")
@@ -157,3 +175,31 @@ def test_an_uninstall_keeps_the_secret_that_a_person_has_made(team):
     team.run_job(team.helm("get", "manifest", "x"))
     uninstall(team)
     assert secrets(team) == {"kube-etcd-ca"}
+
+
+def test_an_uninstall_keeps_the_secrets_for_another_release(team):
+    """As while the operator moves to another release, or after a second one was installed by mistake."""
+    team.release()
+    kinds = ("etcdDefrag", "etcdDefragPolicy", "etcdConnection", "storageCompressionConfiguration")
+    team.helm(
+        "install", "y", str(CHART), PROFILE, *(f"--set=crds.{k}.install=false" for k in kinds)
+    )
+    try:
+        uninstall(team)
+    finally:
+        team.helm("uninstall", "y", "--no-hooks")
+    assert secrets(team) == BOTH
+
+
+def test_a_policy_that_guards_a_secret_does_not_fail_the_uninstall(team):
+    """A failed hook would keep the release `uninstalling`, with its operator stopped."""
+    team.sync(PROFILE, "--set=crds.keep=false")
+    team.plane.apply(GUARD)
+    delete = ("delete", "secret", "kube-etcd-client", "-n", "kube-system", "--dry-run=server")
+    try:
+        wait_until(lambda: team.plane.kubectl(*delete, check=False).returncode, "the policy", 60)
+        uninstall(team)
+    finally:
+        team.plane.kubectl("delete", "-f-", stdin=GUARD)
+        wait_until(lambda: not team.plane.kubectl(*delete, check=False).returncode, "its end", 60)
+    assert secrets(team) == {"kube-etcd-client"}

@@ -81,6 +81,13 @@ async def _affixes(api: KubeApi, account: str) -> tuple[str, str]:
 
 async def _is_only_job(api: KubeApi, account: str) -> bool:
     """Return whether no other Job of this release exists."""
-    jobs = await api.list(JOBS, "kube-system", labels="app.kubernetes.io/component=connect")
+    return (await accounts_of_connect_jobs(api, "kube-system")).count(account) == 1
+
+
+async def accounts_of_connect_jobs(api: KubeApi, namespace: str) -> list[str]:
+    """Return the ServiceAccount of each connect Job, of any release of the chart. Raises KubeError."""
+    jobs = await api.list(JOBS, namespace, labels="app.kubernetes.io/component=connect")
     pods = (part_of(job, "spec", "template", "spec") for job in jobs)
-    return [pod.get("serviceAccountName") for pod in pods].count(account) == 1
+    accounts = (pod.get("serviceAccountName", "") for pod in pods)
+    # Other charts can have that label too.
+    return [account for account in accounts if account.endswith("-connector")]

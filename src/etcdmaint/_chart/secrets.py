@@ -1,4 +1,4 @@
-"""Marks the Secrets that the chart's Job has made, and deletes them when that release is uninstalled.
+"""Marks the Secrets that the chart's Job has made, and deletes them when its release is uninstalled.
 
 They are copies of the host's certificates for etcd, so the Job of the next install makes them again. The
 connections of the main etcd and of one for Events share them. Gateways read their certificates from the host.
@@ -12,26 +12,25 @@ from contextlib import suppress
 from etcdmaint._chart.fields import flatten, owners
 from etcdmaint._chart.model import CHART_MANAGER, ChartRevision
 from etcdmaint._chart.report import JobLog, title
+from etcdmaint._chart.revision import accounts_of_connect_jobs
 from etcdmaint.api.connection import ETCD_CONNECTIONS
 from etcdmaint.api.objects import part_of
-from etcdmaint.kube.client import Forbidden, Json, KubeApi, NotFound
+from etcdmaint.kube.client import Forbidden, Json, KubeApi, NotFound, Rejected
 from etcdmaint.kube.resources import CONFIG_MAPS, FIELD_MANAGER, SECRETS, ObjectRef
 
-MADE_FOR = "etcdmaint.io/made-for"
-"""The annotation that names the release, by the namespace and name of its operator's Deployment."""
+MADE_BY = "etcdmaint.io/made-by"
+"""The annotation that has CHART_MANAGER on a Secret that the chart's Job has made."""
 _SECRET_NAMES = ("kube-etcd-client", "kube-etcd-ca")
 _CONNECTION_NAMES = ("kube-etcd", "kube-etcd-events")
 
 
 async def mark_secret(api: KubeApi, secret: Json, revision: ChartRevision, *, new: bool) -> None:
     """Annotate a Secret that the Job has just written, if a Job has also created it."""
-    release = f"{revision.namespace}/{revision.name}"
-    marked_for = part_of(secret, "metadata", "annotations").get(MADE_FOR)
-    if marked_for == release or _other_writers(secret):
+    if _is_marked(secret) or _other_writers(secret):
         return
-    if new or marked_for or await _is_younger_than_the_first_job(api, secret, revision):
+    if new or await _is_younger_than_the_first_job(api, secret, revision):
         version = secret["metadata"]["resourceVersion"]
-        metadata = {"annotations": {MADE_FOR: release}, "resourceVersion": version}
+        metadata = {"annotations": {MADE_BY: CHART_MANAGER}, "resourceVersion": version}
         await api.merge(_ref(secret), {"metadata": metadata})
 
 
@@ -53,17 +52,29 @@ async def _is_younger_than_the_first_job(
     return created >= first_job
 
 
-async def delete_secrets(api: KubeApi, log: JobLog, namespace: str, operator: ObjectRef) -> None:
-    """Delete the Secrets made for this operator, unless something else needs them. Raises KubeError."""
+async def delete_secrets(api: KubeApi, log: JobLog, namespace: str, release: str) -> None:
+    """Delete the Job's Secrets, unless something else needs them. Raises KubeError.
+
+    `release` is the name of the operator's Deployment, after which its Job's ServiceAccount is named.
+    """
+    if accounts := set(await accounts_of_connect_jobs(api, namespace)) - {f"{release}-connector"}:
+        log.print_note(f"The Secrets stay for the Job of another release, run by {min(accounts)}.")
+        return
     connections = await _connections(api, namespace)
     for name in _SECRET_NAMES:
         with suppress(NotFound):
             secret = await api.get(SECRETS, namespace, name)
-            if reason := _reason_to_keep(secret, operator, connections):
+            if reason := _reason_to_keep(secret, connections):
                 log.print_note(f"Secret {namespace}/{name} stays: {reason}")
+                continue
+            try:
+                await api.delete(
+                    _ref(secret), resource_version=secret["metadata"]["resourceVersion"]
+                )
+            except (Forbidden, Rejected) as error:
+                # An admission policy refuses each attempt, and a failed hook blocks the uninstall.
+                log.print_note(f"warning: Secret {namespace}/{name} stays: {error}")
             else:
-                version = secret["metadata"]["resourceVersion"]
-                await api.delete(_ref(secret), resource_version=version)
                 log.print_line(f"Secret {namespace}/{name} deleted")
 
 
@@ -77,10 +88,13 @@ async def _connections(api: KubeApi, namespace: str) -> list[Json]:
     return [await api.get(ETCD_CONNECTIONS, namespace, each["metadata"]["name"]) for each in listed]
 
 
-def _reason_to_keep(secret: Json, operator: ObjectRef, connections: Sequence[Json]) -> str | None:
-    release = f"{operator.namespace}/{operator.name}"
-    if part_of(secret, "metadata", "annotations").get(MADE_FOR) != release:
-        return "the Job of this release has not made it"
+def _is_marked(secret: Json) -> bool:
+    return bool(part_of(secret, "metadata", "annotations").get(MADE_BY) == CHART_MANAGER)
+
+
+def _reason_to_keep(secret: Json, connections: Sequence[Json]) -> str | None:
+    if not _is_marked(secret):
+        return "the chart's Job has not made it"
     if writers := _other_writers(secret):
         return f"{' and '.join(sorted(writers))} has written its data"
     for connection in connections:

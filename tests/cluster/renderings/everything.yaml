@@ -1793,6 +1793,10 @@ rules:
   resources: [secrets]
   resourceNames: [kube-etcd-ca, kube-etcd-client]
   verbs: [get, delete]
+# Whether another release has a connect Job, and so needs them.
+- apiGroups: [batch]
+  resources: [jobs]
+  verbs: [list]
 ---
 # Source: etcdmaint/templates/uninstall-hook.yaml
 apiVersion: rbac.authorization.k8s.io/v1

@@ -1,13 +1,14 @@
 """Which Secrets the Job marks as its own, and which of them an uninstall deletes. The API server is a fake."""
 
-from unittest.mock import Mock
+from unittest.mock import AsyncMock, Mock
 
 import pytest
 
 from etcdmaint._chart.model import CHART_MANAGER, ChartRevision
-from etcdmaint._chart.secrets import MADE_FOR, delete_secrets, mark_secret
+from etcdmaint._chart.secrets import MADE_BY, delete_secrets, mark_secret
 from etcdmaint.api.connection import ETCD_CONNECTIONS
-from etcdmaint.kube.resources import CONFIG_MAPS, DEPLOYMENTS, FIELD_MANAGER, SECRETS, ObjectRef
+from etcdmaint.kube.client import Forbidden, Rejected
+from etcdmaint.kube.resources import CONFIG_MAPS, FIELD_MANAGER, JOBS, SECRETS
 from tests.unit.chart.fake_cluster import REVISION
 from tests.unit.chart.history import Connection, patch
 from tests.unit.kube.fakes import FakeApi
@@ -17,11 +18,11 @@ CA, CLIENT = "kube-etcd-ca", "kube-etcd-client"
 BOTH = {"tls.caSecretRef.name": CA, "tls.clientCertSecretRef.name": CLIENT}
 
 
-def put_secret(api, name, made_for=None, writer=FIELD_MANAGER, created=LATER):
+def put_secret(api, name, marked=False, writer=FIELD_MANAGER, created=LATER):
     metadata = {
         "name": name,
         "creationTimestamp": created,
-        "annotations": {MADE_FOR: made_for} if made_for else {},
+        "annotations": {MADE_BY: CHART_MANAGER} if marked else {},
         "managedFields": [
             {"manager": writer, "fieldsV1": {"f:data": {}}},
             {"manager": "kubectl-label", "fieldsV1": {"f:metadata": {}}},
@@ -31,7 +32,7 @@ def put_secret(api, name, made_for=None, writer=FIELD_MANAGER, created=LATER):
 
 
 async def left_by_an_uninstall(api):
-    await delete_secrets(api, Mock(), "ns", ObjectRef(DEPLOYMENTS, "ns", "x"))
+    await delete_secrets(api, Mock(), "ns", "x")
     return {each["metadata"]["name"] for each in await api.list(SECRETS, "ns")}
 
 
@@ -43,7 +44,9 @@ async def left_by_an_uninstall(api):
         pytest.param({}, False, False, True, id="of unknown age"),
         pytest.param({"created": EARLIER}, False, True, True, id="by connect"),
         pytest.param({"writer": "kubectl-create"}, False, True, True, id="by kubectl"),
-        pytest.param({"created": EARLIER, "made_for": "ns/y"}, False, True, False, id="taken over"),
+        pytest.param(
+            {"created": EARLIER, "marked": True}, False, True, False, id="of an earlier release"
+        ),
     ],
 )
 async def test_only_a_secret_that_a_job_has_created_is_deleted(secret, new, has_config_map, stays):
@@ -54,11 +57,32 @@ async def test_only_a_secret_that_a_job_has_created_is_deleted(secret, new, has_
     assert bool(await left_by_an_uninstall(api)) is stays
 
 
-@pytest.mark.parametrize("secret", [{"made_for": "ns/y"}, {"made_for": "ns/x", "writer": "vault"}])
-async def test_a_secret_that_another_release_or_tool_has_taken_over_stays(secret):
+async def test_a_secret_that_another_tool_has_taken_over_stays():
     api = FakeApi()
-    put_secret(api, CLIENT, **secret)
+    put_secret(api, CLIENT, marked=True, writer="vault")
     assert await left_by_an_uninstall(api) == {CLIENT}
+
+
+@pytest.mark.parametrize(
+    ("account", "stays"), [("x-connector", False), ("new-x-connector", True), ("kafka", False)]
+)
+async def test_a_secret_stays_for_the_job_of_another_release(account, stays):
+    api = FakeApi()
+    put_secret(api, CLIENT, marked=True)
+    metadata = {"name": "job", "labels": {"app.kubernetes.io/component": "connect"}}
+    spec = {"template": {"spec": {"serviceAccountName": account}}}
+    api.put(JOBS, {"metadata": metadata, "spec": spec})
+    assert bool(await left_by_an_uninstall(api)) is stays
+
+
+@pytest.mark.parametrize("refusal", [Forbidden, Rejected])
+async def test_a_refused_deletion_does_not_fail_the_uninstall(refusal):
+    api = FakeApi()
+    for secret in (CA, CLIENT):
+        put_secret(api, secret, marked=True)
+    api.delete = AsyncMock(side_effect=refusal("a policy denies it"))
+    assert await left_by_an_uninstall(api) == {CA, CLIENT}
+    assert api.delete.await_count == 2
 
 
 @pytest.mark.parametrize(
@@ -80,7 +104,7 @@ async def test_a_secret_stays_for_a_connection_that_the_job_has_not_made(
 ):
     api = FakeApi()
     for secret in (CA, CLIENT):
-        put_secret(api, secret, "ns/x")
+        put_secret(api, secret, marked=True)
     history = Connection(patch(fields))
     history.owners = dict.fromkeys(fields, managers)
     connection = history.stored() | {"kind": history.kind}

@@ -4,7 +4,8 @@ import copy
 
 import pytest
 
-from etcdmaint._chart.secrets import MADE_FOR
+from etcdmaint._chart.model import CHART_MANAGER
+from etcdmaint._chart.secrets import MADE_BY
 from etcdmaint.api.connection import ETCD_CONNECTIONS
 from etcdmaint.api.defrag import ETCD_DEFRAGS
 from etcdmaint.api.names import FINALIZER
@@ -108,7 +109,7 @@ async def test_the_job_acts_only_for_an_uninstall(manager, hook, deployment, sai
 async def test_only_an_uninstall_deletes_the_key(manager, hook, deployment, stays):
     scene = Scene(manager, hook | {"etcdmaint.io/secrets-namespace": "ns"}, deployment)
     scene.put(
-        SECRETS, {"metadata": {"name": "kube-etcd-client", "annotations": {MADE_FOR: "ns/x"}}}
+        SECRETS, {"metadata": {"name": "kube-etcd-client", "annotations": {MADE_BY: CHART_MANAGER}}}
     )
     await scene.run()
     assert bool(await scene.list(SECRETS, "ns")) is stays

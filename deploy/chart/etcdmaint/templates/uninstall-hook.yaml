@@ -142,6 +142,10 @@ rules:
   resources: [secrets]
   resourceNames: [kube-etcd-ca, kube-etcd-client]
   verbs: [get, delete]
+# Whether another release has a connect Job, and so needs them.
+- apiGroups: [batch]
+  resources: [jobs]
+  verbs: [list]
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding

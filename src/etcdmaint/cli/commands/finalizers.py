@@ -135,7 +135,7 @@ async def _uninstall(
     except Forbidden as error:
         print_note(f"warning: the next operator waits until Lease {lease} expires: {error}")
     if hook and hook.secrets_namespace:
-        await delete_secrets(api, console, hook.secrets_namespace, hook.deployment)
+        await delete_secrets(api, console, hook.secrets_namespace, hook.deployment.name)
     return f"{count} {ETCD_DEFRAGS.kind}{'' if count == 1 else 's'} freed of {FINALIZER}"
 
 
