@@ -365,10 +365,10 @@ def test_only_protect_turns_protection_on_and_it_keeps_a_veto(host, plane):
     def spec():
         return plane.api.request("GET", CONNECTION)["spec"]
 
-    host.connect("--policy")
+    assert "NOT protected" in host.connect("--policy").err
     assert not spec().keys() & {"compaction", "quotaProtection"}
     assert "Quota protection is on" in host.connect("--protect").err
-    host.connect("--policy")
+    assert "NOT protected" not in host.connect("--policy").err
     assert spec()["quotaProtection"] == {"earlyCompaction": True, "rescue": True}
     change(plane, spec={"quotaProtection": {"rescue": False}})
     assert "set rescue there to true" in host.connect("--protect").err

@@ -94,7 +94,9 @@ async def test_an_existing_connection_keeps_its_settings_and_gets_no_new_powers(
 def test_only_protect_lets_the_operator_drop_history(etcdmaint, monkeypatch, flag, fields):
     plane = FakePlane(etcdmaint, monkeypatch)
     monkeypatch.setattr(facts, "gather_facts", AsyncMock(return_value=facts.ConnectionFacts([])))
-    connection, policy = json.loads(plane.run("connect", flag, "-ojson").out)["items"]
+    said = plane.run("connect", flag, "-ojson")
+    connection, policy = json.loads(said.out)["items"]
+    assert ("NOT protected" in said.err) is (not fields)
     assert connection["spec"].keys() - {"endpoints", "kubernetesStorage"} == fields
     assert policy["kind"] == "EtcdDefragPolicy"
 

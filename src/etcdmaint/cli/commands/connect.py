@@ -255,8 +255,8 @@ async def _connect(
     for plan in plans:
         for each in plan.objects:
             if each["kind"] == CONNECTION_KIND:
-                if protect:
-                    console.print_note(_PROTECTED.format("remove spec.quotaProtection"))
+                if policy or protect:
+                    _print_protection(each)
                 _print_notes(each, plan.facts, new=True)
     if connection.target.access.tls is not None:
         console.print_note(
@@ -349,7 +349,7 @@ async def _store(connection: ConnectionOptions, cluster: ClusterClient, plans: l
                 for each in plan.objects:
                     after, new = await store(api, each, given=plan.given)
                     if each["kind"] == CONNECTION_KIND:
-                        if "quotaProtection" in each["spec"]:
+                        if plan.objects[-1]["kind"] == POLICY_KIND:
                             _print_protection(after)
                         _print_notes(after, plan.facts, new=new)
                         warn_of_other_quota(after, plan.quota)
@@ -453,11 +453,17 @@ async def _renew(connection: ConnectionOptions) -> None:
 
 
 def _print_protection(etcd_connection: Json) -> None:
-    """Say what --protect has turned on, or which existing setting keeps it from that."""
-    setting = etcd_connection["spec"].get("quotaProtection", {})
-    if off := [part for part in QUOTA_PROTECTION if not setting.get(part)]:
+    """Say whether quota protection is on after --policy or --protect, and how to change that."""
+    name = etcd_connection["metadata"]["name"]
+    setting = etcd_connection["spec"].get("quotaProtection")
+    if setting is None:
         console.print_note(
-            f"{etcd_connection['metadata']['name']}: the existing spec.quotaProtection stays. "
+            f"{name}: etcd is NOT protected. --policy adds only defragmentation. "
+            "--protect also turns on compaction and quota protection"
+        )
+    elif off := [part for part in QUOTA_PROTECTION if not setting.get(part)]:
+        console.print_note(
+            f"{name}: the existing spec.quotaProtection stays. "
             f"To turn all of it on, set {' and '.join(off)} there to true"
         )
     else:
