@@ -63,7 +63,7 @@ def test_make_deploy_upgrades_the_chart_before_from_a_private_registry(connected
     host = connected.start_registry(5001, private=True)
     login = (f"--username={registry.USER}", "--password-stdin")
     connected.run("crane", "auth", "login", host, *login, stdin=registry.PASSWORD)
-    deploy = ("make", "deploy", f"REGISTRY={host}/team", "PROFILE=kubeadm", "YES=1")
+    deploy = ("make", "deploy", f"REGISTRY={host}/team", "PROFILE=kubeadm", "MODE=protect", "YES=1")
 
     refused = connected.run(*deploy, check=False, timeout=400.0)
     assert f"node node1 cannot pull {host}/team/etcdmaint:" in refused.stderr, refused

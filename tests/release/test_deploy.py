@@ -90,11 +90,11 @@ def test_a_wrong_setting_is_named_before_the_question(run, variables, cause):
 @pytest.mark.parametrize(
     ("values", "variables", "mode"),
     [
-        (None, "PROFILE=kubeadm", "not set, which turns everything ON"),
+        (None, "PROFILE=kubeadm", "not set (a new connection only measures"),
         (None, "PROFILE=kubeadm MODE=observe", "observe"),
         ("connect: {profile: kubeadm, mode: off}", "", "off"),
         ("connect: {mode: observe}", "PROFILE=kubeadm MODE=protect", "protect"),
-        ("connect: {mode: observe}\nconnect: {profile: kubeadm}", "", "not set, which turns"),
+        ("connect: {mode: observe}\nconnect: {profile: kubeadm}", "", "not set ("),
     ],
 )
 def test_the_question_names_the_mode_as_helm_reads_it(run, user, tmp_path, values, variables, mode):

@@ -19,8 +19,9 @@ from etcdmaint._chart.change import (
     last_applied,
 )
 from etcdmaint._chart.decision import decide
-from etcdmaint._chart.fields import Fields, flatten, is_below, nest
+from etcdmaint._chart.fields import Fields, flatten, is_below, nest, owners
 from etcdmaint._chart.model import (
+    CHART_MANAGER,
     AppliedValues,
     ChartValues,
     ConnectMode,
@@ -96,9 +97,9 @@ async def _attempt(
         else:
             for text in active:
                 log.print_note(f"warning: connect.mode=off does not stop {text}")
-        notes.append(SUMMARIES[values.mode])
-    elif not values.mode and is_trial(changes):
-        notes.append(SUMMARIES[ConnectMode.OBSERVE])
+    reported_mode = ConnectMode.OBSERVE if not values.mode and is_trial(changes) else values.mode
+    if reported_mode.is_passive:
+        notes.append(SUMMARIES[reported_mode])
     # The release can have changed while the Job waited for etcd.
     if not await is_release_at_job_revision(api, log, values):
         return []
@@ -120,7 +121,8 @@ async def _attempt(
         before = change.wanted.before
         after = await write(api, change)
         print_change(log, change, after)
-        notes += [f"{title(after)}: {text}" for text in describe_differences(change, values, after)]
+        differences = describe_differences(change, reported_mode, after)
+        notes += [f"{title(after)}: {text}" for text in differences]
         notes += describe_kept_patches(change)
         written.append((before, after))
     for note in notes:
@@ -205,8 +207,9 @@ def _record_of_protection(policy: Json) -> AppliedValues | None:
     record = AppliedValues.of(policy)
     if record is None or not record.protects_without_mode:
         return None
-    # A Job of 0.12.0 drops `trial` from the record, but leaves the trial's dry run.
-    is_dry = record.replaced.get("dryRun", policy["spec"].get("dryRun"))
+    # A Job of 0.12.0 drops `trial` from the record, but leaves the trial's dry run. A dry run that a person has
+    # set says nothing about the connection.
+    is_dry = record.replaced.get("dryRun", CHART_MANAGER in owners(policy, "dryRun"))
     return None if is_dry else record
 
 

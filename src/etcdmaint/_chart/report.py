@@ -14,7 +14,7 @@ from etcdmaint._chart.change import (
     is_action_on,
 )
 from etcdmaint._chart.fields import Json, flatten, is_below
-from etcdmaint._chart.model import ChartValues, ConnectMode
+from etcdmaint._chart.model import ConnectMode
 from etcdmaint.api.metadata import is_dry_run, is_paused
 from etcdmaint.api.objects import part_of
 
@@ -81,7 +81,7 @@ def describe_kept_patches(change: ObjectChange) -> Iterator[str]:
         )
 
 
-def describe_differences(change: ObjectChange, values: ChartValues, after: Json) -> Iterator[str]:
+def describe_differences(change: ObjectChange, mode: ConnectMode, after: Json) -> Iterator[str]:
     """One sentence for each setting that a reader of the values would not expect."""
     wanted = change.wanted
     fields = flatten(after["spec"])
@@ -101,9 +101,9 @@ def describe_differences(change: ObjectChange, values: ChartValues, after: Json)
     yield from differing(wanted.found or {}, "this host gives")
     yield from differing(wanted.flags, "connect.extraArgs gives")
     # In the modes `observe` and `off`, it is expected that nothing is on.
-    if values.mode.is_passive:
+    if mode.is_passive:
         return
-    if values.mode or change.record.protects_without_mode:
+    if mode or change.record.protects_without_mode:
         running = dict.fromkeys(POLICY_STOP_FIELDS, False) if wanted.is_policy else {}
         yield from differing(wanted.preset | running, "a new installation with protection has")
     elif still_on := (
@@ -114,5 +114,5 @@ def describe_differences(change: ObjectChange, values: ChartValues, after: Json)
             "To turn it off, set connect.mode=off"
         )
     protected = any(is_action_on(fields.get(path)) for path in PROTECTION_FIELDS)
-    if not (wanted.is_policy or protected or values.mode):
+    if not (wanted.is_policy or protected or mode):
         yield "quota protection is off. To turn it on, set connect.mode=protect"

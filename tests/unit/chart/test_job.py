@@ -75,6 +75,7 @@ def of_0_12(policy):
         ([job("protect"), of_0_12], {"policy": False}, {}),
         ([job("protect"), of_0_12], {"mode": "observe"}, {}),
         ([job("protect"), of_0_12, patch({"suspend": True})], {}, ON),
+        ([job("protect"), of_0_12, patch({"dryRun": True})], {}, ON),
         ([job("protect"), of_0_12, job("observe")], {}, ON),
         ([job("protect")], {}, ON),
         ([job("observe")], {}, {}),
