@@ -204,17 +204,26 @@ class Advised(ExitStack):
             self.protection = process = Server("protect", words, log, patient())
             self.enter_context(process)
             process.wait_until(lambda: "The rescue is on" in process.log_text(), "protects", 120)
-        elif learner := re.match(r"(\S+) is a learner.*`etcdutl (.*?)`", text):
+        elif learner := re.match(r"(\S+) is a learner.*`(etcdutl .*?)`", text):
             (member,) = (each for each in self.cluster.members if each.name == learner[1])
             member.stop()
-            words = learner[2].replace("DIR", str(member.data_dir)).split()
-            subprocess.run([build.program("etcdutl"), *words], check=True, capture_output=True)
+            run_in_shell(learner[2], etcdutl=build.program("etcdutl"), DIR=member.data_dir)
             member.start()
         elif promote := re.search(r"`etcdctl (member promote \w+) --endpoints=", text):
             self.etcdctl(promote[1])
         else:
             return False
         return True
+
+
+def filled_in(command, **words):
+    """Return a printed command with values for its placeholders and programs."""
+    pattern = rf"\b({'|'.join(words)})\b"
+    return re.sub(pattern, lambda word: shlex.quote(str(words[word[0]])), command)
+
+
+def run_in_shell(command, **words):
+    subprocess.run(["sh", "-c", filled_in(command, **words)], check=True, capture_output=True)
 
 
 @pytest.fixture

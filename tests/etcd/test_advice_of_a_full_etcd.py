@@ -67,7 +67,7 @@ def stopped(scene):
 def test_the_only_member_is_rescued_by_a_plain_etcd(start, version, tmp_path):
     # Without fsync, etcd 3.4.13 times out on its first requests after a restart.
     scene = stopped(filled(start(quota=4, version=version, unsafe_no_fsync=version != "3.4")))
-    found = scene.step(r"etcd (--data-dir.*)")[1], scene.step(r"Add (\S+) to the next")[1]
+    found = scene.step(r"etcd (--data-dir.*); chown")[1], scene.step(r"Add (\S+) to the next")[1]
     with ExitStack() as stack:
         ports, told = stack.enter_context(Ports()), " ".join(found)
         own = {
@@ -89,7 +89,7 @@ def test_the_only_member_is_rescued_by_a_plain_etcd(start, version, tmp_path):
 
 def test_several_members_are_started_with_their_own_settings(start):
     scene = stopped(filled(start(quota=4, size=2)))
-    assert "--data-dir=DIR" not in scene.text
+    assert "--listen-client-urls" not in scene.text
     scene.step("on each member's host")
     for member in scene.cluster.members:
         member.server.start()

@@ -146,7 +146,7 @@ def test_a_lost_majority_is_started_again_and_then_restored(start, tmp_path):
     scene.step("stop all members and copy their data directories")
     survivor.stop()
     scene.step("diagnose each member's directory")
-    flags = scene.step("Or restore a snapshot with `etcdutl snapshot restore (.*?)`")[1]
+    flags = scene.step("Or restore a snapshot.* (--bump-revision=.*) && chown")[1]
     scene.step("add the other members again empty")
     assert scene.diagnose(at=[f"--file={survivor.data_dir}"]) == "CHECKED"
     restore(survivor, snapshot, *flags.split())

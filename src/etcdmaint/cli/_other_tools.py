@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import click
 
+from etcdmaint.etcd import offline_commands
+
 _DISCOVERY = "Give the address of one member with --endpoints"
 _OF_ETCDCTL = {
     **dict.fromkeys(
@@ -33,7 +35,7 @@ _OF_DEFRAG = {
         "Leave it out: a run disarms NOSPACE when no file is above 90% of its quota. `etcdmaint rescue` "
         "also compacts",
     ),
-    "--data-dir": "Use `etcdutl defrag --data-dir` for a member that is stopped",
+    "--data-dir": f"For a member that is stopped, run `{offline_commands.DEFRAGMENT}` as root",
 }
 
 

@@ -17,6 +17,7 @@ from etcdmaint.errors import (
     PermissionDenied,
     UnsafeEtcdVersion,
 )
+from etcdmaint.etcd import offline_commands
 from etcdmaint.health.consistency import DIFFERENCES
 
 
@@ -86,8 +87,8 @@ _NEXT_STEPS: Final = {
     Blocker.TOO_MUCH_DATA: "Defragmenting cannot free enough. Run {diagnose}: it says whether to drop history, "
     "delete data or raise the quota.",
     Blocker.NOT_DEFRAGMENTED: "Its free pages would be enough. Create an EtcdDefrag with rule.all set to true.",
-    Blocker.LEARNER: "etcd does not defragment a learner. Stop it, run `etcdutl defrag --data-dir DIR` on its "
-    f"host, and start it. {_AGAIN}",
+    Blocker.LEARNER: "etcd does not defragment a learner. Stop it, run "
+    f"`{offline_commands.DEFRAGMENT}` as root on its host, and start it. {_AGAIN}",
     Blocker.NOT_DISARMED: "The files are small enough. Create a new EtcdDefrag, which tries again.",
     Blocker.ARMED_AGAIN: "It came back at once. Run {diagnose}, which says what fills etcd.",
     Blocker.NOT_KNOWN: "Run {diagnose} to see whether etcd takes writes.",

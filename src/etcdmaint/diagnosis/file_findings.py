@@ -6,17 +6,23 @@ A file does not show whether its etcd works. So these findings say what was chec
 
 from __future__ import annotations
 
+import shlex
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 
+from etcdmaint.compression.resources import shown
 from etcdmaint.diagnosis._model.effects import Effect
 from etcdmaint.diagnosis.findings import Facts, Finding, Role, State, Step
 from etcdmaint.diagnosis.majority import ways_out
+from etcdmaint.etcd import offline_commands
 from etcdmaint.etcd.snapshot.data_directory import MemberFiles
+from etcdmaint.etcd.snapshot.ownership import WrongOwner, user_name
 from etcdmaint.etcd.types import Member
 from etcdmaint.quantities import format_count
 
-_KEEP = Step("Keep a copy of this directory. Do not delete single files from it.")
+_KEEP = Step(
+    "Keep a copy of this directory, DIR. Do not delete single files from it:", offline_commands.COPY
+)
 _REJOIN = "start it with an empty data directory and --initial-cluster-state=existing."
 _COMPARE = Step(
     "If they have none, diagnose each member's directory, and compare their revisions with your backups. "
@@ -24,9 +30,9 @@ _COMPARE = Step(
     role=Role.ALTERNATIVE,
 )
 _RESTORE = Step(
-    "Restore the newest backup, or this database with `etcdutl snapshot restore --skip-hash-check`. "
-    "Later writes are lost. For Kubernetes, add --bump-revision and --mark-compacted: "
-    "https://etcd.io/docs/v3.6/op-guide/recovery/"
+    "Restore the newest backup, or this database with --skip-hash-check after FILE. Later writes are lost. "
+    "NAME and PEER_URL are the member's. Run this as root, and start the member on NEW_DIR:",
+    offline_commands.RESTORE,
 )
 _FIND_LOG = Step(
     "Look for --wal-dir, ETCD_WAL_DIR or wal-dir in the member's settings. If its log is there, this is no "
@@ -81,6 +87,14 @@ def of_directory(facts: Facts) -> Iterator[Finding]:
     """Report a data directory whose files are intact, and yet not those of a member as it ran."""
     if (files := facts.file) is None or not files.in_directory:
         return
+    if files.wrong_owner:
+        yield _wrong_owner(files.wrong_owner)
+    elif files.is_roots_restore:
+        yield Finding(
+            State.CHECKED,
+            "this directory belongs to root, and etcd has not run on it since its restore. If etcd has an "
+            "account of its own, run `chown -R USER:GROUP` on the directory first.",
+        )
     if files.wal is None:
         keep = replace(_KEEP, role=Role.DETAIL)
         ways = (replace(each, role=Role.SEQUEL) for each in _ways_out(facts, files))
@@ -107,6 +121,31 @@ def of_directory(facts: Facts) -> Iterator[Finding]:
             f"the leader has sent a newer database, {files.replacement}, which replaces this one at the "
             "next start. It was not checked: choose it with --file-entry.",
         )
+
+
+def _wrong_owner(wrong: WrongOwner) -> Finding:
+    """Report the files that etcd's account cannot open, with the command that gives them back."""
+    first, *others = wrong.paths
+    name = shown(bytes(first.relative_to(wrong.folder.parent)))
+    present = user_name(wrong.present_user)
+    more = (
+        f" That user cannot open {format_count(len(others), 'other file')} either."
+        if others
+        else ""
+    )
+    return Finding(
+        State.AT_RISK,
+        f"{name} belongs to {present}, so etcd cannot start as user {wrong.user}, who owns the folder "
+        f"around it.{more}",
+        "etcdutl, etcd or a copy has written here under another account.",
+        steps=(
+            Step(
+                "Give the files back to their owner. Run this as root, and start the member:",
+                shlex.join(("chown", "-R", f"{wrong.user}:{wrong.group}", str(wrong.folder))),
+                role=Role.PREPARATION,
+            ),
+        ),
+    )
 
 
 def with_checks(facts: Facts, files: MemberFiles, findings: Sequence[Finding]) -> list[Finding]:

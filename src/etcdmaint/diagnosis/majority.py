@@ -14,6 +14,7 @@ from dataclasses import replace
 from etcdmaint.diagnosis._model.effects import Effect
 from etcdmaint.diagnosis.findings import Facts, Finding, Role, State, Step
 from etcdmaint.errors import EtcdError
+from etcdmaint.etcd import offline_commands
 from etcdmaint.etcd.access import Access
 from etcdmaint.etcd.discovery import endpoint_faults
 from etcdmaint.etcd.endpoint import Endpoint
@@ -25,19 +26,24 @@ _API_SERVERS = Step("If Kubernetes uses this etcd, restart the API servers.", ro
 WAYS_OUT = (
     Step(
         "No member can be removed without a majority. Only if the majority is lost for good, stop all "
-        "members and copy their data directories. Then take one of the next two steps.",
+        "members and copy their data directories. Then take one of the next two steps. Run the commands as "
+        "root, with the member's data directory for DIR:",
+        offline_commands.COPY,
         role=Role.ALTERNATIVE,
     ),
     Step(
         "Either start the member with the newest data once with --force-new-cluster (k3s and RKE2: "
         "--cluster-reset). Give that on a command line, and never in a configuration file or a manifest: each "
         "restart would repeat it. The latest writes may be lost, also some that clients saw succeed. The "
-        "others must never start with their old data.",
+        "others must never start with their old data. FLAGS are the member's other flags. Once it serves, end "
+        "it with Ctrl-C, and start it as usual:",
+        offline_commands.start("--force-new-cluster FLAGS"),
         role=Role.SEQUEL,
     ),
     Step(
-        "Or restore a snapshot with `etcdutl snapshot restore --bump-revision=1000000000 --mark-compacted`. "
-        "All writes since the snapshot are lost.",
+        "Or restore a snapshot with one member's NAME and PEER_URL, and start that member on NEW_DIR. "
+        "All writes since the snapshot are lost:",
+        offline_commands.RESTORE,
         role=Role.SEQUEL,
     ),
     _API_SERVERS,

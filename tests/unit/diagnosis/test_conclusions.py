@@ -84,7 +84,7 @@ CASES = {
     ),
     "no majority": (
         diagnosed(member(), down("m1"), down("m2")), State.NO_MAJORITY,
-        "m1, m2 cannot be reached from here. 1 of 3 members answer", [f"etcdmaint status {FLAGS}"],
+        "m1, m2 cannot be reached from here. 1 of 3 members answer", ["cp -a DIR/. COPY_DIR"],
     ),
     "a majority that cannot be reached from here": (
         diagnosed(member(), down("m1"), down("m2"), majority=True, live=MIB), State.AT_RISK,

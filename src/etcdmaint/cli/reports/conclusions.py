@@ -186,7 +186,8 @@ def conclude(facts: Facts, seconds: float) -> Diagnosis:
     """Return the diagnosis for these facts. If nothing is wrong, one finding says so."""
     findings = findings_of(facts)
     unknown = tuple(unknown_of(facts))
-    if not facts.flags and any(step.command for finding in findings for step in finding.steps):
+    commands = (step.command for finding in findings for step in finding.steps)
+    if not facts.flags and any("etcdmaint " in command for command in commands):
         where = "Where this etcd is: add --profile, --connection or --endpoints to these commands."
         unknown = (*unknown, where)
     space = account(facts, facts.fullest) if facts.fullest else {}

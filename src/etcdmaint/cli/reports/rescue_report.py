@@ -27,6 +27,7 @@ from etcdmaint.cli.reports._certificates import for_wrong_name
 from etcdmaint.cli.reports.refusals import BREAK_LOCK, next_step
 from etcdmaint.diagnosis._meaning.quotas import Files, raised_quota, shared_has_room, shared_quota
 from etcdmaint.diagnosis._remedies.cures import where_flags_are
+from etcdmaint.etcd import offline_commands
 from etcdmaint.health.quota import HEADROOM_LIMIT
 from etcdmaint.host._installers import INSTALLER_BY_PROFILE
 from etcdmaint.quantities import format_count, format_duration, format_size
@@ -291,8 +292,8 @@ def _other_cause_advice(rescued: Rescued) -> str:
     if rescued.sweeps and (last := rescued.sweeps[-1].state).rows and not full:
         if last.noted("LearnerFull"):
             return (
-                "etcd does not defragment a learner: stop it, run `etcdutl defrag --data-dir DIR` on its host "
-                "and start it, then run this again"
+                f"etcd does not defragment a learner: stop it, run `{offline_commands.DEFRAGMENT}` as root on "
+                "its host and start it, then run this again"
             )
         return "correct that and run this again; `etcdmaint diagnose` checks the cluster"
     if not full:

@@ -206,7 +206,7 @@ def refusal(
         relax = "Raise it together with the leader election deadline of every controller and the scheduler"
     remedy = (
         f"{relax}, give {field} another value, reduce what is in use, or "
-        "defragment the member offline with etcdutl"
+        "defragment the member offline (docs/runbooks/run-waits-or-failed.md)"
     )
     same_budget = restart is not None and budget.seconds in (None, restart.budget)
     if (

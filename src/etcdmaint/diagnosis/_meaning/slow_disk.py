@@ -9,10 +9,12 @@ from collections.abc import Iterator
 
 from etcdmaint.diagnosis._model.effects import Effect
 from etcdmaint.diagnosis.findings import Facts, Finding, Role, State, Step
+from etcdmaint.etcd import offline_commands
 from etcdmaint.health.result import Check, CheckName
 
 _ADVICE = (
     "Find what else uses that disk (`iostat -x 1`), or move etcd's data directory to a fast disk of its own. "
+    f"`{offline_commands.COPY}` copies a stopped member's directory with its owner. "
     "A defragmentation does not help."
 )
 

@@ -257,8 +257,10 @@ def _keep_quota(
         f"which etcdmaint does not ship. Stop {installer.name}{where}:",
         server.stop,
     )
+    # k3s runs etcd as root. With a CIS profile, RKE2 gives the directory back to its user `etcd` at each start
+    # (`chownr` in its pkg/executor/staticpod).
     yield Step(
-        f"As the owner of etcd's data directory, run that etcd{where} in a second terminal:",
+        f"As root, run that etcd{where} in a second terminal:",
         shlex.join(("etcd", f"--config-file={server.etcd_config}")),
         effect=Effect.RESTORES_MEMBER,
     )

@@ -26,6 +26,7 @@ from etcdmaint.diagnosis.brake import brake_in_rescue
 from etcdmaint.diagnosis.findings import Evidence, Facts, Role, Step
 from etcdmaint.diagnosis.fragmentation import unsafe_warning
 from etcdmaint.diagnosis.summary import MemberReport
+from etcdmaint.etcd import offline_commands
 from etcdmaint.etcd.types import AlarmKind
 from etcdmaint.health.quota import NEARLY_FULL, has_room
 
@@ -123,16 +124,20 @@ def _plain_etcd(facts: Facts) -> Iterator[Step]:
         quota = "the new quota" if facts.raised_quota else "quota"
         yield Step(
             f"Start a majority of the members. {lead} If yours does, on each member's host, stop the "
-            "application, and back up etcd's data directory. As the owner of that directory, start a plain "
-            "etcd of the same minor release with that member's --data-dir, name, URLs, certificates and "
-            f"{quota}.",
+            "application, and back up etcd's data directory DIR. As root, start a plain etcd of the same "
+            f"minor release with `{offline_commands.start('FLAGS')}`. FLAGS are that member's name, URLs, "
+            f"certificates and {quota}.",
             effect=Effect.RESTORES_MEMBER,
         )
         return
     size = facts.raised_quota or facts.members[0].quota
     url = "http://127.0.0.1:23790"
     # A data directory without a write-ahead log may have it elsewhere.
-    wal_flag = " --wal-dir=WAL_DIR" if facts.file.in_directory and facts.file.wal is None else ""
+    has_wal_dir = facts.file.in_directory and facts.file.wal is None
+    flags = (
+        f"--quota-backend-bytes={size or 'BYTES'} --listen-peer-urls=http://127.0.0.1:23800 "
+        f"--listen-client-urls={url} --advertise-client-urls={url}"
+    )
     quota_hint = ""
     if not size:
         quota_hint = (
@@ -141,9 +146,8 @@ def _plain_etcd(facts: Facts) -> Iterator[Step]:
         )
     yield Step(
         f"Start the member. {lead} If yours does, stop it, and back up etcd's data directory DIR, which has "
-        f"the folder `member`. As the owner of DIR, start a plain etcd of the same minor release{quota_hint}:",
-        f"etcd --data-dir=DIR{wal_flag} --quota-backend-bytes={size or 'BYTES'} "
-        f"--listen-peer-urls=http://127.0.0.1:23800 --listen-client-urls={url} --advertise-client-urls={url}",
+        f"the folder `member`. As root, start a plain etcd of the same minor release{quota_hint}:",
+        offline_commands.start(flags, has_wal_dir=has_wal_dir),
         effect=Effect.RESTORES_MEMBER,
     )
     yield Step(

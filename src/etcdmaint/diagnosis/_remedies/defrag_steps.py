@@ -23,6 +23,7 @@ from etcdmaint.diagnosis._model.calls import ADVISED_DEFRAG_RULE, AdvisedCall, V
 from etcdmaint.diagnosis._model.effects import Effect
 from etcdmaint.diagnosis.findings import Facts, Role, Step
 from etcdmaint.diagnosis.summary import MemberReport
+from etcdmaint.etcd import offline_commands
 from etcdmaint.etcd.types import AlarmKind
 from etcdmaint.health.versions import refused_releases
 
@@ -73,8 +74,8 @@ def shrink_learners(
     for name in (each.name for each in learners):
         yield Step(
             f"{name} is a learner, which etcd does not defragment. Stop it, run "
-            "`etcdutl defrag --data-dir DIR` on its host, and start it again. The majority does not "
-            "depend on it.",
+            f"`{offline_commands.DEFRAGMENT}` as root on its host, and start it again. The majority does "
+            "not depend on it.",
             role=role,
             effect=Effect.SHRINKS_LEARNER,
         )

@@ -15,7 +15,7 @@ import shlex
 import stat
 import sys
 from collections.abc import Callable, Iterator, Sequence
-from contextlib import ExitStack, contextmanager
+from contextlib import ExitStack, contextmanager, suppress
 from functools import partial
 from pathlib import Path
 from typing import IO
@@ -23,6 +23,7 @@ from typing import IO
 from etcdmaint.errors import DamagedArchive, InvalidInput
 from etcdmaint.etcd.snapshot.bolt import meta_pages
 from etcdmaint.etcd.snapshot.database_file import FIELD, DatabaseFile
+from etcdmaint.etcd.snapshot.ownership import user_name
 from etcdmaint.files import MOST_UNPACKED
 
 # Files next to a member's database: a copy that a leader has sent, or that a defragmentation has left.
@@ -53,11 +54,21 @@ def open_backup(
             else:
                 file = _unpacked(source, size, path, name, entry, limit, note)
     except OSError as error:
-        raise InvalidInput(FIELD, f"{name} cannot be read: {error.strerror}") from None
+        raise InvalidInput(FIELD, f"{name} cannot be read: {_why(error)}") from None
     if file.name != given:
         note(f"reading {file.name}")
     file.start_checksum()
     return file
+
+
+def _why(error: OSError) -> str:
+    """Say why a file cannot be read. etcd's own account fails in the same way on a file that root has left."""
+    if isinstance(error, PermissionError) and error.filename:
+        with suppress(OSError):
+            return (
+                f"{error.strerror}. It belongs to {user_name(Path(error.filename).stat().st_uid)}"
+            )
+    return str(error.strerror)
 
 
 @contextmanager

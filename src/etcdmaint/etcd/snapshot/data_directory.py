@@ -13,6 +13,7 @@ from typing import Final
 
 from etcdmaint.errors import InvalidInput
 from etcdmaint.etcd.snapshot.database_file import DatabaseFile
+from etcdmaint.etcd.snapshot.ownership import WrongOwner, find_wrong_owner
 from etcdmaint.etcd.snapshot.wal import WriteAheadLog, read_wal
 from etcdmaint.etcd.types import Member
 
@@ -40,6 +41,9 @@ class MemberFiles:
     error: str = ""
     release: str = ""
     """The minor release that the cluster runs, such as 3.6; "" if the database does not say."""
+    wrong_owner: WrongOwner | None = None
+    is_roots_restore: bool = False
+    """Whether etcd has not run on this directory since its restore, and the folder `member` belongs to root."""
 
     @property
     def is_removed(self) -> bool:
@@ -114,8 +118,18 @@ def _with_raft_files(files: MemberFiles, snap: Path) -> MemberFiles:
         indexes = {index for index in indexes & wal.snapshots if index <= wal.commit}
     newest = max(indexes, default=0)
     sent = snap / f"{newest:016x}.snap.db"
+    wrong_owner = None
+    is_roots_restore = False
+    # A database without any raft file was put there by hand, to be read.
+    if wal or indexes:
+        # A member publishes its client URLs at its first start.
+        has_started = any(member.client_urls for member in files.members)
+        is_roots_restore = bool(files.members) and not has_started and snap.stat().st_uid == 0
+        wrong_owner = find_wrong_owner(snap.parent, is_roots_restore=is_roots_restore)
     return replace(
         files,
+        wrong_owner=wrong_owner,
+        is_roots_restore=is_roots_restore,
         in_directory=True,
         raft_snapshot=newest,
         replacement=sent.name if sent.is_file() else "",
