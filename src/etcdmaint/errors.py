@@ -77,6 +77,13 @@ class ClusterNotHealthy(EtcdmaintError, retryable=True):
         self.reason = reason  # type: ignore[misc]  # each check has its own word
 
 
+class UnknownCluster(ClusterNotHealthy):
+    """The endpoints lead to another etcd, and nothing shows that it has replaced the one that is meant."""
+
+    def __init__(self, message: str) -> None:
+        super().__init__(self.reason, message)
+
+
 class UnsafeEtcdVersion(EtcdmaintError):
     """Defragmenting this etcd release is known to lose data."""
 

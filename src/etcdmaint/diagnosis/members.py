@@ -33,7 +33,13 @@ from etcdmaint.diagnosis.fragmentation import (
 )
 from etcdmaint.diagnosis.majority import serves_nothing, ways_out
 from etcdmaint.diagnosis.summary import MemberReport
-from etcdmaint.errors import EtcdError, EtcdmaintError, MemberUnreachable, RPCTimeout
+from etcdmaint.errors import (
+    EtcdError,
+    EtcdmaintError,
+    MemberUnreachable,
+    RPCTimeout,
+    UnknownCluster,
+)
 from etcdmaint.etcd.discovery import endpoint_faults
 from etcdmaint.etcd.reachability import Unreachable, why_unreachable
 from etcdmaint.etcd.types import AlarmKind
@@ -151,6 +157,8 @@ def not_connected(
         if finding.state is State.UNKNOWN:
             return replace(finding, steps=(_OPEN_FILES, *finding.steps))
         return finding
+    if isinstance(error, UnknownCluster):
+        return Finding(State.UNKNOWN, "another etcd answers at the endpoints.", f"{error}.")
     if error.reason == MIXED_CLUSTERS:
         steps = (
             Step("If these are separate clusters on purpose, give only the endpoints of one."),

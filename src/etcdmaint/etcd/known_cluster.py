@@ -12,16 +12,14 @@ import math
 from collections.abc import Awaitable, Callable, Iterable
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
-from typing import Any, Final
+from typing import Any
 
-from etcdmaint.errors import ClusterNotHealthy, EtcdError, InvalidInput
+from etcdmaint.errors import EtcdError, InvalidInput, UnknownCluster
 from etcdmaint.etcd.endpoint import Endpoint
 from etcdmaint.etcd.types import Member, MemberList, format_id
 
-UNKNOWN_CLUSTER: Final = "UnknownCluster"
 _REREAD_SECONDS = 600.0
 _RETRY_SECONDS = 60.0
-_DEFAULT_NAME = "default"
 _DEFAULT_PEER_PORT = 2380
 
 Peers = frozenset[tuple[str, str]]
@@ -35,11 +33,11 @@ def peers_of(members: Iterable[Member]) -> Peers:
     return frozenset((member.name, url) for member in members for url in member.peer_urls)
 
 
-def _is_default(name: str, peer_url: str) -> bool:
-    """Return whether any etcd that is started without settings of its own has this name and peer URL."""
+def _is_default(peer_url: str) -> bool:
+    """Return whether this URL names no machine, so that any etcd with one member may have it."""
     with suppress(InvalidInput):
         peer = Endpoint.parse(peer_url)
-        return name == _DEFAULT_NAME and peer.is_local and peer.port == _DEFAULT_PEER_PORT
+        return peer.is_local and peer.port == _DEFAULT_PEER_PORT
     return False
 
 
@@ -52,8 +50,10 @@ class Fingerprint:
     kube_system: str = ""
 
     def has_peers_of(self, members: Iterable[Member]) -> bool:
-        """Return whether the members have exactly these names and peer URLs, and not only etcd's defaults."""
-        return self.peers == peers_of(members) and not all(_is_default(*p) for p in self.peers)
+        """Return whether the members have exactly these names and peer URLs, and not only the default URL."""
+        return self.peers == peers_of(members) and not all(
+            _is_default(url) for _, url in self.peers
+        )
 
 
 @dataclass(slots=True, eq=False, weakref_slot=True)
@@ -72,11 +72,13 @@ class KnownCluster:
     _next_read: float = field(default=-math.inf, init=False)
 
     def load(self, stored: Fingerprint) -> None:
-        """Take over a stored fingerprint if it has changed. Otherwise this process knows as much, or more."""
+        """Take over a stored fingerprint if it has changed. Otherwise this process knows as much, or more.
+
+        What it lacks is kept, also for another cluster ID: a restore can bring back a status with only an ID.
+        """
         if stored == self._stored:
             return
         self._stored = stored
-        self._switch_to(stored.cluster_id)
         self.fingerprint = Fingerprint(
             stored.cluster_id,
             stored.peers or self.fingerprint.peers,
@@ -93,9 +95,7 @@ class KnownCluster:
             self.fingerprint = Fingerprint(cluster_id)
             self._next_read = -math.inf
 
-    async def note_kube_system(
-        self, cluster_id: int, voters: Iterable[Any], now: float
-    ) -> None:
+    async def note_kube_system(self, cluster_id: int, voters: Iterable[Any], now: float) -> None:
         """Read kube-system from a connected cluster, if that is due. `now` is in monotonic seconds.
 
         The read is repeated, because an API server may create the Namespace later, or encrypt it anew. It is no
@@ -111,7 +111,7 @@ class KnownCluster:
                 self._next_read = now + _REREAD_SECONDS
 
     async def admit(self, found: MemberList, clients: list[Any]) -> None:
-        """Raise ClusterNotHealthy (`UnknownCluster`) unless the etcd behind `clients` may be used."""
+        """Raise UnknownCluster unless the etcd behind `clients` may be used."""
         known = self.fingerprint
         cluster_id = found.header.cluster_id
         if known.cluster_id in (0, cluster_id) or cluster_id == self.accepted_id:
@@ -127,15 +127,15 @@ class KnownCluster:
                     return
             except EtcdError as error:
                 unread = f" Its Namespace kube-system could not be read ({error.reason})."
-        names = ", ".join(sorted(str(member) for member in found.members))
-        raise ClusterNotHealthy(
-            UNKNOWN_CLUSTER,
+        # Names such as etcd-0 do not tell whose members these are. Their peer URLs do.
+        peers = ", ".join(f"{name}={url}" for name, url in sorted(peers_of(found.members)))
+        raise UnknownCluster(
             f"{min(client.endpoint for client in clients)} leads to cluster {format_id(cluster_id)} "
-            f"(members: {names:.200}), and not to cluster {format_id(known.cluster_id)}.{unread} It may be "
-            f"somebody else's etcd, so it is left alone. {self.advice(cluster_id)}",
+            f"(members: {peers:.300}), and not to cluster {format_id(known.cluster_id)}.{unread} It may be "
+            f"somebody else's etcd, so it is left alone. {self.advice(cluster_id)}"
         )
 
     def advice(self, cluster_id: int) -> str:
         """Return the sentence that says how to accept this cluster."""
         how = self.how_to_accept.replace("{id}", format_id(cluster_id))
-        return f"If it has replaced yours, {how}"
+        return f"If it has replaced yours, as after a restore, {how}"

@@ -19,7 +19,7 @@ from etcdmaint.health._identity import ANOTHER_UID
 from etcdmaint.kube.api_servers import identity_leases
 from etcdmaint.kube.client import Forbidden, KubeApi, NotFound
 from etcdmaint.kube.resources import LEASES, NAMESPACES
-from etcdmaint.storage.kube_system import stored_uid as stored_uid
+from etcdmaint.storage.kube_system import stored_uid
 
 _NAME = "kube-system"
 

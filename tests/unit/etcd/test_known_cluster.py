@@ -11,6 +11,7 @@ from etcdmaint.api.defrag import ClusterRef
 from etcdmaint.api.names import ACCEPT_CLUSTER_ID_ANNOTATION
 from etcdmaint.api.vocabulary import ClusterKind
 from etcdmaint.compression.frame import encode
+from etcdmaint.diagnosis.members import not_connected
 from etcdmaint.errors import ClusterNotHealthy, MemberUnreachable, WrongMember
 from etcdmaint.etcd.cluster import ClusterClient, voters_of
 from etcdmaint.etcd.endpoint import AddressMap
@@ -27,6 +28,7 @@ from tests.unit.kube.targets import objects
 
 KEY = b"/registry/namespaces/kube-system"
 DEFAULTS = {"name": "default", "peer": "http://localhost:2380"}
+LOOPBACK = {"name": "s1", "peer": "http://0.0.0.0:2380"}
 ELSEWHERE = {"name": "birch", "peer": "http://birch:2380"}
 
 
@@ -158,6 +160,7 @@ SECRET = holding(b"k8s:enc:aesgcm:v1:key:one")
         pytest.param({}, {"peer": "http://birch:2380"}, False, id="same names only"),
         pytest.param({}, ELSEWHERE, False, id="neither has kube-system"),
         pytest.param(DEFAULTS, DEFAULTS, False, id="etcd's defaults"),
+        pytest.param(LOOPBACK, LOOPBACK, False, id="same name, on no machine"),
         pytest.param(DEFAULTS | OURS, DEFAULTS | OURS, True, id="defaults, same UID"),
         pytest.param(OURS, ELSEWHERE, False, id="empty"),
         pytest.param(OURS, ELSEWHERE | holding(namespace("2")), False, id="another UID"),
@@ -194,6 +197,24 @@ async def test_a_status_as_old_as_the_backup_leads_to_the_restored_etcd(scene):
         assert await scene.measure(Etcd(cluster_id, f"new-{cluster_id}", **OURS)) is None
         scene.obj["status"] = backup
     assert await scene.measure(Etcd(10, **ELSEWHERE))
+
+
+async def test_a_restored_status_with_only_an_id_leaves_the_process_its_evidence(scene):
+    await scene.measure(Etcd(7, **OURS))
+    backup = {key: value for key, value in scene.obj["status"].items() if key != "fingerprint"}
+    await scene.measure(Etcd(8, **OURS))
+    scene.obj["status"] = backup
+    assert await scene.measure(Etcd(9, **ELSEWHERE, **OURS)) is None
+
+
+async def test_diagnose_does_not_take_a_refused_etcd_for_a_member_that_is_down(scene):
+    await scene.measure(Etcd(7))
+    scene.etcd = Etcd(8, **ELSEWHERE)
+    with pytest.raises(ClusterNotHealthy) as refusal:
+        await scene.connect()
+    finding = not_connected(refusal.value, way="--connection")
+    assert "birch=http://birch:2380" in finding.cause
+    assert not finding.steps
 
 
 async def test_the_advised_annotation_accepts_that_etcd_and_no_other(scene):

@@ -9,7 +9,14 @@ import pytest
 
 from etcdmaint.api.conditions import Condition
 from etcdmaint.defrag.run import Timing
-from etcdmaint.errors import FutureRevision, NotEtcd, PermissionDenied, RPCTimeout, WrongMember
+from etcdmaint.errors import (
+    FutureRevision,
+    NotEtcd,
+    PermissionDenied,
+    RPCTimeout,
+    UnknownCluster,
+    WrongMember,
+)
 from etcdmaint.etcd._last_seen import LastSeen
 from etcdmaint.etcd.access import Access
 from etcdmaint.etcd.metrics import MemberMetrics
@@ -135,7 +142,10 @@ async def test_only_a_user_without_root_tests_its_right_by_a_probe(
     assert (member.hash_kv.await_count, member.compact.await_count) == (questions, probes)
 
 
-@pytest.mark.parametrize("at_seed", [RPCTimeout("silent"), NotEtcd("nginx"), "another cluster"])
+@pytest.mark.parametrize(
+    "at_seed",
+    [RPCTimeout("silent"), NotEtcd("nginx"), UnknownCluster("a stranger"), "another cluster"],
+)
 async def test_a_rescue_reaches_the_cluster_that_was_sampled(at_seed):
     full, other = cluster_of(using(99)), cluster_of(cluster_id=8)
     connect = AsyncMock(

@@ -531,4 +531,8 @@ def _read_etcd_connection(
         async with kubernetes.api() as api:
             return await Clusters(api, addresses, is_operator=False).find(ref.namespace, cluster)
 
-    return run(read())
+    target = run(read())
+    if known := target.access.known_cluster:
+        # Kubernetes cannot store the annotation while its own etcd is full.
+        known.how_to_accept += ", or use --profile or --endpoints instead of --connection"
+    return target

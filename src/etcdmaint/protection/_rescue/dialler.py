@@ -10,7 +10,7 @@ from collections.abc import Collection, Sequence
 from typing import Any
 
 from etcdmaint.defrag._cluster.view import Connect
-from etcdmaint.errors import RPCTimeout, WrongMember
+from etcdmaint.errors import RPCTimeout, UnknownCluster, WrongMember
 from etcdmaint.etcd.access import Access
 from etcdmaint.etcd.cluster import ClusterClient
 from etcdmaint.etcd.discovery import LOST
@@ -43,7 +43,7 @@ class RescueDialler:
             seeds = self._members
         try:
             return await self._connect_same(seeds, access, options)
-        except (*LOST, RPCTimeout):
+        except (*LOST, RPCTimeout, UnknownCluster):
             if access.last_seen or seeds != self._seeds or set(self._members) <= set(seeds):
                 raise
             return await self._connect_same(self._members, access, options)
