@@ -23,6 +23,7 @@ from etcdmaint.compression.resources import Keyspace
 from etcdmaint.etcd.access import Access
 from etcdmaint.etcd.cluster import ClusterClient
 from etcdmaint.etcd.endpoint import Endpoint
+from etcdmaint.etcd.ranges import RangeReader
 from etcdmaint.etcd.types import DeleteOp, PutOp, prefix_end
 from etcdmaint.storage._portions import COMMIT_SECONDS
 from etcdmaint.storage.usage import file_bytes
@@ -97,8 +98,8 @@ class Store:
         return True
 
     async def read_neighbors(self, neighbors):
-        async for entries in self.client.range_stream(ROOT, prefix_end(ROOT)):
-            neighbors.take(entries)
+        async for chunk in RangeReader(self.client).read(ROOT, prefix_end(ROOT), 0):
+            neighbors.take(chunk.entries)
 
     async def compact(self):
         revision = (await self.client.status()).header.revision

@@ -1,4 +1,4 @@
-"""Ranges of real etcd: streamed by 3.7, in bounded pages by older ones, the same keys either way."""
+"""Ranges of real etcd: each key once, in pages of a bounded size."""
 
 from __future__ import annotations
 
@@ -7,26 +7,20 @@ from contextlib import aclosing, asynccontextmanager
 from pathlib import Path
 from typing import Any
 
-import grpc
 import pytest
-from grpc import aio
 
 from etcdmaint.cli.source.connection import ConnectionOptions
 from etcdmaint.errors import (
-    ConnectionLost,
     FutureRevision,
     MessageTooLarge,
-    NotEtcd,
     PermissionDenied,
     RevisionCompacted,
     RPCTimeout,
-    WrongMember,
 )
 from etcdmaint.etcd import ranges
 from etcdmaint.etcd.access import Access, Login, Tls
-from etcdmaint.etcd.client import MemberClient, MemberIdentity
+from etcdmaint.etcd.client import MemberClient
 from etcdmaint.etcd.endpoint import Endpoint
-from etcdmaint.etcd.proto import etcd_pb2 as pb
 from etcdmaint.etcd.ranges import RangeReader
 from etcdmaint.etcd.types import Chunk, KeyValue, RangeResult
 from etcdmaint.target import Target
@@ -88,7 +82,7 @@ async def test_all_keys_come_once_in_order_with_their_values(cluster: EtcdCluste
 
 
 async def test_a_reader_with_low_memory_reads_the_same_in_small_pages(cluster: EtcdCluster) -> None:
-    """Whatever etcd can do: the operator audits in little memory."""
+    """The operator audits in little memory."""
     sizes, found = [], []
     async with (
         reader_of(cluster, low_memory=True) as reader,
@@ -126,7 +120,6 @@ async def test_a_revision_is_read_as_it_was(cluster: EtcdCluster) -> None:
 
 
 async def test_a_revision_compacted_away_in_the_middle_is_told(cluster: EtcdCluster) -> None:
-    # Enough that neither etcd nor the wire can be ahead of a reader that stops.
     large = [(b"/large/%02d" % number, bytes([number]) * 1_000_000) for number in range(30)]
     async with reader_of(cluster) as reader:
         for key, value in large:
@@ -155,13 +148,13 @@ async def test_large_values_take_the_memory_of_a_few(cluster: EtcdCluster) -> No
                 sizes.append(chunk.size)
         await reader.client.delete_range(b"/huge/", b"/huge0")
     assert sum(sizes) > 30_000_000
-    # Both begin with about ten values, before they know how large they are.
+    # The first page has eight values, before the reader knows how large they are.
     assert max(sizes) <= 16_000_000
 
 
 @pytest.mark.parametrize("version", ["3.7", "3.5"])
 async def test_large_values_behind_small_ones_come_in_small_chunks(etcd_cluster_factory, version):
-    """By then, etcd and the reader take hundreds of keys at once. Even ten of these values are too many."""
+    """By then, the reader asks for dozens of keys at once. Even ten of these values are too many."""
     flags = ["--max-request-bytes=5000000"]
     cluster = etcd_cluster_factory(size=1, version=version, extra_arguments=flags)
     small, large = (
@@ -177,12 +170,6 @@ async def test_large_values_behind_small_ones_come_in_small_chunks(etcd_cluster_
             chunks = [chunk async for chunk in reader.read(*ALL, header.revision)]
             assert [each.key for chunk in chunks for each in chunk.entries] == small + large
             assert max(chunk.size for chunk in chunks) <= 32 << 20
-        if version == "3.7":
-            assert started_rpcs(cluster.members[0], "RangeStream") == 1, (
-                "another would meet the same values"
-            )
-            parts = [part async for part in client.range_stream(*ALL, timeout=30)]
-            assert [each.key for part in parts for each in part] == small + large
         whole = await client.range(*ALL, timeout=30)
         assert ([each.key for each in whole.kvs], whole.header) == (small + large, header)
         some = await client.range(*ALL, limit=210, timeout=30)
@@ -275,57 +262,6 @@ async def test_a_stalled_member_ends_a_read_in_time(
                     await rest_of(chunks)
             finally:
                 cluster.members[0].resume()
-
-
-def part(number: int, **header: int) -> bytes:
-    """One message of a stream; the last one of etcd's has a header."""
-    answer = pb.RangeResponse(kvs=[pb.KeyValue(key=b"%d" % number, value=b"v", mod_revision=1)])
-    if header:
-        answer.header.CopyFrom(pb.ResponseHeader(**header))
-    return bytes(pb.RangeStreamResponse(range_response=answer).SerializeToString())
-
-
-ME = {"cluster_id": 7, "member_id": 1, "revision": 9}
-
-
-@pytest.mark.parametrize(
-    ("parts", "fault"),
-    [
-        ([part(1), part(2, **ME)], None),
-        ([part(1), part(2)], ConnectionLost),
-        ([], NotEtcd),
-        ([part(1), part(2, **ME | {"member_id": 2})], WrongMember),
-        ([part(1), part(2, **ME | {"cluster_id": 8})], WrongMember),
-    ],
-    ids=["whole", "cut off", "nothing at all", "another member", "another cluster"],
-)
-async def test_a_stream_that_is_cut_off_is_never_taken_for_a_whole_one(
-    parts: list[bytes], fault: type[Exception] | None
-) -> None:
-    """R150: a scan that misses keys proves nothing, whatever status whoever is in between gives."""
-
-    async def stream(_request: bytes, _context: Any) -> AsyncIterator[bytes]:
-        for each in parts:
-            yield each
-
-    server = aio.server()
-    handler = grpc.unary_stream_rpc_method_handler(stream)
-    server.add_generic_rpc_handlers(
-        [grpc.method_handlers_generic_handler("etcdserverpb.KV", {"RangeStream": handler})]
-    )
-    port = server.add_insecure_port("127.0.0.1:0")
-    await server.start()
-    identity = MemberIdentity(ME["cluster_id"], ME["member_id"])
-    try:
-        endpoint = Endpoint("127.0.0.1", port)
-        async with MemberClient(endpoint, Access(), timeout=5.0, identity=identity) as client:
-            if fault is None:
-                assert [each.key for each in await read(RangeReader(client))] == [b"1", b"2"]
-            else:
-                with pytest.raises(fault):
-                    await read(RangeReader(client))
-    finally:
-        await server.stop(None)
 
 
 @pytest.mark.parametrize("version", ["3.7", "3.6", "3.5"])

@@ -29,7 +29,7 @@ _LARGEST_ANSWER = 512 * 1024 * 1024
 # etcd limits a part of a range by its number of keys. Behind small values, one part can have a gigabyte of
 # large ones. gRPC refuses it by its header, before it takes any memory.
 _LARGEST_PART = {
-    "name": [{"service": "etcdserverpb.KV", "method": each} for each in ("Range", "RangeStream")],
+    "name": [{"service": "etcdserverpb.KV", "method": "Range"}],
     "maxResponseMessageBytes": 32 << 20,
 }
 # etcd lists all keys of a lease or none, and their names take six times their size once they are parsed.

@@ -24,7 +24,6 @@ from etcdmaint.etcd.types import (
     Compare,
     DeleteResult,
     Header,
-    KeyValue,
     KeyValueHash,
     MemberList,
     MemberStatus,
@@ -39,7 +38,6 @@ __all__ = ["MemberClient", "MemberIdentity", "RpcObserver"]
 
 # `log` says whether a call adds an entry to the raft log, and since which release etcd can apply that entry.
 _RANGE = Rpc("/etcdserverpb.KV/Range", pb.RangeResponse, unary=True, log=NOT_LOGGED)
-_RANGE_STREAM = Rpc("/etcdserverpb.KV/RangeStream", pb.RangeStreamResponse, log=NOT_LOGGED)
 _PUT = Rpc("/etcdserverpb.KV/Put", pb.PutResponse, log=logged_since(3, 0))
 _DELETE_RANGE = Rpc("/etcdserverpb.KV/DeleteRange", pb.DeleteRangeResponse, log=logged_since(3, 0))
 # Not logged if both branches only read. Comparisons of a range or a lease came with 3.3.
@@ -239,83 +237,6 @@ class MemberClient(Caller):
             # first.
             return replace(whole, kvs=(await read(key, range_end, limit=1, revision=revision)).kvs)
         return messages.range_result(await self._unary_unbounded(_RANGE, request, timeout))
-
-    async def range_stream(
-        self,
-        key: bytes,
-        range_end: bytes,
-        *,
-        revision: int = 0,
-        serializable: bool = False,
-        keys_only: bool = False,
-        timeout: float | None = None,
-        bounded: bool = False,
-    ) -> AsyncGenerator[list[KeyValue]]:
-        """Yield all keys of a range in parts (KV/RangeStream). Before etcd 3.7 it raises RPCUnsupported.
-
-        `timeout` is for each part. Close it (`aclosing`). `bounded`: raise MessageTooLarge for a part beyond
-        32 MiB. Otherwise a new stream goes on with small parts. With `revision` 0, that can see later writes.
-        """
-        request = pb.RangeRequest(
-            key=key,
-            range_end=range_end,
-            revision=revision,
-            serializable=serializable,
-            keys_only=keys_only,
-        )
-        while True:
-            try:
-                async with aclosing(self._parts(request, timeout)) as parts:
-                    async for entries in parts:
-                        request.key = entries[-1].key + b"\0"
-                        yield entries
-                        del entries
-                return
-            except errors.MessageTooLarge:
-                if bounded:
-                    raise
-            # Even a first part may be too large, so one key is read alone.
-            one = await self.range(
-                request.key,
-                range_end,
-                limit=1,
-                revision=revision,
-                serializable=serializable,
-                keys_only=keys_only,
-                timeout=timeout,
-            )
-            if one.kvs:
-                request.key = one.kvs[0].key + b"\0"
-                yield list(one.kvs)
-            if not one.more:
-                return
-
-    async def _parts(
-        self, request: pb.RangeRequest, timeout: float | None
-    ) -> AsyncGenerator[list[KeyValue]]:
-        """Yield the parts of one RangeStream. Each is deleted before the next is read, to save memory."""
-
-        def accept(answer: Any) -> None:
-            if answer.range_response.HasField("header"):
-                self.verify(_RANGE_STREAM, answer.range_response.header)
-
-        answers, answer = await self.open(_RANGE_STREAM, request, timeout, accept, endless=True)
-        try:
-            while True:
-                # The last part alone has a header: without it, a proxy has cut the stream off.
-                is_last = answer.range_response.HasField("header")
-                entries = messages.key_values(answer.range_response.kvs)
-                del answer
-                if entries:
-                    yield entries
-                del entries
-                answer = await answers.read(timeout or self.timeout)
-                if answer is None:
-                    if is_last:
-                        return
-                    raise self.fault(_RANGE_STREAM, "UNAVAILABLE")
-        finally:
-            answers.cancel()
 
     async def put(
         self, key: bytes, value: bytes, *, lease: int = 0, timeout: float | None = None

@@ -1,20 +1,24 @@
 """Reads all keys in a range from one member, at one revision and in bounded memory.
 
-etcd 3.7 streams a range. An older one is asked for *pages*: answers with a limited number of keys. With each
-page etcd counts what is left of the requested range, so paging through a whole keyspace takes quadratic time.
-`Window` therefore requests only a part of the range at a time. The caller decides what to do when a member or a
-revision goes away.
+It asks for *pages*: answers with a limited number of keys. With each page etcd counts what is left of the
+requested range, so paging through a whole keyspace takes quadratic time. `Window` therefore requests only a
+part of the range at a time. The caller decides what to do when a member or a revision goes away.
+
+etcd takes no limit in bytes, and needs several times a page's size to answer. A page is sized by the values
+before it, which say nothing about another resource. So it ends with its resource, and the next one begins with
+a small page. The RangeStream of etcd 3.7 is not used: after small values it loads thousands of keys at once,
+however large they are.
 """
 
 from __future__ import annotations
 
 import asyncio
 import math
+import re
 from collections.abc import AsyncGenerator, Sequence
-from contextlib import aclosing
 from typing import TYPE_CHECKING
 
-from etcdmaint.errors import MessageTooLarge, RPCUnsupported
+from etcdmaint.errors import MessageTooLarge
 from etcdmaint.etcd.types import Chunk, KeyValue, common_prefix, prefix_end
 
 if TYPE_CHECKING:
@@ -23,25 +27,29 @@ if TYPE_CHECKING:
 # Above so many keys that etcd has counted, a page is taken from a part of the range.
 _PART_KEYS = 10_000
 _FIRST_PAGE_KEYS = 8
-# etcd takes no limit in bytes, and loads a whole page even if large values follow small ones.
-# So a page has only this many keys, unless the round trips to a distant member would slow the read.
-_USUAL_PAGE_KEYS = 250
+# Large values can also follow small ones within a resource.
+# So a page has only this many keys, unless the round trips would slow the read. With half as many, a scan of
+# small values takes a third longer.
+_USUAL_PAGE_KEYS = 128
 # The most bytes and keys of a page: about twice what kube-apiserver asks for at once, and with `low_memory`.
 _PAGE = (2 << 20, 1_000)
-_SMALL_PAGE = (512 << 10, _USUAL_PAGE_KEYS)
+_SMALL_PAGE = (512 << 10, 250)
 # A page may grow until it takes this many round trips to fetch and use. Waiting is then a third of the time.
 _ROUND_TRIPS_PER_PAGE = 3
 # So many values of etcd's largest default size still fit into an answer.
 _CAREFUL_PAGE_KEYS = 16
 _NO_END = b"\0"
+# The beginning of a resource's keys, such as /registry/pods/ or /registry/example.com/widgets/.
+_RESOURCE = re.compile(rb"/[^/]*/(?:[^/.]*\.[^/]*/)?[^/]*/")
+# Pages end with so many resources at most. Another application may have millions of such folders.
+_MAX_RESOURCES = 500
 
 
 class RangeReader:
     r"""Reads ranges of one member; `b"\0"` as the end is no end, as the start it is the first key.
 
     `timeout` is for each message, in seconds. Serializable reads are the member's own, perhaps
-    behind the others. `low_memory` reads small pages also where etcd could stream: how much it streams
-    at once is its own choice. `keys_only`: values are left out.
+    behind the others. `low_memory` reads smaller pages. `keys_only`: values are left out.
     """
 
     def __init__(
@@ -57,7 +65,6 @@ class RangeReader:
         self._keys_only = keys_only
         self._serializable = serializable
         self._timeout = timeout
-        self._streams = not low_memory
         self._page = _SMALL_PAGE if low_memory else _PAGE
         # Seconds of the quickest request for a page.
         self._round_trip = math.inf
@@ -80,54 +87,31 @@ class RangeReader:
         return answer.count
 
     async def read(self, start: bytes, end: bytes, revision: int) -> AsyncGenerator[Chunk]:
-        """Yield all keys of the range in their order, in chunks of a megabyte or a few.
+        """Yield all keys of the range in their order, one page at a time.
 
         Close it (`aclosing`). Raises RevisionCompacted, also in the middle, and other EtcdErrors.
         """
-        refused = 0
-        if self._streams:
-            parts = self.client.range_stream(
-                start,
-                end,
-                revision=revision,
-                serializable=self._serializable,
-                keys_only=self._keys_only,
-                timeout=self._timeout,
-                bounded=True,
-            )
-            try:
-                async with aclosing(parts):
-                    async for entries in parts:
-                        # etcd at most doubles the keys from one part to the next. So if the next is too large,
-                        # its large values are among the next `refused` keys.
-                        start = entries[-1].key + b"\0"
-                        refused = 2 * len(entries)
-                        yield _chunk(entries)
-                return
-            except RPCUnsupported:
-                self._streams = False
-            except MessageTooLarge:
-                pass  # A new stream would grow into the same large values.
-        async with aclosing(self._pages(start, end, revision, refused)) as chunks:
-            async for chunk in chunks:
-                yield chunk
-
-    async def _pages(
-        self, start: bytes, end: bytes, revision: int, refused: int
-    ) -> AsyncGenerator[Chunk]:
-        """Read pages. They stay small for the next `refused` keys, which were too large for one answer."""
         window = Window(start, end, _PART_KEYS)
         max_bytes, max_keys = self._page
         # `keys` is what the next request asks for. `key_limit` bounds it by the member's distance.
         key_limit = _USUAL_PAGE_KEYS
         keys = _FIRST_PAGE_KEYS
+        # Pages stay small for so many more keys, which were too large for one answer.
+        refused = 0
+        resource_end = _NO_END
+        resources_left = _MAX_RESOURCES
         now = asyncio.get_running_loop().time
         while True:
+            if not _before(window.position, resource_end):
+                keys = min(keys, _FIRST_PAGE_KEYS)
+                resource_end = _NO_END
+                resources_left -= 1
+            ends_with_resource = _before(resource_end, window.bound)
             began = now()
             try:
                 answer = await self.client.range(
                     window.position,
-                    window.bound,
+                    resource_end if ends_with_resource else window.bound,
                     limit=keys,
                     revision=revision,
                     serializable=self._serializable,
@@ -146,6 +130,9 @@ class RangeReader:
                 chunk = _chunk(list(answer.kvs))
                 window.passed([entry.key for entry in answer.kvs], answer.count)
                 refused -= len(answer.kvs)
+                resource_end = (
+                    _end_of_resource(answer.kvs[-1].key) if resources_left > 0 else _NO_END
+                )
                 fitting = max_bytes * len(answer.kvs) // chunk.size
                 yield chunk
                 # Not held while the next one is waited for.
@@ -157,18 +144,27 @@ class RangeReader:
                 # The next page has the keys that fit into `max_bytes` at this page's sizes, and grows at most
                 # fourfold.
                 keys = max(1, min(fitting, 4 * keys, allowed_keys))
-            if not answer.more and not window.widen():
-                return
+            if not answer.more:
+                if ends_with_resource:
+                    window.position = resource_end
+                elif not window.widen():
+                    return
             del answer
 
     def _keys_for_distance(self, keys: int, seconds: float) -> int:
         """Return how many keys a page may have, if `keys` took `seconds` to fetch and use.
 
-        At a round trip of 1 ms, 250 keys in 10 ms stay 250. At 100 ms, 250 keys in 110 ms become 681.
+        At a round trip of 1 ms, 128 keys in 10 ms stay 128. At 100 ms, 250 keys in 110 ms become 681.
         """
         if seconds <= 0:  # The loop's clock may be too coarse for a page.
             return _USUAL_PAGE_KEYS
         return max(int(keys * _ROUND_TRIPS_PER_PAGE * self._round_trip / seconds), _USUAL_PAGE_KEYS)
+
+
+def _end_of_resource(key: bytes) -> bytes:
+    """Return the first key behind this key's resource, or no end if it has none."""
+    resource = _RESOURCE.match(key)
+    return prefix_end(resource[0]) if resource else _NO_END
 
 
 def _chunk(entries: list[KeyValue]) -> Chunk:

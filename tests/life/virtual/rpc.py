@@ -19,7 +19,7 @@ from tests.life.virtual.loop import PROCESS
 
 _RELEASES = {"3.7": "3.7.3", "3.6": "3.6.16", "3.5": "3.5.35"}
 _COMMIT, _KEEPALIVE, _RAFT_TIMEOUT = 0.002, 20.0, 7.0
-_LOCAL = {"Status", "Defragment", "Hash", "HashKV", "RangeStream", "LeaseLeases"}
+_LOCAL = {"Status", "Defragment", "Hash", "HashKV", "LeaseLeases"}
 _PROPOSALS = {"Put", "Txn", "DeleteRange", "Compact", "LeaseGrant", "LeaseRevoke", "MoveLeader"}
 _FIELDS = {
     pb.Compare.VERSION: "version",
@@ -265,9 +265,6 @@ class _Call:
         if request.keys_only:
             kvs = [kv._replace(value=b"") for kv in kvs]
         return Message(kvs=kvs, more=count > len(kvs), count=count)
-
-    def RangeStream(self, _):
-        raise Refusal("UNIMPLEMENTED", "unknown method RangeStream for service etcdserverpb.KV")
 
     def Put(self, request):
         self.Txn(pb.TxnRequest(success=[pb.RequestOp(request_put=request)]))

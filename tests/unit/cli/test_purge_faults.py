@@ -14,16 +14,12 @@ def plane(etcdmaint, monkeypatch):
 
 def test_an_object_that_a_resumed_count_has_missed_stays(plane):
     plane.create("configmaps/shop/counted")
-    stream = plane.etcd.range_stream
 
-    async def compacted_once(*span, **flags):
-        plane.etcd.range_stream = stream
-        async for entries in stream(*span, **flags):
-            yield entries
+    def create_and_compact():
         plane.create("configmaps/shop/behind")
         raise RevisionCompacted("compacted")
 
-    plane.etcd.range_stream = compacted_once
+    plane.etcd.after_first_key(b"/registry/configmaps/", create_and_compact)
     assert "1 of 1 " in plane.run("storage", "purge", "cm", "-A", "--yes").out
     assert plane.deleted == ["counted"]
     assert "configmaps/shop/behind" in plane.objects

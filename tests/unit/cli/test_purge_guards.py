@@ -297,14 +297,16 @@ def test_one_object_in_its_version_proves_the_etcd_although_an_earlier_one_is_go
 @pytest.mark.parametrize("nospace", [False, True])
 def test_each_value_is_read_once(plane, words, nospace):
     plane.create("events/shop/e")
-    stream, read, plane.etcd.nospace = plane.etcd.range_stream, [], nospace
+    read_range, read, plane.etcd.nospace = plane.etcd.range, [], nospace
 
     async def counting(*span, **flags):
-        async for entries in stream(*span, **flags):
-            read.extend(each.key for each in entries if each.value)
-            yield entries
+        answer = await read_range(*span, **flags)
+        # Only a page of a scan is bounded.
+        if flags.get("bounded"):
+            read.extend(each.key for each in answer.kvs if each.value)
+        return answer
 
-    plane.etcd.range_stream = counting
+    plane.etcd.range = counting
     assert purge(plane, words).code == 0
     assert read == [key_of("events/shop/e")]
 

@@ -295,13 +295,16 @@ def test_the_condition_that_left_nothing_is_named(mixed, words, why):
 
 
 def before_each_read(plane, action):
-    stream = plane.etcd.range_stream
+    read_range = plane.etcd.range
 
-    def read(start, end, **flags):
-        action(start, end)
-        return stream(start, end, **flags | {"revision": 0})
+    def read(*span, **flags):
+        # Only a page of a scan is bounded.
+        if not flags.get("bounded"):
+            return read_range(*span, **flags)
+        action(*span)
+        return read_range(*span, **flags | {"revision": 0})
 
-    plane.etcd.range_stream = read
+    plane.etcd.range = read
 
 
 @pytest.mark.parametrize(("resource", "times"), [("pods", 1), ("events", 0)])

@@ -1,54 +1,95 @@
 """How many keys a page asks for. The member is a fake, on a virtual clock."""
 
 import asyncio
+import random
 from bisect import bisect_left
 
 import pytest
 
-from etcdmaint.errors import RPCUnsupported
+from etcdmaint.etcd import ranges
 from etcdmaint.etcd.ranges import RangeReader
 from etcdmaint.etcd.types import KeyValue, RangeResult
 from tests.unit.defrag.pretended import now, timeless
 
 KEYS = [b"/registry/events/shop/%05d" % number for number in range(9_000)]
 SECONDS_PER_KEY = 20e-6
+LARGE = bytes(1_000_000)
 
 
 class Member:
-    """An etcd before 3.7 with small values. `limits` has the keys that each request has asked for."""
+    """An etcd whose values are small, except for the `large` keys.
 
-    def __init__(self, round_trip):
+    `limits` has the keys that each request has asked for, and `large_loaded` the large values in each answer.
+    """
+
+    def __init__(self, round_trip, keys=KEYS, large=()):
         self.round_trip = round_trip
+        self.large = set(large)
+        self.keys = sorted({*keys, *large})
         self.limits = []
+        self.large_loaded = []
 
-    async def range_stream(self, *_, **__):
-        raise RPCUnsupported("no RangeStream")
-        yield
-
-    async def range(self, key, _end, *, limit, **_):
+    async def range(self, key, end, *, limit, **_):
         self.limits.append(limit)
-        left = KEYS[bisect_left(KEYS, key) :]
-        entries = tuple(KeyValue(each, b"value", 1, 1, 1, 0) for each in left[:limit])
+        first = bisect_left(self.keys, key)
+        count = (len(self.keys) if end == b"\0" else bisect_left(self.keys, end)) - first
+        keys = self.keys[first : first + min(limit, count)]
+        entries = tuple(
+            KeyValue(k, LARGE if k in self.large else b"value", 1, 1, 1, 0) for k in keys
+        )
+        self.large_loaded.append(len(self.large.intersection(keys)))
         await asyncio.sleep(self.round_trip + len(entries) * SECONDS_PER_KEY)
-        return RangeResult(None, entries, len(left) > limit, len(left))
+        return RangeResult(None, entries, count > limit, count)
 
 
 def seconds_to_read(member, **options):
     async def read():
         began = now()
         chunks = RangeReader(member, **options).read(b"\0", b"\0", 0)
-        assert [each.key async for chunk in chunks for each in chunk.entries] == KEYS
+        assert [each.key async for chunk in chunks for each in chunk.entries] == member.keys
         return now() - began
 
     return timeless(read())
 
 
-@pytest.mark.parametrize("round_trip", [0.0003, 0.002])
-def test_a_member_near_by_is_asked_for_250_keys_at_most(round_trip):
+def test_a_member_near_by_is_asked_for_128_keys_at_most():
     """etcd loads a whole page, also if its values turn out to have 1 MB each."""
-    member = Member(round_trip)
+    member = Member(0.0003)
     seconds_to_read(member)
-    assert max(member.limits) == 250
+    assert max(member.limits) == 128
+
+
+@pytest.mark.parametrize("round_trip", [0.0003, 0.1])
+@pytest.mark.parametrize("small_values", [5, 8, 40, 9_000, 25_000])
+@pytest.mark.parametrize(
+    ("small", "large"), [(b"pods", b"secrets"), (b"example.com/gadgets", b"example.com/widgets")]
+)
+def test_a_resource_of_large_values_begins_with_a_small_page(
+    round_trip, small_values, small, large
+):
+    def keys(resource, count):
+        return [b"/registry/%s/shop/%05d" % (resource, number) for number in range(count)]
+
+    member = Member(round_trip, keys(small, small_values), keys(large, 300))
+    seconds_to_read(member)
+    assert max(member.large_loaded) <= 8
+
+
+def test_the_many_folders_of_another_application_do_not_take_a_request_each():
+    member = Member(
+        0.1, [b"/users/%05d/%d" % (user, n) for user in range(10_000) for n in range(3)]
+    )
+    seconds_to_read(member)
+    assert len(member.limits) < 1_200
+
+
+@pytest.mark.parametrize("attempt", range(10))
+def test_keys_of_any_shape_are_each_read_once(attempt, monkeypatch):
+    monkeypatch.setattr(ranges, "_PART_KEYS", 100)
+    keys = [
+        b"/" + bytes(random.choices(b"//.0a\0\xff", k=random.randrange(9))) for _ in range(3_000)
+    ]
+    seconds_to_read(Member(0.0003, keys))
 
 
 @pytest.mark.parametrize("round_trip", [0.0003, 0.002, 0.003, 0.005, 0.01, 0.03, 0.1, 0.3])

@@ -5,6 +5,7 @@ It is both the cluster's client and each member's. tests/etcd shows what a real 
 
 import asyncio
 from contextlib import AbstractAsyncContextManager
+from dataclasses import replace
 from typing import NamedTuple
 
 from etcdmaint.compaction.election import KEY
@@ -137,9 +138,23 @@ class FakeEtcd(AbstractAsyncContextManager):
         kvs = tuple(kv._replace(value=b"") if keys_only else kv for kv in found[: limit or None])
         return RangeResult(self._header, kvs, len(kvs) < len(found), len(found))
 
-    async def range_stream(self, key, end, **flags):
-        if kvs := (await self.range(key, end, **flags)).kvs:
-            yield list(kvs)
+    def after_first_key(self, prefix, action):
+        """End the next page below the prefix after one key. Call `action` before the following page."""
+        read = self.range
+
+        async def first_page(key, end=b"", **flags):
+            if not (key.startswith(prefix) and flags.get("bounded")):
+                return await read(key, end, **flags)
+            self.range = second_page
+            return replace(await read(key, end, **flags | {"limit": 1}), more=True)
+
+        async def second_page(key, end=b"", **flags):
+            if end:
+                self.range = read
+                action()
+            return await read(key, end, **flags)
+
+        self.range = first_page
 
     async def put(self, key, value):
         self.write(key, value)
