@@ -29,7 +29,7 @@ _PART_KEYS = 10_000
 _FIRST_PAGE_KEYS = 8
 # Large values can also follow small ones within a resource.
 # So a page has only this many keys, unless the round trips would slow the read. With half as many, a scan of
-# small values takes a third longer.
+# small values takes about a third longer.
 _USUAL_PAGE_KEYS = 128
 # The most bytes and keys of a page: about twice what kube-apiserver asks for at once, and with `low_memory`.
 _PAGE = (2 << 20, 1_000)

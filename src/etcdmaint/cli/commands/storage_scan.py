@@ -81,9 +81,9 @@ def scan(
     holds the cluster's lock. Nothing is written. An interrupted scan starts from the beginning: use
     --resource to read less.
 
-    etcd loads a whole page of keys at once. If values of 1 MB follow small ones, a member can grow by 1 GiB.
-    Pages are larger on etcd 3.7 and over a slow network, and it can then grow more. If a member is short of
-    memory, scan a snapshot with --file.
+    etcd loads a whole page of keys at once. If many values of 1 MB follow small ones of the same resource, a
+    member can grow by hundreds of MiB, and by more over a slow network. If a member is short of memory, scan a
+    snapshot with --file.
     """
     if redact and By(by) in (By.OWNER, By.WRITER):
         raise InvalidInput(
