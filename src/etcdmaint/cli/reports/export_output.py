@@ -155,7 +155,8 @@ def report_written(export: Export, revision: int) -> None:
         for location in locations
     ):
         console.print_note(
-            "applying also resets the CRDs to that revision. If the cluster lacks them, apply twice"
+            "applying also resets the CRDs to that revision. To keep the cluster's, export with "
+            "--no-dependencies. If the cluster lacks them, apply twice"
         )
     claims = (
         location

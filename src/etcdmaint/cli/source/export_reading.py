@@ -17,6 +17,7 @@ from etcdmaint.compression.resources import Location, named
 from etcdmaint.errors import InvalidInput, RevisionCompacted
 from etcdmaint.etcd.ranges import RangeReader
 from etcdmaint.etcd.snapshot.database_file import DatabaseFile
+from etcdmaint.quantities import format_list
 from etcdmaint.storage.export import Export, Plaintext
 from etcdmaint.storage.export_source import before_deletion, keys_at, live_spans, prefixes_of
 from etcdmaint.storage.history import oldest_revision
@@ -63,7 +64,7 @@ class ExportReader:
         return revision
 
     async def _choose_revision(self, reader: KeyReader) -> int:
-        """Return the revision to export, or 0 for the newest. Raises InvalidInput if no deletion is found."""
+        """Return the revision to export, or 0 for the newest. Raises InvalidInput."""
         location = self.deleted
         if location is None:
             return self.revision or 0
@@ -71,6 +72,7 @@ class ExportReader:
         if isinstance(reader, MemberKeyReader):
             reader = replace(reader, max_reads=reader.max_reads // len(namespaces))
         advice = "If they are right, use an older snapshot"
+        found: dict[str, int] = {}
         for namespace in namespaces:
             key = self.export.keyspace.key(replace(location, namespace=namespace))
             try:
@@ -82,13 +84,25 @@ class ExportReader:
                 if namespace:
                     break
             else:
-                if revision:
+                if revision and not namespace:
                     return revision
-        raise InvalidInput(
-            "--before-deletion",
-            f"no revision from before a deletion of {named(location.group, location.resource)}/{location.name} "
-            f"was found. Check the name and --namespace. {advice}",
-        )
+                if revision:
+                    found[namespace] = revision
+        name = f"{named(location.group, location.resource)}/{location.name}"
+        if len(found) > 1:
+            choices = format_list(f"--revision={at} for {each}" for each, at in found.items())
+            raise InvalidInput(
+                "--before-deletion",
+                f"{name} was deleted in several namespaces. Export each namespace alone, or give one of these "
+                f"flags instead: {choices}",
+            )
+        if not found:
+            raise InvalidInput(
+                "--before-deletion",
+                f"no revision from before a deletion of {name} was found. Check the name and --namespace. "
+                f"{advice}",
+            )
+        return found.popitem()[1]
 
     async def _possible_namespaces(self, reader: KeyReader, location: Location) -> tuple[str, ...]:
         """Return the namespaces in which the deleted object may have been. "" stands for none."""

@@ -28,9 +28,14 @@ if TYPE_CHECKING:
     from etcdmaint.etcd.snapshot.database_file import DatabaseFile
     from etcdmaint.etcd.types import KeyValue, RangeResult
 
-MAX_READS: Final = 20_000
-"""The most reads that one command spends on the past of keys in a running etcd."""
-_READS_AT_ONCE: Final = 16
+MAX_READS: Final = 100_000
+"""The most reads that one command spends on the past of keys: five minutes of history at 333 writes a second.
+
+A mistyped name takes them all, while the next compaction comes closer.
+"""
+MAX_GAP: Final = 20_000
+"""The most revisions before a key's creation that are searched for an earlier life. Most keys have had none."""
+_READS_AT_ONCE: Final = 128
 
 
 class SearchLimitReached(Exception):
@@ -169,16 +174,17 @@ class MemberKeyReader:
     async def revisions(self, key: bytes) -> AsyncIterator[KeyValue | int]:
         """Yield the key's remaining revisions, the newest first. A deletion is yielded as its revision.
 
-        Raises SearchLimitReached after `max_reads`, and EtcdError.
+        Raises SearchLimitReached after `max_reads` or MAX_GAP, and EtcdError.
         """
         revision = self.newest
         oldest = await oldest_revision(self._ranges, key, revision)
         reads_left = self.max_reads
         # The oldest revision so far at which the key is absent, or 0 if it existed at the last one read.
         absent_at = 0
+        gap_limit = oldest
         try:
             while revision >= oldest:
-                if reads_left <= 0:
+                if reads_left <= 0 or revision < gap_limit:
                     raise SearchLimitReached(revision + 1)
                 reads_left -= 1
                 if entry := await self.read(key, revision=revision):
@@ -187,9 +193,10 @@ class MemberKeyReader:
                     yield entry
                     absent_at = 0
                     revision = entry.mod_revision - 1
+                    gap_limit = entry.mod_revision - MAX_GAP
                 else:
                     absent_at = await self._absent_since(
-                        key, revision, max(oldest, revision - reads_left)
+                        key, revision, max(oldest, gap_limit, revision - reads_left)
                     )
                     reads_left -= revision - absent_at
                     revision = absent_at - 1
@@ -205,7 +212,7 @@ class MemberKeyReader:
 
         - For a watch from an old revision, etcd loads every revision of every key at once, while writes wait.
         - Before etcd 3.4.20, and in 3.5.0 to 3.5.6, even a transaction of reads fails at the quota, and raises
-          NOSPACE.
+          NOSPACE. Some releases also panic if such a transaction is cancelled.
         """
         # The member has already reached `newest`, so it needs no majority to answer for an older revision.
         count = partial(

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
 from types import SimpleNamespace
 from typing import Any
 
@@ -9,7 +10,7 @@ import pytest
 
 from etcdmaint.cli.commands import storage_get
 from etcdmaint.cli.source.export_reading import ExportReader
-from etcdmaint.cli.source.key_reader import MAX_READS, MemberKeyReader
+from etcdmaint.cli.source.key_reader import MAX_GAP, MemberKeyReader, SearchLimitReached
 from etcdmaint.cli.values.stored_object import Decoder
 from etcdmaint.compression.resources import Keyspace, Location
 from etcdmaint.errors import InvalidInput, NoLeader, RevisionCompacted
@@ -18,6 +19,8 @@ from etcdmaint.storage.export import Export, ExportSelection
 from tests.unit.storage.memory import MemoryEtcd
 
 KEY = b"/registry/pods/a/p"
+# A smaller limit than the product's keeps the tests quick.
+MAX_READS = 2_000
 
 
 class OneMember:
@@ -125,16 +128,20 @@ def write(cluster: Any, key: bytes, value: bytes | None, then: int = 0) -> int:
     return cluster.etcd.revision - then
 
 
+async def limited_reader(cluster: Any) -> MemberKeyReader:
+    return replace(await MemberKeyReader.find(cluster, KEY, 1.0), max_reads=MAX_READS)
+
+
 async def revision_to_export(cluster: Any, *namespaces: str, resource: str = "pods") -> int:
     def plaintext(value: bytes, _key: bytes) -> bytes:
         return value
 
     export = Export(ExportSelection(namespaces=namespaces), Keyspace(), plaintext)
     reader = ExportReader(export, plaintext, deleted=Location("", resource, "", "p"))
-    return await reader._choose_revision(await MemberKeyReader.find(cluster, KEY, 1.0))
+    return await reader._choose_revision(await limited_reader(cluster))
 
 
-@pytest.mark.parametrize("later", [*range(36), 160])
+@pytest.mark.parametrize("later", [0, 1, 2, 5, 11, *range(125, 132), 160])
 async def test_a_life_of_one_revision_is_not_skipped(cluster: Any, later: int) -> None:
     write(cluster, KEY, b"earlier", then=300)
     first_deletion = write(cluster, KEY, None, then=60)
@@ -181,6 +188,31 @@ async def test_a_deletion_beyond_the_limit_is_not_replaced_by_another(cluster: A
         await revision_to_export(cluster, "a", "b")
 
 
+async def test_one_of_two_deleted_namesakes_is_not_left_out_silently(cluster: Any) -> None:
+    other = b"/registry/pods/b/p"
+    write(cluster, KEY, b"in a")
+    both_exist = write(cluster, other, b"in b")
+    write(cluster, other, None)
+    write(cluster, KEY, None)
+    with pytest.raises(InvalidInput, match=f"several namespaces.*--revision={both_exist} for b"):
+        await revision_to_export(cluster, "a", "b")
+    assert await revision_to_export(cluster, "b", "c") == both_exist
+
+
+async def test_a_deletion_is_found_after_five_minutes_of_100_writes_a_second(cluster: Any) -> None:
+    write(cluster, KEY, b"last")
+    deleted = write(cluster, KEY, None, then=5 * 60 * 100)
+    assert await history(cluster) == [deleted, b"last"]
+
+
+async def test_the_history_of_a_new_key_does_not_take_all_the_reads(cluster: Any) -> None:
+    cluster.etcd.revision = 500_000
+    created = write(cluster, KEY, b"new")
+    with pytest.raises(SearchLimitReached, match=f"stops at revision {created - MAX_GAP},"):
+        await history(cluster)
+    assert cluster.reads < MAX_GAP + 50
+
+
 async def test_a_compaction_during_the_search_hides_nothing_that_is_left(cluster: Any) -> None:
     cluster.etcd.revision = 1000
     created = write(cluster, KEY, b"last")
@@ -203,7 +235,7 @@ async def test_a_history_says_where_its_search_has_stopped(
     write(cluster, key, None, then=MAX_READS + 100)
     if exists:
         write(cluster, key, b"last")
-    reader = await MemberKeyReader.find(cluster, key, 1.0)
+    reader = await limited_reader(cluster)
     decoder = Decoder(Keyspace(), None, show_secrets=False)
     assert await storage_get._history(reader, key, decoder, None) == code
     note = " ".join(capsys.readouterr().err.split())
