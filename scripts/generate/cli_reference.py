@@ -87,7 +87,8 @@ nothing), `keyVersion` (0: no key), `keyRevision` (null: it says none); `compact
 sentence on them.
 
 `compact`: `exitCode`, `reason` (won, lost, bootstrap: nothing to compact yet, already_compacted, raw: under
-NOSPACE, restored, dry_run, or that of a refusal or an error), `message`, `revision`. `compact --watch`: a document for each round,
+NOSPACE, restored, dry_run, QuotaReached, or that of a refusal or an error), `message`, `revision`.
+`compact --watch`: a document for each round,
 with `at`, `round`, `revision`, `keptRevisions`, `secondsSinceLast`.
 
 `defrag`: `exitCode`, and the fields of an EtcdDefrag's status: `phase`, `reason` (why it

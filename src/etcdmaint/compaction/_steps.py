@@ -8,8 +8,10 @@ Compactors hold an *election* by writing compact_rev_key, and only the last step
 compact_rev_key costs the regular compactor a round, and every step walks all keys. So where steps are slow,
 that compactor still comes, and has less to do.
 
-`usage.spare` is by how many bytes the file is below the quota. The *reserve* is the part of that which is left
-to other clients. A *backup* is the read of a snapshot, during which no page is freed. A member's /metrics may
+`usage.spare` is by how many bytes the file is below the quota, or the free space of a disk that fills first.
+The *reserve* is the part of that which is left to other clients.
+
+A *backup* is the read of a snapshot, during which no page is freed. A member's /metrics may
 show only an *open read*, which can be a backup or range requests: that counts as `BackupState.UNKNOWN`. A
 verdict has the `revisions` that fit now, and the `limit` that keeps it from taking all.
 """
@@ -87,12 +89,12 @@ def _room(usage: QuotaUsage, free: int, beside: ValueSizes | None) -> Compaction
 
 
 def _no_room(usage: QuotaUsage) -> ClusterNotHealthy:
+    rescue = "" if usage.disk else "run `etcdmaint rescue --without-alarm`, or "
     return ClusterNotHealthy(
         "NoRoom",
-        f"etcd has no room for the pages that a compaction copies. Its file takes "
-        f"{1 - usage.spare / usage.quota:.0%} of the quota, and {usage.share():.0%} is in use. Run "
-        "`etcdmaint defrag --all`. If that is not enough, run `etcdmaint rescue --without-alarm`, or raise "
-        "--quota-backend-bytes. Then run this command again.",
+        f"etcd has no room for the pages that a compaction copies. {usage.shortage}. Run "
+        f"`etcdmaint defrag --all`. If that is not enough, {rescue}{usage.enlarge}. "
+        "Then run this command again.",
     )
 
 

@@ -94,6 +94,14 @@ class Disk:
         room = bisect_left(range(self.free), True, key=lambda n: self.free_after(n, n) <= 0)
         return self.status.db_size + room
 
+    @property
+    def room_for_writes(self) -> int:
+        """By how much the file may grow if a command writes now.
+
+        A log on this volume takes each write too, and may need its next segment at any moment.
+        """
+        return max(0, self.free - SEGMENT) // 2 if self.wal else self.free
+
     def ends_before(self, quota: int | None) -> bool:
         """Return whether the volume fills before NOSPACE stops the writes. True for an unknown or no quota."""
         if not quota or quota < 0:

@@ -258,9 +258,8 @@ class Batches(Portions[PendingValue]):
             )
         return ClusterNotHealthy(
             "NoRoom",
-            f"etcd has no room, and {left} left to write. Its file takes "
-            f"{1 - usage.spare / usage.quota:.0%} of the quota, and {usage.share():.0%} is in use. "
-            f"{remedy}, or raise --quota-backend-bytes. Then run this command again.",
+            f"etcd has no room, and {left} left to write. {usage.shortage}. "
+            f"{remedy}, or {usage.enlarge}. Then run this command again.",
         )
 
 

@@ -38,6 +38,7 @@ from etcdmaint.errors import (
 from etcdmaint.etcd.client import MemberClient
 from etcdmaint.etcd.cluster import ClusterClient, voters_of
 from etcdmaint.etcd.types import Compare, KeyValue, PutOp, RangeOp, RangeResult
+from etcdmaint.health._disk import Volumes
 from etcdmaint.health.quota import HEADROOM_LIMIT
 from etcdmaint.rollout._batches import Batches, RoomMaker, UnwrittenValues
 from etcdmaint.rollout._worklist import Worklist
@@ -159,8 +160,10 @@ class Rewriter:
         quota: int | None,
         compact: Callable[[], Awaitable[object]],
         keyspace: Keyspace | None = None,
+        volumes: Volumes | None = None,
     ) -> None:
         self._cluster = cluster
+        self._volumes = volumes
         self._scanner = scanner
         self._clock = clock
         self._quota = quota
@@ -207,7 +210,9 @@ class Rewriter:
         deadline = self._clock.monotonic() + _RESTART_SECONDS
         while True:
             try:
-                usage = await self._sampler.usage(self._cluster, self._quota, self._keyspace)
+                usage = await self._sampler.usage(
+                    self._cluster, self._quota, self._keyspace, self._volumes
+                )
             except ClusterNotHealthy as error:
                 if error.reason != "MemberUnreachable":
                     raise

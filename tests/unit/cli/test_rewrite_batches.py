@@ -9,6 +9,7 @@ import pytest
 from etcdmaint.cli import console
 from etcdmaint.compression.frame import encode
 from etcdmaint.defrag._locking.lock import LOCK_KEY, LockValue
+from etcdmaint.etcd._local_disk import LocalDisks, MeasuredDisk
 from tests.unit.cli.compressed_pods import BARE, FRAME, KEY, POD, compress
 from tests.unit.cli.fake_operator import FakeOperator, deflate, report
 from tests.unit.cli.fake_plane import rates_of_exact_scans
@@ -60,6 +61,15 @@ def test_a_full_file_is_defragmented_only_with_consent(
     assert (said.code, "defragment" in operator.story) == (0 if defragments else 3, defragments)
     assert set(map(operator.etcd.value, KEYS)) == {new if defragments else old}
     assert ("`etcdmaint defrag --all`" in said.err) is not defragments
+
+
+@pytest.mark.parametrize("disk", [MeasuredDisk(1000), MeasuredDisk(60_000_000, wal=1)])
+def test_a_rewrite_does_not_fill_a_disk_that_ends_before_the_quota(operator, monkeypatch, disk):
+    store(operator.etcd, FRAME, 0.5)
+    monkeypatch.setattr(LocalDisks, "measure", lambda *_: disk)
+    said = operator.run("storage", "rewrite", "--to=bare", "--yes")
+    assert (said.code, set(map(operator.etcd.value, KEYS))) == (3, {FRAME})
+    assert "enlarge the volume" in " ".join(said.err.split())
 
 
 def test_the_way_back_waits_for_no_defragmentation_where_no_operator_may_run(operator):

@@ -52,8 +52,8 @@ def compact(
     """Wait for an interval, then compact the history from before it, unless another client has done so.
 
     kube-apiservers and etcdmaint's operator elect by the key compact_rev_key which of them compacts. This
-    command takes part in one such election. Where one compaction could fill the quota, it takes steps.
-    It refuses if no step fits, or if a member's disk could fill.
+    command takes part in one such election. Where one compaction could fill the quota or a disk, it takes
+    steps. It refuses if no step fits.
     `etcdmaint status` shows how far history is compacted.
     """
     if watch and dry_run:

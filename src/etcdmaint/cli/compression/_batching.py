@@ -63,7 +63,8 @@ async def measure_for_forecast(
 ) -> QuotaUsage:
     """Measure etcd, and read the other keys if the forecast needs them. Raises EtcdmaintError."""
     sampler = ValueSizeSampler(SystemClock())
-    usage = await sampler.usage(etcd.cluster, connection.target.quota_bytes, scope.keyspace)
+    target = connection.target
+    usage = await sampler.usage(etcd.cluster, target.quota_bytes, scope.keyspace, target)
     usage = replace(usage, history=(await read_voter_history(etcd.cluster)).kept)
     # A compaction between batches also copies values that are not rewritten, so the forecast needs their sizes.
     if not work.fits_at_once(usage):

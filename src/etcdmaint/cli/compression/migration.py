@@ -340,9 +340,9 @@ class _Writer:
         last_message = ""
         while True:
             try:
-                quota = self._plane.connection.target.quota_bytes
+                target = self._plane.connection.target
                 return await self._sampler.usage(
-                    self._etcd.cluster, quota, self._plane.scope.keyspace
+                    self._etcd.cluster, target.quota_bytes, self._plane.scope.keyspace, target
                 )
             except ClusterNotHealthy as error:
                 if last_message != str(error):

@@ -118,12 +118,18 @@ async def rewrite_all(
 
     written = 0
     async with reading_cluster(connection, scope, serializable=False) as etcd:
-        quota = connection.target.quota_bytes
+        target = connection.target
         maker = room_maker(connection, scope, etcd, history, defragment)
         if found:
             maker = replace(maker, announce=None)
         rewriter = Rewriter(
-            etcd.cluster, etcd.scanner, SystemClock(), quota, maker.compact, scope.keyspace
+            etcd.cluster,
+            etcd.scanner,
+            SystemClock(),
+            target.quota_bytes,
+            maker.compact,
+            scope.keyspace,
+            target,
         )
         for _ in range(_MAX_PASSES):
             found = found or await find_values(scope, etcd, form, encrypted=encrypted)

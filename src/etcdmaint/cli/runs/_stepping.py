@@ -45,6 +45,8 @@ from etcdmaint.storage.scan import MOST_FAILURES, PASSING, ScanProgress
 from etcdmaint.storage.value_sizes import ValueSizeSampler
 
 _UNCHECKED: Final = "warning: the room for this compaction is not checked, because"
+# etcd's own value for a member without a quota.
+_NO_QUOTA: Final = -1
 _POLL_SECONDS: Final = 2.0
 # Before its first step, `compact` has no reason yet to wait long for a measurement.
 _FEW_FAILURES: Final = 2
@@ -78,9 +80,9 @@ async def compact_after(
     """
     timeout = connection.command_timeout
     clock = SystemClock()
-    store = _Store(connection, cluster, bytes_per_second=bytes_per_second)
     await require_same_data(cluster, timeout=timeout, thorough=False)
     revision = (await read_voter_history(cluster, timeout)).revision
+    store = _Store(connection, cluster, revision, bytes_per_second=bytes_per_second)
     due = clock.monotonic() + interval
     require_disk = _DiskGuard(connection, cluster, revision, bytes_per_second).require_room
     await require_disk()
@@ -119,7 +121,7 @@ async def compact_after(
 
 
 class _DiskGuard:
-    """Refuses the compaction to `revision` if it could fill a known disk."""
+    """Refuses to compact a full etcd to `revision` if that could fill a known disk. It takes no steps."""
 
     def __init__(
         self,
@@ -130,15 +132,15 @@ class _DiskGuard:
     ) -> None:
         self._connection = connection
         self._cluster = cluster
-        store = _Store(connection, cluster, bytes_per_second=bytes_per_second)
+        store = _Store(connection, cluster, revision, bytes_per_second=bytes_per_second)
         find_neighbors = partial(self._find_neighbors, store, revision)
         self._check = DiskCheck(
             connection.target, connection.command_timeout, revision, find_neighbors
         )
 
-    async def require_room(self, *, within_quota: bool = True) -> None:
-        """Raise CompactionRefused, or EtcdError. `within_quota` is that of `DiskCheck`."""
-        lacking = await self._check.why_copies_may_not_fit(self._cluster, within_quota=within_quota)
+    async def require_room(self, *, in_steps: bool = True) -> None:
+        """Raise CompactionRefused, or EtcdError. `in_steps` is that of `DiskCheck`."""
+        lacking = await self._check.why_copies_may_not_fit(self._cluster, in_steps=in_steps)
         if not lacking:
             return
         connection = self._connection
@@ -191,22 +193,23 @@ async def _warn_of_slow_steps(compaction: SteppedCompaction, revision: int) -> N
 async def obstacle_to_compact(
     connection: ConnectionOptions, cluster: ClusterClient, state: State, interval: float
 ) -> str:
-    """Return why `compact` may be refused for the quota, and what to do then, or "". It is for `diagnose`.
+    """Return why `compact` may be refused for room, and what to do then, or "". It is for `diagnose`.
 
-    It goes by a sample, where `compact` would scan etcd. Raises CompactionRefused for a disk, and EtcdError.
+    It goes by a sample, where `compact` would scan etcd. Raises CompactionRefused under NOSPACE, and EtcdError.
     """
     await _DiskGuard(connection, cluster, state.revision).require_room()
-    store = _Store(connection, cluster, tell=lambda _: None)
+    store = _Store(connection, cluster, state.revision, tell=lambda _: None)
     compaction = SteppedCompaction(cluster, state.revision, store, connection.command_timeout)
     verdict = await compaction.preview()
     # `revisions` is how many the first step could compact now.
     if verdict.revisions or verdict.is_all:
         return ""
-    way_out = (
-        "run it again when the backup has ended"
-        if verdict.limit is RoomLimit.SNAPSHOT
-        else f"run `{rescue_command(connection, interval)}`, which also defragments"
-    )
+    if verdict.limit is RoomLimit.SNAPSHOT:
+        way_out = "run it again when the backup has ended"
+    elif store.last.disk:
+        way_out = store.last.enlarge
+    else:
+        way_out = f"run `{rescue_command(connection, interval)}`, which also defragments"
     return f"The next command may refuse, because {verdict.reason}. If it does, {way_out}."
 
 
@@ -225,7 +228,7 @@ class StepsBeforeRound:
         self._timeout = connection.command_timeout
         self._rescue = rescue_command(connection, interval)
         self._disks = _DiskGuard(connection, cluster, state.revision)
-        self._store = _HurriedStore(connection, cluster)
+        self._store = _HurriedStore(connection, cluster, state.revision)
         self._compaction = SteppedCompaction(cluster, state.revision, self._store, self._timeout)
 
     @property
@@ -257,16 +260,26 @@ class StepsBeforeRound:
         return verdict
 
     def refusal(self, verdict: RoomVerdict) -> CompactionRefused:
-        """Return the refusal of a compaction that the quota has no room for."""
+        """Return the refusal of a compaction that the quota or a disk has no room for."""
         if verdict.limit is RoomLimit.SNAPSHOT:
             return CompactionRefused(
                 BACKUP_RUNS,
-                f"a compaction may fill the quota, because {verdict.reason}. "
+                f"a compaction may fill {self._limit}, because {verdict.reason}. "
                 "Run this command again when the backup has ended.",
             )
-        return self._refusal_for_quota(verdict.reason)
+        return self._no_room(verdict.reason)
 
-    def _refusal_for_quota(self, reason: str) -> CompactionRefused:
+    @property
+    def _limit(self) -> str:
+        return "the disk" if self._store.last.disk else "the quota"
+
+    def _no_room(self, reason: str) -> CompactionRefused:
+        if (usage := self._store.last).disk:
+            return CompactionRefused(
+                NoDiskSpace.reason,
+                f"a compaction may fill the disk, because {reason}. {usage.shortage}. "
+                f"First {usage.enlarge}. Then run this command again.",
+            )
         return CompactionRefused(
             NO_ROOM,
             f"a compaction may fill the quota, because {reason}. To compact, defragment and disarm NOSPACE, "
@@ -275,10 +288,10 @@ class StepsBeforeRound:
 
     async def _go_on_unmeasured(self, error: EtcdmaintError) -> None:
         """Warn that the room is not known. Raise CompactionRefused if it is known to be short."""
-        if self._store.is_tight:
+        if not needs_no_steps(self._store.last):
             cause = str(error).rstrip(".")
-            raise self._refusal_for_quota(f"its copies cannot be measured: {cause}") from error
-        await self._disks.require_room(within_quota=False)
+            raise self._no_room(f"its copies cannot be measured: {cause}") from error
+        await self._disks.require_room(in_steps=False)
         print_note(f"{_UNCHECKED} {error}")
 
     async def sample(self) -> None:
@@ -302,7 +315,7 @@ class StepsBeforeRound:
         except MembersDiffer:
             raise
         except _Outrun:
-            raise self._refusal_for_quota("etcd fills too fast for steps") from None
+            raise self._no_room("etcd fills too fast for steps") from None
         except EtcdmaintError as error:
             await self._go_on_unmeasured(error)
         finally:
@@ -310,7 +323,7 @@ class StepsBeforeRound:
             if steps := compaction.steps:
                 took = format_count(steps, "step", "steps")
                 print_note(
-                    f"compacted to revision {self.compacted} in {took}, to stay within the quota"
+                    f"compacted to revision {self.compacted} in {took}, to stay within {self._limit}"
                 )
         if verdict:
             raise self.refusal(verdict)
@@ -344,7 +357,7 @@ def _has_no_room(verdict: RoomVerdict) -> bool:
 class _Store:
     """Measures etcd for `SteppedCompaction`: implements its protocol `Store`.
 
-    Its scans read at most `bytes_per_second`. `tell` prints its notes.
+    `revision` is the one to compact to. Its scans read at most `bytes_per_second`. `tell` prints its notes.
 
     `SteppedCompaction` calls `usage` to measure, `read_beside` to learn which values a step would copy, and
     `wait_for_snapshot` while a snapshot of etcd is read, such as for a backup.
@@ -354,6 +367,7 @@ class _Store:
         self,
         connection: ConnectionOptions,
         cluster: ClusterClient,
+        revision: int,
         tell: Callable[[str], None] = print_note,
         bytes_per_second: int | None = DEFAULT_BYTES_PER_SECOND,
     ) -> None:
@@ -363,27 +377,32 @@ class _Store:
         self._cluster = cluster
         self._keyspace = Keyspace(connection.target.kubernetes_prefix.encode())
         self._sampler = ValueSizeSampler(SystemClock())
-        self._knows_quota = True
-        self.is_tight = False
-        """Whether the quota had no room for a copy of all that is in use, when it was last measured."""
+        self._disks = DiskCheck(connection.target, connection.command_timeout, revision)
+        self._quota = connection.target.quota_bytes
+        self.last = QuotaUsage()
+        """The last measurement, without the values."""
         self._has_noted_snapshot = False
 
     async def usage(self) -> QuotaUsage:
-        """Return etcd's usage, with a sample of its values if steps may be needed.
+        """Return etcd's usage, with its values if steps may be needed.
 
-        If the quota is not known, it warns once, and from then on returns the default `QuotaUsage`.
+        If a quota is not known, it warns once, and from then on only the disk limits that member.
         """
-        usage = QuotaUsage()
-        if self._knows_quota:
-            try:
-                usage = await quota_usage(self._cluster, self._connection.target.quota_bytes)
-            except ClusterNotHealthy as error:
-                self._knows_quota = False
-                self._tell(f"{_UNCHECKED} {error}")
-        self.is_tight = not needs_no_steps(usage)
-        if not self.is_tight:
-            return usage
-        return replace(usage, values=await self._sampler.read(self._cluster, self._keyspace))
+        measure = partial(quota_usage, self._cluster, volumes=self._connection.target, writes=False)
+        try:
+            self.last = await measure(self._quota)
+        except ClusterNotHealthy as error:
+            self._tell(f"{_UNCHECKED} {error}")
+            self._quota = _NO_QUOTA
+            self.last = await measure(self._quota)
+        if needs_no_steps(self.last):
+            return self.last
+        return replace(self.last, values=await self._values())
+
+    async def _values(self) -> ValueSizes:
+        """Return the live values. They are counted if a disk is at stake: a sample can miss large ones."""
+        counted = await self._disks.live_values(self._cluster) if self.last.disk else None
+        return counted or await self._sampler.read(self._cluster, self._keyspace)
 
     async def wait_for_snapshot(self) -> None:
         """Wait a moment while a snapshot is read, and say so once."""
@@ -450,8 +469,7 @@ class _HurriedStore(_Store):
     async def read_beside(self, compacted: int, revision: int, deleted_keys: float) -> ValueSizes:
         """Scan as `_Store` does, and keep checking the writes meanwhile.
 
-        If the scan fails, or would wait for the cluster's lock, return a sample of all values. Steps are then
-        smaller.
+        If the scan fails, or would wait for the cluster's lock, return all values. Steps are then smaller.
         """
         reading = asyncio.ensure_future(super().read_beside(compacted, revision, deleted_keys))
         try:
@@ -466,7 +484,7 @@ class _HurriedStore(_Store):
         finally:
             reading.cancel()
             await asyncio.gather(reading, return_exceptions=True)
-        return await self._sampler.read(self._cluster, self._keyspace)
+        return await self._values()
 
     def _copied(self, adjacent: AdjacentValues, deleted_keys: float) -> ValueSizes:
         """Return the values that can be copied, or only their densest stretch if that is less.

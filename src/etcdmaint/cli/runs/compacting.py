@@ -72,11 +72,19 @@ async def hold_round(connection: ConnectionOptions, interval: float) -> CompactR
         voters = list(voters_of(cluster).values())
         # `once`: no round follows, so the election's key is not created in an etcd without Kubernetes.
         finished_round = await ask_until_sent(voters, state, timeout=timeout, once=True)
+        result = _after_steps(result_of(finished_round, state), steps.compacted)
         # Under NOSPACE, the round itself has waited until the pages are free.
         if finished_round.revision and not (finished_round.error or finished_round.nospace):
             with working(f"compacting to revision {finished_round.revision}"):
-                await _wait_until_freed(cluster, timeout)
-        return _after_steps(result_of(finished_round, state), steps.compacted)
+                full = await _wait_until_freed(cluster, timeout)
+            if full:
+                defrag = f"etcdmaint defrag --all {connection.flags}".strip()
+                message = (
+                    f"history is compacted to revision {result.revision}, but writes are refused. "
+                    f"The file of etcd member {full[0]} has reached its quota. Run `{defrag}`."
+                )
+                return CompactResult(ExitCode.FAILED, "QuotaReached", message, result.revision)
+        return result
 
 
 async def rehearse_round(connection: ConnectionOptions, interval: float) -> CompactResult:
@@ -106,7 +114,7 @@ async def rehearse_round(connection: ConnectionOptions, interval: float) -> Comp
     if (revisions := state.revision - max(compacted, 1)) <= 0:
         text = f"Dry run: there is nothing to compact at revision {state.revision}."
         return CompactResult(ExitCode.DONE, "dry_run", text, 0)
-    in_steps = " It would take steps, to stay within the quota."
+    in_steps = " It would take steps, because one compaction may not fit."
     text = (
         f"Dry run: the command would wait {format_duration(interval)}, and compact to revision "
         f"{state.revision}. That drops the history of {format_count(revisions, 'revision', 'revisions')}."
@@ -138,13 +146,15 @@ def _after_steps(result: CompactResult, compacted: int) -> CompactResult:
     return replace(result, message=message, revision=revision)
 
 
-async def _wait_until_freed(cluster: ClusterClient, timeout: float) -> None:
+async def _wait_until_freed(cluster: ClusterClient, timeout: float) -> list[Member]:
     """Wait until each voter has freed the compacted pages, which etcd does in the background.
 
-    Warns of a voter that does not answer, streams a snapshot, or has reached its quota.
+    Return those whose file has reached its quota. Warns of one that does not answer, or streams a snapshot.
     """
     from etcdmaint.compaction.election import PHYSICAL_TIMEOUT, wait_for_compaction
     from etcdmaint.health._backups import BackupState, backup_of
+
+    full: list[Member] = []
 
     async def wait_for(member: Member) -> None:
         try:
@@ -158,12 +168,10 @@ async def _wait_until_freed(cluster: ClusterClient, timeout: float) -> None:
         if backup_of(metrics) is BackupState.YES:
             print_note(f"warning: etcd member {member} frees no page while its snapshot is read")
         if metrics and 0 < (metrics.quota or 0) <= (metrics.file_bytes or 0):
-            print_note(
-                f"warning: the file of etcd member {member} has reached its quota, so writes are refused. "
-                "Run `etcdmaint defrag --all`"
-            )
+            full.append(member)
 
     await asyncio.gather(*(wait_for(each) for each in cluster.members if not each.is_learner))
+    return full
 
 
 async def compact_until_now(

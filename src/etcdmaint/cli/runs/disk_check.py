@@ -8,7 +8,7 @@ those on this host.
 from __future__ import annotations
 
 import math
-from collections.abc import Awaitable, Callable, Sequence
+from collections.abc import Awaitable, Callable
 from dataclasses import replace
 
 from etcdmaint.cli.progress import working
@@ -19,7 +19,7 @@ from etcdmaint.defrag.members import member_sizes
 from etcdmaint.errors import RevisionCompacted
 from etcdmaint.etcd.cluster import ClusterClient, ask_any
 from etcdmaint.health._backups import BackupState, backup_of
-from etcdmaint.health._member_room import MemberDisk, known_disks, read_members
+from etcdmaint.health._member_room import known_disks, read_members
 from etcdmaint.health.observation import Observation
 from etcdmaint.health.room import ValueSizes, copied_by_compaction
 from etcdmaint.protection._rescue.live_data import LiveData
@@ -51,28 +51,23 @@ class DiskCheck:
         self._neighbors: ValueSizes | None = None
 
     async def why_copies_may_not_fit(
-        self, cluster: ClusterClient, *, within_quota: bool = False
+        self, cluster: ClusterClient, *, in_steps: bool = False
     ) -> str:
         """Return why the compaction could fill a disk, or "".
 
-        `within_quota` says that the caller keeps the file below the quota for as long as etcd is not full.
-        A disk that holds the whole quota then needs no check.
+        `in_steps` says that the caller takes steps that fit the disks, for as long as etcd is not full.
         """
         survey = await self._survey(cluster)
-        disks: Sequence[MemberDisk] = known_disks(self._target, survey)
-        if within_quota and not survey.is_full:
-            disks = [
-                each
-                for each in disks
-                if each.disk.ends_before(member_sizes(self._target, survey, each.member.id).quota)
-            ]
+        if in_steps and not survey.is_full:
+            return ""
+        disks = known_disks(self._target, survey)
 
         def shortage(values: ValueSizes | None) -> str:
             return decide_room(CompactionRoom(is_full=True, disks=disks, values=values)).reason
 
         if not shortage(None):
             return ""
-        reason = shortage(await self._live_values(cluster))
+        reason = shortage(await self.live_values(cluster))
         if not reason or self._find_neighbors is None:
             return reason
         if self._neighbors is None:
@@ -102,14 +97,15 @@ class DiskCheck:
                     return f"member {each.member} may not be defragmented after the compaction: {lacking}"
             return ""
 
-        return shortage(None) and shortage(await self._live_values(cluster))
+        return shortage(None) and shortage(await self.live_values(cluster))
 
     async def _survey(self, cluster: ClusterClient) -> Observation:
         if not (self._target.volume_size or self._target.measure_disk):
             return Observation(members=(), statuses={})
         return await read_members(cluster, self._timeout)
 
-    async def _live_values(self, cluster: ClusterClient) -> ValueSizes | None:
+    async def live_values(self, cluster: ClusterClient) -> ValueSizes | None:
+        """Return the values that the compaction leaves. The first call reads all of them."""
         if self._live is None:
             with working("measuring what a compaction copies"):
                 member, _ = await ask_any(

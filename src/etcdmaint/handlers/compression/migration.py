@@ -280,7 +280,9 @@ class Migration:
     async def _measure_room(self) -> QuotaUsage:
         """Return how much of the quota is in use, and how much history is not compacted yet."""
         sampler = self.sampler or ValueSizeSampler(self.deps.clock)
-        usage = await sampler.usage(self.cluster, self.target.quota_bytes, self._keyspace)
+        usage = await sampler.usage(
+            self.cluster, self.target.quota_bytes, self._keyspace, self.target
+        )
         # The earlier history counts too, because the regular compactor drops it together with the migration's.
         return replace(usage, history=(await read_voter_history(self.cluster, _TIMEOUT)).kept)
 

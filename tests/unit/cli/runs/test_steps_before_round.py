@@ -14,7 +14,7 @@ from etcdmaint.etcd._local_disk import MeasuredDisk
 from etcdmaint.health.consistency import MembersDiffer
 from etcdmaint.storage.value_sizes import ValueSizeSampler
 from tests.unit.compaction.situations import FILLS, INTERVAL, SMALL, STATES, Stage
-from tests.unit.defrag.pretended import MIB, Fault, timeless
+from tests.unit.defrag.pretended import MIB, QUOTA, Fault, timeless
 
 
 @pytest.fixture
@@ -125,6 +125,44 @@ def test_large_values_that_lie_apart_from_the_history_need_no_room_on_the_disk(m
     stage = Stage(monkeypatch, STATES["tight disk"])
     monkeypatch.setattr(_stepping._Store, "read_beside", AsyncMock(return_value=SMALL))
     assert compact(stage).reason == "raw"
+
+
+def with_free_disk(monkeypatch, situation, free):
+    """The file takes 82 % of its quota, and the disk of one member fills before the rest."""
+    stage = Stage(monkeypatch, STATES[situation])
+    stage.target = replace(
+        stage.target,
+        measure_disk=lambda status: MeasuredDisk(free) if status.header.member_id == 2 else None,
+    )
+    return stage
+
+
+@pytest.mark.parametrize("situation", ["tight quota", "unknown quota"])
+def test_a_disk_without_room_for_one_compaction_gets_steps(monkeypatch, said, situation):
+    stage = with_free_disk(monkeypatch, situation, 100 * MIB)
+    assert (compact(stage).reason, stage.sent) == ("won", ("steps", 1))
+    assert "to stay within the disk" in said()
+
+
+def test_a_disk_without_room_for_a_step_is_not_sent_to_a_rescue(monkeypatch):
+    stage = with_free_disk(monkeypatch, "tight quota", 2 * MIB)
+    result = compact(stage)
+    assert (result.exit_code, result.reason, stage.writes) == (1, "NoDiskSpace", [])
+    assert ("enlarge the volume" in result.message, "rescue" in result.message) == (True, False)
+
+
+def test_a_disk_is_not_trusted_to_a_sample_that_has_missed_the_large_values(monkeypatch):
+    stage = with_free_disk(monkeypatch, "tight quota", 100 * MIB)
+    monkeypatch.setattr(ValueSizeSampler, "read", AsyncMock(return_value=SMALL))
+    assert (compact(stage).reason, stage.sent) == ("won", ("steps", 1))
+
+
+def test_a_compaction_that_leaves_a_file_at_its_quota_is_no_success(monkeypatch):
+    stage = Stage(monkeypatch, STATES["room"])
+    stage.before("election", lambda: stage.shown.update(quota=QUOTA, file_bytes=QUOTA))
+    result = compact(stage)
+    assert (result.exit_code, result.reason, result.revision) == (1, "QuotaReached", stage.goal)
+    assert "`etcdmaint defrag --all --profile=k3s`" in result.message
 
 
 def test_a_refusal_comes_before_the_wait(monkeypatch, said):
