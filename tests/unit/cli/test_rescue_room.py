@@ -116,6 +116,15 @@ def test_without_alarm_compacts_nothing_if_no_defragmentation_can_follow(model, 
     assert (bool(said.code), state(model)) == (True, before), said.everything
 
 
+def test_without_alarm_says_how_to_go_on_beside_a_member_that_is_down(model):
+    model.fill(0.97)
+    model.members[2].stop()
+    refusal = " ".join(model.run("rescue", "--without-alarm").err.split())
+    assert ("--accept-down" in refusal, "nothing to rescue" in refusal) == (True, False)
+    said = model.run("rescue", "--without-alarm", "--accept-down=m3", "--dry-run")
+    assert (said.code, "compacts when it is back" in " ".join(said.out.split())) == (0, True)
+
+
 @pytest.mark.parametrize("command", ["rescue --keep=1h", "compact --interval=1h"])
 def test_a_dry_run_neither_asks_nor_waits_nor_changes_anything(model, command):
     model.fill(1.01)

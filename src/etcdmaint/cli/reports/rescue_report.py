@@ -149,7 +149,11 @@ class RescueResult(CommandResult):
 
 
 def refused(
-    refusal: RunOver, statuses: Sequence[MemberStatus] = (), flags: str = ""
+    refusal: RunOver,
+    statuses: Sequence[MemberStatus] = (),
+    flags: str = "",
+    *,
+    without_alarm: bool = False,
 ) -> RescueResult:
     """Return the result of a rescue that was refused before it changed anything.
 
@@ -165,7 +169,9 @@ def refused(
         if not any(each.leader for each in statuses):
             remedy = next_step("NoQuorum")
             step = f"no member that answers has a leader: {remedy}. If members exit, run {_diagnose(flags)}"
-        elif not any("alarm:" in text for each in statuses for text in each.errors):
+        elif not (
+            without_alarm or any("alarm:" in text for each in statuses for text in each.errors)
+        ):
             step = f"no alarm is armed, so there is nothing to rescue. Run {_diagnose(flags)}"
     # This changes both only if a member's certificate lacks its address.
     why, step = for_wrong_name(str(refusal), step)
