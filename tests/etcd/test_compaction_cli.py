@@ -18,7 +18,7 @@ from tests.controlplane.fixtures import EtcdClusterFactory
 from tests.controlplane.processes import wait_until
 from tests.etcd.commandline import patient
 from tests.etcd.compact_command import PROGRAM, command, run
-from tests.etcd.compacting import KEY, compacted_to, read_key
+from tests.etcd.compacting import KEY, compacted_to, compactions, read_key
 
 pytestmark = pytest.mark.etcd
 
@@ -115,7 +115,7 @@ def test_compact_refuses_beside_a_long_snapshot_and_works_after_it(etcd_cluster_
         )
     said = done.stderr
     assert said.index("waiting until no snapshot") < said.index("may fill the quota")
-    assert (done.returncode, compacted_to(member)) == (3, 0)
+    assert (done.returncode, compactions(member)) == (3, [])
     member.gateway.put(b"lease", b"")
     assert run(cluster, "compact", "--interval", "10ms").returncode == 0
 

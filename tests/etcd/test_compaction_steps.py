@@ -140,7 +140,7 @@ async def test_a_compaction_may_take_more_than_half_of_the_rest_if_nothing_else_
     (member,) = cluster.members
     quota = member.status().db_size + 500_000
 
-    async def usage(*_):
+    async def usage(*_, **__):
         status = member.status()
         return QuotaUsage(status.db_size_in_use, quota, quota - status.db_size)
 
@@ -183,7 +183,7 @@ async def test_a_file_within_its_last_percent_is_compacted_where_steps_fit(clust
     for _ in range(20):
         member.gateway.put(b"/a/b", b"x" * 15_000)
 
-    async def nearly_full(*_):
+    async def nearly_full(*_, **__):
         return QuotaUsage(in_use=300_000, quota=100 << 20, spare=500_000)
 
     monkeypatch.setattr("etcdmaint.cli.runs._stepping.quota_usage", nearly_full)

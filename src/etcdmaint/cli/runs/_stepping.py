@@ -182,7 +182,7 @@ async def _warn_of_slow_steps(compaction: SteppedCompaction, revision: int) -> N
         f"If you know that no backup runs, let etcdctl compact to revision {revision} after the wait. "
         "That takes one step, and fits."
         if slow.fits_at_once
-        else "With a larger quota, it takes fewer steps."
+        else "With more room, it takes fewer steps."
     )
     print_note(
         f"warning: this may take {duration}, in {format_count(slow.steps, 'step', 'steps')}. "
