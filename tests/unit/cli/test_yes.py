@@ -71,13 +71,13 @@ def rescue(*fixtures, **_):
 def purge(*fixtures, **_):
     plane = FakePlane(*fixtures)
     plane.create("configmaps/shop/a", finalizers=["f"])
-    return Scene(plane, "storage purge cm", lambda: plane.deleted)
+    return Scene(plane, "storage purge cm -A", lambda: plane.deleted)
 
 
 def purge_in_etcd(*fixtures, **_):
     plane = FakePlane(*fixtures)
     plane.create("configmaps/shop/a")
-    return Scene(plane, "storage purge cm --in-etcd", lambda: plane.etcd.deletions)
+    return Scene(plane, "storage purge cm -A --in-etcd", lambda: plane.etcd.deletions)
 
 
 def writing_back(words):
@@ -216,6 +216,7 @@ COMMANDS = {
         | {
             "not full": Guard("NOSPACE is not armed", lambda model: model.etcd.alarms.clear()),
             "wide brake": Guard("needs --brake-namespace", flags="--brake=configmaps"),
+            "dry run": Guard("nothing was changed", flags="--dry-run"),
         },
     ),
     "storage purge": (

@@ -342,7 +342,7 @@ def test_a_command_says_at_once_that_an_unknown_answer_makes_it_slow(
 def test_one_step_is_offered_only_if_it_fits(monkeypatch, capsys):
     stage = Backed(monkeypatch, "no page", False)
     said = warning_of(stage, capsys, ValueSizes.of([(MIB, 600), (1000, 600_000)]))
-    assert ("larger quota" in said, "etcdctl" in said) == (True, False)
+    assert ("more room" in said, "etcdctl" in said) == (True, False)
 
 
 @pytest.mark.parametrize(
