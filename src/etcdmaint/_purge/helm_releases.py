@@ -9,6 +9,9 @@ The label status=superseded does not prove that a later revision has replaced th
 
 In each case, the revision to roll back to is a superseded one. So a revision may go only if a later one of its
 release is deployed. An earlier one is not enough: Helm can leave several deployed.
+
+It is enough for a revision that is itself a failed rollback, which only copies an earlier one. A controller
+that retries a rollback makes thousands of those after the deployed revision. Each supersedes the one before.
 """
 
 from __future__ import annotations
@@ -43,20 +46,27 @@ def _number(at: Location, release: Location) -> int:
 
 @dataclass(slots=True)
 class HelmReleases:
-    """The latest deployed revision of each release. Pass every revision to `add`, selected or not."""
+    """What decides about each release's revisions. Pass every revision to `add`, selected or not."""
 
     _deployed: dict[Location, int] = field(default_factory=dict)
+    """The number of each release's latest deployed revision."""
+    _failed_rollbacks: set[Location] = field(default_factory=set)
 
     def add(self, at: Location, outline: Outline | None) -> None:
-        """Record an object if it is a deployed revision."""
-        if outline is None or outline.labels.get("status") != "deployed" or outline.is_deleted:
+        """Record an object if it is a deployed revision, or a failed rollback."""
+        if outline is None or outline.labels.get("owner") != "helm" or outline.is_deleted:
             return
-        if outline.labels.get("owner") == "helm" and (release := release_of(at)):
+        if outline.is_failed_rollback:
+            self._failed_rollbacks.add(at)
+        elif outline.labels.get("status") == "deployed" and (release := release_of(at)):
             self._deployed[release] = max(self._deployed.get(release, 0), _number(at, release))
 
     def objection(self, at: Location) -> Objection | None:
-        """Return an objection if this is a revision of Helm, and no later one is known to be deployed."""
+        """Return an objection if this is a revision of Helm that its release may need."""
         release = release_of(at)
-        if release is None or _number(at, release) < self._deployed.get(release, 0):
+        if release is None:
+            return None
+        deployed = self._deployed.get(release, 0)
+        if _number(at, release) < deployed or (deployed and at in self._failed_rollbacks):
             return None
         return Objection(Reason.NONE_DEPLOYED)

@@ -100,11 +100,12 @@ class FakePlane:
     def run(self, *arguments):
         return self._etcdmaint(*arguments, "--endpoints=http://etcd.invalid:2379")
 
-    def create(self, path, *, size=0, encrypted=False, **metadata):
+    def create(self, path, *, size=0, encrypted=False, data=None, **metadata):
         """Create an object, or write it again."""
         plural, _, name = path.split("/")
         metadata |= {"name": name, "uid": name}
         obj = {"apiVersion": "v1", "kind": SERVED[plural].kind, "metadata": metadata}
+        obj |= {"data": data} if data else {}
         value = (
             ENCRYPTED + bytes(size + 8)
             if encrypted
