@@ -1,7 +1,5 @@
 """What a real kube-apiserver leaves in an object when it is written, as `storage purge` reads it."""
 
-import time
-
 import pytest
 
 from tests.controlplane.processes import wait_until
@@ -14,7 +12,7 @@ CONTAINERS = {"containers": [{"name": "main", "image": "none"}]}
 JOB = {"spec": {"template": {"spec": CONTAINERS | {"restartPolicy": "Never"}}}}
 
 
-def test_old_objects_that_were_written_lately_are_counted(control_plane, namespace, etcdmaint):
+def test_an_age_leaves_out_old_objects_that_were_written_since(control_plane, namespace, etcdmaint):
     api = control_plane.api
     leases = f"/apis/coordination.k8s.io/v1/namespaces/{namespace}/leases"
     jobs = f"/apis/batch/v1/namespaces/{namespace}/jobs"
@@ -22,43 +20,28 @@ def test_old_objects_that_were_written_lately_are_counted(control_plane, namespa
     def create(url, name, **more):
         return api.request("POST", url, {"metadata": {"name": name}} | more)
 
-    def renew(name, second, **metadata):
+    def renew(name):
         lease = api.request("GET", f"{leases}/{name}")
-        lease["metadata"] |= metadata
-        lease["spec"] = {"renewTime": f"2020-01-01T00:00:0{second}.000000Z"}
+        lease["spec"]["renewTime"] = "2020-01-01T00:00:00.000000Z"
         return api.request("PUT", f"{leases}/{name}", lease)
 
-    def dry_run(resource):
+    def selected(resource):
         flags = (endpoints(control_plane.etcd), f"--kubeconfig={control_plane.kubeconfig()}")
-        words = (resource, "-n", namespace, f"--older-than={LATELY}s", "--dry-run")
-        return " ".join(etcdmaint("storage", "purge", *words, *flags).out.split())
+        words = (resource, "-n", namespace, f"--older-than={LATELY}s", "--dry-run", "-o", "name")
+        names = etcdmaint("storage", "purge", *words, *flags).out.split()
+        return {each.removeprefix(f"{namespace}/") for each in names}
 
-    for name in ("bare-leaked", "bare-renewed"):
-        create(leases, name)
-        assert "managedFields" not in renew(name, 1, managedFields=[{}])["metadata"]
     for name in ("renewed", "leaked"):
-        create(leases, name)
-        renew(name, 1)
+        create(leases, name, spec={"holderIdentity": "runner"})
+        create(leases, f"bare-{name}")
     job = create(jobs, "started", **JOB)
     create(jobs, "idle", **JOB)
-    # The server's times are whole seconds.
-    are_old_at = time.time() + LATELY + 2
-    wait_until(lambda: time.time() > are_old_at, "the objects are old", 60)
-    assert "ritten in the last" not in dry_run("jobs")
+    wait_until(lambda: len(selected("jobs")) == 2, "the objects are old", 60, pause=1)
+    assert len(selected("leases")) == 4
 
-    assert "managedFields" not in renew("bare-renewed", 2)["metadata"]
-    assert "May have been written in the last 10s: 1 without managedFields" in dry_run("leases")
-
-    renew("renewed", 2)
-    renew("bare-renewed", 3)
-    said = dry_run("leases")
-    assert "4 leases.coordination.k8s.io would be deleted" in said
-    assert "Written in the last 10s: 2. 2 of them were created earlier" in said
-    assert "May have been" not in said
-    assert "To narrow" not in said
+    assert "managedFields" in renew("renewed")["metadata"]
+    assert "managedFields" not in renew("bare-renewed")["metadata"]
+    assert selected("leases") == {"leaked", "bare-leaked"}
 
     api.request("PUT", f"{jobs}/started/status", job | {"status": {"active": 1}})
-    assert (
-        f"1 of them was created earlier, and may be in use, such as {namespace}/started"
-        in dry_run("jobs")
-    )
+    assert selected("jobs") == {"idle"}

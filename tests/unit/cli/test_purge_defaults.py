@@ -1,6 +1,8 @@
 """`storage purge` spares other namespaces and Helm's last good revision, and tells of objects in use."""
 
+import gzip
 import json
+from base64 import b64encode
 from datetime import timedelta
 
 import pytest
@@ -70,10 +72,18 @@ def test_the_question_counts_by_namespace_and_never_hides_kube_system(plane, way
 
 
 def release(plane, states, folder="secrets/shop", name="web"):
+    """The state `retried` is that of a failed rollback that the next one has superseded."""
     for number, state in enumerate(states.split(), 1):
-        labels = {"owner": "helm", "name": name, "status": state}
-        path = f"{folder}/sh.helm.release.v1.{name}.v{number}"
-        plane.create(path, labels=labels, encrypted=state == "encrypted")
+        status = state.replace("retried", "superseded")
+        said = f'Rollback "{name}" failed: denied' if state == "retried" else "Rollback to 1"
+        record = {"name": name, "info": {"deleted": "", "description": said, "status": status}}
+        packed = gzip.compress(json.dumps(record, separators=(",", ":")).encode())
+        plane.create(
+            f"{folder}/sh.helm.release.v1.{name}.v{number}",
+            labels={"owner": "helm", "name": name, "status": status},
+            encrypted=state == "encrypted",
+            data={"release": b64encode(b64encode(packed)).decode()},
+        )
 
 
 def revisions_left(plane):
@@ -93,10 +103,12 @@ def revisions_left(plane):
         ("superseded superseded pending-rollback", {1, 2, 3}),
         ("superseded superseded uninstalled", {1, 2, 3}),
         ("superseded deployed superseded failed", {2, 3, 4}),
+        ("deployed superseded retried retried failed", {1, 2, 5}),
+        ("superseded retried retried failed", {1, 2, 3, 4}),
         ("superseded encrypted", {1, 2}),
     ],
 )
-def test_a_revision_of_helm_goes_only_if_a_later_one_is_deployed(plane, way, states, kept):
+def test_a_revision_of_helm_goes_only_if_its_release_cannot_need_it(plane, way, states, kept):
     release(plane, states)
     # None of these is the same release.
     healthy = "superseded " * 4 + "deployed"
@@ -130,6 +142,14 @@ def test_no_advice_leads_past_the_guard_of_a_release(plane):
     assert told["notDisposable"][0]["reason"] == "NoneDeployed"
 
 
+def test_a_flood_of_failed_revisions_has_a_way_out(plane):
+    release(plane, "deployed failed failed")
+    said = purge(plane, "secrets -n shop --disposable --dry-run").out
+    (selector,) = (each for each in said.split() if each.startswith("--selector="))
+    purge(plane, f"secrets -n shop {selector.replace('RELEASE', 'web')}")
+    assert revisions_left(plane) == {1}
+
+
 def ago(hours):
     return (START - timedelta(hours=hours)).isoformat()
 
@@ -142,7 +162,7 @@ def write(plane, name, created, *updated, **manager):
 
 @BOTH_WAYS
 @pytest.mark.parametrize("manager", [{}, {"subresource": "status"}])
-def test_an_old_object_that_was_written_lately_is_counted_and_no_filter_is_offered(
+def test_an_old_object_that_was_written_lately_is_counted_and_no_filter_that_takes_it_is_offered(
     plane, way, manager
 ):
     write(plane, "leaked", 100, 100)
@@ -153,32 +173,31 @@ def test_an_old_object_that_was_written_lately_is_counted_and_no_filter_is_offer
     assert (
         "Written in the last 24h: 2. 1 of them was created earlier, and may be in use, such as ci/renewed."
     ) in said
-    assert "To narrow" not in said
+    assert "To narrow this, add --older-than=1d. To list" in said
+    purge(plane, f"cm -n ci --older-than=1d {way}")
+    assert left(plane, "configmaps") == {"ci/new", "ci/renewed"}
 
 
-@pytest.mark.parametrize("flags", ["", "--yes", "--dry-run -o name", "--dry-run -o json"])
-def test_a_given_age_says_what_is_lately_and_scripts_are_told_too(plane, flags):
+@BOTH_WAYS
+@pytest.mark.parametrize("flags", ["", "--yes"])
+def test_an_age_leaves_out_what_was_written_since_and_says_so(plane, way, flags):
     write(plane, "leaked", 100, 80)
     write(plane, "renewed", 100, 60)
-    said = purge(plane, f"cm -n ci --older-than=3d {flags}")
-    assert "ritten in the last 3d: 1. 1 of them" in said.everything
+    said = purge(plane, f"cm -n ci --older-than=3d {flags} {way}")
+    assert (said.code, left(plane, "configmaps")) == (0, {"ci/renewed"})
+    assert "1 more stays: it was written within --older-than" in said.out
+    told = json.loads(purge(plane, f"cm -n ci --older-than=3d --dry-run -o json {way}").out)
+    assert (told["matched"], told["writtenSince"]) == (0, 1)
 
 
-def test_an_object_without_managed_fields_is_dated_by_its_revision(plane):
-    for name in ("untouched", "early", "between", "late"):
+def test_an_age_takes_an_object_without_managed_fields_only_if_it_was_written_once(plane):
+    for name in ("once", "twice", "twice"):
         write(plane, name, 100)
-    write(plane, "early", 100)
-    write(plane, "old", 50)
-    write(plane, "between", 100)
-    assert "To narrow" not in purge(plane, "cm -n ci --dry-run").out
-    write(plane, "new", 2)
-    write(plane, "late", 100)
-    said = purge(plane, "cm -n ci --older-than=1d --dry-run").out
-    assert "24h: 1. 1 of them was created earlier, and may be in use, such as ci/late." in said
     assert (
-        "May have been written in the last 24h: 1 without managedFields, such as ci/between."
-        in said
-    )
+        "May have been written in the last 24h: 1 without managedFields, such as ci/twice."
+    ) in purge(plane, "cm -n ci --dry-run").out
+    purge(plane, "cm -n ci --older-than=1d")
+    assert left(plane, "configmaps") == {"ci/twice"}
 
 
 def test_a_rewrite_is_no_sign_of_use(plane):

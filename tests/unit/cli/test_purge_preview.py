@@ -25,6 +25,7 @@ def purge(plane, words):
 def pod(plane, name, hours=2, status=None, **metadata):
     path = f"pods/shop/{name}"
     created = (START - timedelta(hours=hours)).isoformat()
+    metadata.setdefault("managedFields", [{"time": created}])
     plane.create(path, creationTimestamp=created, ownerReferences=OF_REPLICAS, **metadata)
     stored = plane.objects[path] | {"status": status or {"phase": "Failed"}}
     plane.etcd.write(key_of(path), json.dumps(stored).encode())
@@ -55,7 +56,7 @@ def test_the_dry_run_and_the_question_show_what_the_deletion_sets_off(mixed, dry
     assert (
         "   State: 4 Failed.\n"
         "   Age: 3 of 1 to 24 hours, 1 of 1 to 7 days.\n"
-        "   Written in the last 24h: 4. 1 of them was created earlier, and may be in use, such as shop/held.\n"
+        "   Written in the last 24h: 3.\n"
         "   Finalizers that run: example.com/remove-files (1). "
         "A finalizer can delete data outside the cluster.\n"
         "   Deleted with them, since they own these: up to 1 persistentvolumeclaims.\n"
@@ -132,8 +133,8 @@ def test_a_second_selector_narrows_the_first(plane):
 
 
 def test_no_age_is_offered_that_would_replace_the_given_one(plane):
-    pod(plane, "a", 200, managedFields=[{"time": (START - timedelta(hours=199)).isoformat()}])
-    pod(plane, "b", 3, managedFields=[{"time": (START - timedelta(hours=3)).isoformat()}])
+    pod(plane, "a", 200)
+    pod(plane, "b", 3)
     assert "add --older-than=1d or --selector" in purge(plane, "pods --dry-run").out
     assert "add --selector" in purge(plane, "pods --dry-run --older-than=2h").out
 

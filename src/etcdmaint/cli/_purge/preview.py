@@ -18,7 +18,7 @@ from etcdmaint._purge.count import UNKNOWN, Count, ObjectsToDelete, count_labels
 from etcdmaint._purge.disposable import ROWS, SECRETS, Reason, Resource
 from etcdmaint._purge.duration import CompactionTime
 from etcdmaint._purge.label_counts import LabelBreakdown
-from etcdmaint._purge.last_write import CREATED_LATELY, NOT_DATED, UPDATED_LATELY
+from etcdmaint._purge.last_write import CREATED_LATELY, NOT_DATED, UPDATED_LATELY, WRITTEN_EARLIER
 from etcdmaint.cli import console
 from etcdmaint.cli._purge.request import PurgeRequest
 from etcdmaint.cli._purge.result import NAME_FORMAT, name_of
@@ -34,7 +34,6 @@ _AGES: Final = {
     4: "over 30 days",
     UNKNOWN: "not known",
 }
-_UNDER_A_DAY: Final = frozenset({0, 1})
 _MAX_REASONS: Final = 3
 _NO_STATE: Final = "without a phase or state"
 _MAX_NAMESPACES: Final = 5
@@ -79,36 +78,11 @@ class Preview:
         del self._creators[""]
         # Up to three labels by which the user could narrow the selection.
         self._labels = count_labels(going).dividing() if count.with_labels else []
-        # The name of one object that is UPDATED_LATELY, and of one that is NOT_DATED.
-        self._write_examples: dict[int, str] = {}
-        if self._may_have_old_in_use:
-            self._date_writes()
-
-    @property
-    def _may_have_old_in_use(self) -> bool:
-        """Whether any object that was created earlier was written lately, or may have been."""
-        return bool(self._writes[UPDATED_LATELY] or self._writes[NOT_DATED])
-
-    def _date_writes(self) -> None:
-        """Count the last writes again, with what the whole scan has shown of etcd's revisions."""
-        self._writes.clear()
-        locate = self._request.scope.keyspace.locate
-        for revision, key, *_, description in (row for each in self._going for row in each.rows):
-            if description is None:
-                continue
-            *_, write, _ = description
-            if write == NOT_DATED:
-                write = self._count.dates.last_write(revision)
-            self._writes[write] += 1
-            if write not in self._write_examples and (at := locate(key)):
-                self._write_examples[write] = name_of(at)
 
     def as_result(self) -> int:
         """Write the result of a dry run, or of a purge that can delete nothing. Return the exit code."""
         request = self._request
         result = self._result
-        if not request.is_for_people:
-            self._warn_of_old_in_use()
         if request.style == NAME_FORMAT:
             self._list_names()
         elif request.is_for_people and request.has_preview:
@@ -125,7 +99,7 @@ class Preview:
         return result.exit_code
 
     def before_deletion(self) -> None:
-        """Print what is about to be deleted. A script only gets warnings."""
+        """Print what is about to be deleted. A script only gets a warning of unreadable objects."""
         request = self._request
         result = self._result
         # With --yes, a script is assumed, unless --in-etcd or --disposable is given.
@@ -134,7 +108,6 @@ class Preview:
             if unread := self._count.relatives.unread:
                 objects = format_count(unread, "object", "objects")
                 console.print_note(f"warning: {objects} could not be read, and may be dependents")
-            self._warn_of_old_in_use()
             return
         result.announce(" in etcd itself" if result.in_etcd else "")
         self._describe()
@@ -144,12 +117,10 @@ class Preview:
             console.print_detail(
                 f"Kept: {result.spared} more whose controller or dependent may run."
             )
-
-    def _warn_of_old_in_use(self) -> None:
-        """Warn where no preview is printed, if --older-than has selected objects that were written since."""
-        if self._request.selection.older_than:
-            for line in self._what_was_written_lately():
-                console.print_note(f"warning: {line[0].lower()}{line[1:-1]}")
+        if result.written_since:
+            console.print_detail(
+                f"Kept: {result.written_since} more, written within --older-than or at an unknown time."
+            )
 
     def _list_names(self) -> None:
         for location in self._locations(*self._going):
@@ -190,7 +161,7 @@ class Preview:
             ages = (f"{self._ages[age]} {words}" for age, words in _AGES.items() if self._ages[age])
             yield f"Age: {', '.join(ages)}."
         # A write is no sign of use if the object is known to have served its purpose.
-        if selection.older_than or not selection.disposable:
+        if not selection.disposable:
             yield from self._what_was_written_lately()
         yield from map(_describe_label, self._labels)
 
@@ -205,21 +176,29 @@ class Preview:
 
     def _what_was_written_lately(self) -> Iterator[str]:
         """Yield the lines about the objects that were written lately, or may have been."""
-        period = f"in the last {_format_period(self._count.lately)}"
+        period = "in the last 24h"
         created = self._writes[CREATED_LATELY]
         if updated := self._writes[UPDATED_LATELY]:
             older = format_count(updated, "of them was", "of them were")
             yield (
                 f"Written {period}: {created + updated}. {older} created earlier, and may be in use, "
-                f"such as {self._write_examples[UPDATED_LATELY]}."
+                f"such as {self._example_of(UPDATED_LATELY)}."
             )
         elif created:
             yield f"Written {period}: {created}."
         if undated := self._writes[NOT_DATED]:
             yield (
                 f"May have been written {period}: {undated} without managedFields, "
-                f"such as {self._write_examples[NOT_DATED]}."
+                f"such as {self._example_of(NOT_DATED)}."
             )
+
+    def _example_of(self, write: int) -> str:
+        """Return the name of the first object with this `last_write`."""
+        rows = (row for each in self._going for row in each.rows)
+        key = next(key for _, key, *_, described in rows if described and described[-2] == write)
+        at = self._request.scope.keyspace.locate(key)
+        assert at is not None
+        return name_of(at)
 
     def _what_it_sets_off(self) -> Iterator[str]:
         """Yield the lines about finalizers, dependents and recreation, and about what was not checked."""
@@ -257,7 +236,13 @@ class Preview:
         elif any(each.reason == Reason.NONE_DEPLOYED for each in result.not_disposable):
             yield "Helm's superseded revisions become disposable when an upgrade or a rollback succeeds."
         # Without --disposable, a purge of Secrets would take Helm's deployed revisions too.
-        elif result.kept and self._request.resource != SECRETS:
+        elif self._request.resource == SECRETS:
+            if result.kept > result.to_delete and commonest.reason == Reason.NOT_SUPERSEDED:
+                yield (
+                    "To see a Helm release's failed revisions, replace --disposable and any selector with "
+                    "--selector=owner=helm,name=RELEASE,status=failed --dry-run."
+                )
+        elif result.kept:
             owned, _ = self._count.relatives.of(self._locations(self._count.kept.objects))
             with_them = f", and with them {_list_resources(owned)}" if owned else ""
             yield (
@@ -267,11 +252,8 @@ class Preview:
         if not (result.dry_run and result.to_delete):
             return
         listing = f"To list every name, add -o {NAME_FORMAT}."
-        # An age would take the old objects that are in use, and a label or a state may.
-        if self._may_have_old_in_use and not self._request.selection.disposable:
-            yield listing
-        else:
-            yield f"To narrow this, add {' or '.join(self._narrowing_flags())}. {listing}"
+        flags = self._narrowing_flags()
+        yield f"To narrow this, add {' or '.join(flags)}. {listing}" if flags else listing
         if result.to_delete <= result.failed.total():
             return
         if self._request.lacks_namespace(
@@ -285,17 +267,16 @@ class Preview:
             yield "If none of them is needed, delete them by the same command without --dry-run."
 
     def _narrowing_flags(self) -> list[str]:
-        """Return the flags that would divide the selection."""
-        label = self._labels[0].name if self._labels else "LABEL"
-        flags = [f"--selector={label}=VALUE"]
-        ages = self._ages.keys() - {UNKNOWN}
-        has_young_and_old = ages & _UNDER_A_DAY and ages - _UNDER_A_DAY
+        """Return the flags that would divide the selection, and take no old object that may be in use."""
+        selection = self._request.selection
+        has_both = 0 < self._writes[WRITTEN_EARLIER] < self._writes.total()
         # Of two --older-than, only the last counts.
-        if has_young_and_old and not (
-            self._request.selection.older_than or self._may_have_old_in_use
-        ):
-            flags.insert(0, "--older-than=1d")
-        if self._selectors and len(self._states) > 1 and not self._request.selection.fields:
+        flags = ["--older-than=1d"] if has_both and not selection.older_than else []
+        if (self._writes[UPDATED_LATELY] or self._writes[NOT_DATED]) and not selection.disposable:
+            return flags
+        label = self._labels[0].name if self._labels else "LABEL"
+        flags.append(f"--selector={label}=VALUE")
+        if self._selectors and len(self._states) > 1 and not selection.fields:
             field = self._selectors.most_common(1)[0][0].partition("=")[0]
             flags.insert(0, f"--field-selector={field}=STATE")
         return flags
@@ -328,12 +309,6 @@ def _describe_namespaces(namespaces: Counter[str]) -> str:
         rest = namespaces.total() - sum(shown.values())
         parts.append(f"{rest} in {format_count(others, 'other', 'others')}")
     return f"Namespaces: {', '.join(parts)}."
-
-
-def _format_period(seconds: float) -> str:
-    """Return a duration as --older-than takes it."""
-    days, rest = divmod(seconds, 86_400)
-    return f"{days:.0f}d" if days > 1 and not rest else format_duration(seconds)
 
 
 def _describe_label(label: LabelBreakdown) -> str:

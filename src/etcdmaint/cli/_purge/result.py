@@ -45,13 +45,14 @@ class Purged(console.CommandResult):
     - `failed` counts the objects that could not be deleted, by reason.
     - `encrypted` and `damaged` ones could not be read, so it is not known whether they match.
     - `spared` ones have finished, and stay because their controller or a dependent has not.
+    - `written_since` ones were created before --older-than, and stay because they may have been written since.
     - Of `unconfirmed` ones it is not known whether they were deleted.
     - `with_finalizers` and `with_dependents` count objects that stay, only with `in_etcd`.
     - `not_disposable` ones stay because --disposable deletes only what is known to set nothing off.
     - `no_match` says why none was matched.
 
-    `encrypted`, `damaged` and `spared` objects are not part of `matched`. The *count* is the scan of etcd that
-    finds the objects before anything is deleted.
+    `encrypted`, `damaged`, `spared` and `written_since` objects are not part of `matched`. The *count* is the
+    scan of etcd that finds the objects before anything is deleted.
     """
 
     resource: str
@@ -72,6 +73,7 @@ class Purged(console.CommandResult):
     unconfirmed: int = 0
     not_disposable: list[Staying] = field(default_factory=list)
     no_match: str = ""
+    written_since: int = 0
 
     @property
     def kept(self) -> int:
@@ -152,6 +154,11 @@ class Purged(console.CommandResult):
             console.print_line(
                 f"{format_count(self.spared, 'more stays', 'more stay')}: a controller or a dependent is not "
                 "known to have finished."
+            )
+        if self.written_since:
+            console.print_line(
+                f"{format_count(self.written_since, 'more stays: it was', 'more stay: they were')} "
+                "written within --older-than, or at an unknown time."
             )
         if self.with_finalizers:
             console.print_line(
