@@ -317,6 +317,14 @@ def test_under_nospace_a_known_volume_must_hold_the_deletions(plane):
     assert not plane.deleted
 
 
+def test_pods_that_are_written_again_do_not_fill_a_volume_that_ends_before_the_quota(plane):
+    create_jobs(plane, 30, PERCENT // 2)
+    plane.etcd.fill(0.5)
+    said = purge(plane, f"pods --volume-size={55 * PERCENT}")
+    assert (said.code, plane.etcd.file < 55 * PERCENT) == (1, True)
+    assert "enlarge the volume" in " ".join(said.out.split())
+
+
 def test_a_webhook_that_does_not_answer_leads_to_the_other_way(plane):
     def refuse(_):
         raise Rejected('a: failed calling webhook "guard": connection refused')
