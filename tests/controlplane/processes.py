@@ -96,6 +96,7 @@ class Server(Startable):
         """Start it; give back at once, before it is ready."""
         if self.running:
             raise RuntimeError(f"{self.name} is running already")
+        self.kill()  # An earlier process that has ended by itself is not reaped yet.
         self.log.parent.mkdir(parents=True, exist_ok=True)
         with self.log.open("ab") as output:
             process = subprocess.Popen(

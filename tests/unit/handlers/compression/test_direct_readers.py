@@ -28,7 +28,9 @@ async def test_only_a_new_release_excuses_a_bypass(monkeypatch, published, answe
     controller._deps.api.at = lambda address: AsyncMock(
         server_version=AsyncMock(side_effect=[answer if address == "b" else OLD])
     )
-    found = await frames.FrameController._readable(controller, Mock(), None, Mock(stopped=routes))
+    found = await frames.FrameController._readable(
+        controller, Mock(), None, Mock(stopped=routes), ()
+    )
     assert found["Readable"].status is (answer is NEW)
 
 
@@ -50,7 +52,7 @@ async def judged(monkeypatch, flags, *, seen, version=NEW, kubeadm=GATEWAY, leas
         server_version=AsyncMock(return_value=version if address == "b:6443" else OLD)
     )
     keys = Mock(stopped=["configmaps"], prefix="/registry")
-    found = await frames.FrameController._readable(controller, Mock(), FakeEtcd(), keys)
+    found = await frames.FrameController._readable(controller, Mock(), FakeEtcd(), keys, ())
     return found["Readable"]
 
 
