@@ -98,9 +98,9 @@ GATEWAY_ROWS = {
     "another object takes precedence": (GATEWAYS | RIVAL, (None, "NotThisCluster")),
     "the spec has become invalid": (INVALID | {"gateways": GatewaysStatus()}, (None, "InvalidSpec")),
     "spec.gateway is gone": (
-        {"config_map": CONFIG_MAP, "gateways": GatewaysStatus()}, Action.REMOVE_GATEWAY_POLICY),
+        {"config_map": CONFIG_MAP, "gateways": GatewaysStatus()}, Action.WRITE_GATEWAY_POLICY),
     "and the status was never written": ({"config_map": CONFIG_MAP, "wrote_gateway_policy": True},
-                                         Action.REMOVE_GATEWAY_POLICY),
+                                         Action.WRITE_GATEWAY_POLICY),
     "never asked for": ({"config_map": CONFIG_MAP}, None),
 }
 # fmt: on

@@ -426,7 +426,7 @@ class CompressionController(Controller[TrackedConfiguration]):
             except (Forbidden, Rejected) as error:
                 return _fail_publishing(facts, error)
         assert cluster is not None
-        if action in (Action.WRITE_GATEWAY_POLICY, Action.REMOVE_GATEWAY_POLICY):
+        if action is Action.WRITE_GATEWAY_POLICY:
             return await self._write_gateway_policy(tracked, facts, cluster)
         if action is Action.CHECK_READABLE:
             prefix = facts.target.kubernetes_prefix

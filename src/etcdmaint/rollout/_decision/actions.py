@@ -30,8 +30,7 @@ class Action(StrEnum):
 
     PUBLISH_FILE = auto()  # Create or update the ConfigMap.
     CORRECT_FILE = auto()  # Convert the published file, if it has the format of the KEP's draft.
-    WRITE_GATEWAY_POLICY = auto()
-    REMOVE_GATEWAY_POLICY = auto()
+    WRITE_GATEWAY_POLICY = auto()  # Without spec.gateway, keep only what has compressed values.
     CHECK_READABLE = auto()  # Look for frames, and for an API server that cannot read them.
     CHECK_CONVERGED = auto()  # Compare the loaded files, and probe for a gateway in the way.
     DELETE_STALE_MIGRATIONS = auto()  # Ours that are no longer awaited; all of ours while paused.

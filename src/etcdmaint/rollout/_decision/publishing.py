@@ -152,7 +152,7 @@ def steer_gateways(seen: Observation) -> Action | Condition | None:
         why = etcd.fault or etcd.unproven or "another object is for the same etcd"
         message = f"the policy of the gateways is not changed: {why}"
         return Condition(None, "NotThisCluster", message)
-    action = Action.REMOVE_GATEWAY_POLICY if spec.gateway is None else Action.WRITE_GATEWAY_POLICY
+    action = Action.WRITE_GATEWAY_POLICY
     return seen.gateways_converged if action in seen.done else action
 
 
