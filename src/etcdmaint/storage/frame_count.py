@@ -44,7 +44,7 @@ class FrameCount:
     @property
     def file_growth(self) -> int:
         """An estimate of `growth` in the pages of etcd's file. That can be twice as much."""
-        # The rollback checks its room by `growth`, so a smaller figure would promise one that it refuses.
+        # Values that fill up half-empty pages add no page, but etcd's pages may be fuller than these.
         return max(self.growth, self._pages_then.bytes - self._pages_now.bytes)
 
     def add(self, entries: Iterable[KeyValue]) -> None:

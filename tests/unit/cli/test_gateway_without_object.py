@@ -4,7 +4,7 @@ import pytest
 
 from etcdmaint.api.compression import COMPRESSIONS
 from etcdmaint.api.connection import ETCD_CONNECTIONS
-from etcdmaint.compression.gateway_policy import GatewayPolicy
+from etcdmaint.compression.gateway_policy import GatewayPolicy, GatewayRecord, records_prefix
 from etcdmaint.kube.client import NotFound
 from tests.unit.cli.compressed_pods import BARE, FRAME, KEY, MARKER, POD, POLICY, compress
 from tests.unit.cli.fake_operator import FakeOperator, deflate, report
@@ -63,6 +63,37 @@ def test_disable_leaves_the_policy_if_etcd_has_no_room(cluster):
     cluster.etcd.fill(0.895)
     assert "would then use" in cluster.run(*DISABLE).err
     assert cluster.etcd.value(POLICY) == before
+
+
+@pytest.mark.parametrize(
+    ("in_use", "gateway_runs", "stops"),
+    [(0.895, True, False), (0.5, True, True), (0.895, False, True)],
+)
+def test_a_rewrite_stops_running_gateways_only_if_etcd_has_room(
+    cluster, in_use, gateway_runs, stops
+):
+    if gateway_runs:
+        cluster.etcd.write(records_prefix("/registry") + b"a", GatewayRecord("a", "1").render())
+    cluster.etcd.fill(in_use)
+    said = cluster.run("storage", "rewrite", "--to=bare", "--yes")
+    assert ("would then use" in said.err, cluster.etcd.value(POLICY) is None) == (not stops, stops)
+
+
+def test_disable_names_the_way_on_if_no_operator_answers(cluster):
+    cluster.configure(deflate("configmaps"), gateway={"compress": ["configmaps"]})
+    unseen = {"status": {"observedGeneration": 0}}
+    advice = "If it is uninstalled, delete the StorageCompressionConfiguration"
+    for polls, times in ((2, 0), (60, 1)):
+        cluster.reports = [*[unseen] * polls, report("Converged")]
+        assert cluster.run(*DISABLE).err.count(advice) == times
+
+
+def test_a_refused_edit_goes_back_to_the_policy_in_etcd(cluster):
+    cluster.reports = [report("InvalidSpec", "it is wrong")]
+    said = cluster.run("gateway", "enable", "configmaps", "--min-size=2Ki")
+    assert (said.code, said.err) == (1, "etcdmaint: it is wrong\n")
+    assert cluster.spec["gateway"]["compress"] == ["configmaps", "pods"]
+    assert deflate("configmaps", minSize=1024) in cluster.spec["resources"]
 
 
 def test_disable_goes_by_its_own_check_of_room(cluster):

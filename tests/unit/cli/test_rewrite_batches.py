@@ -149,9 +149,9 @@ def test_the_estimate_counts_earlier_history_as_the_command_does(operator):
     assert "resources: fits" in operator.run("storage", "estimate", "--gateway").out
 
 
-@pytest.mark.parametrize(("in_use", "warns"), [(0.885, False), (0.892, True)])
-def test_disable_warns_before_its_question_if_only_the_bytes_fit(
-    operator, monkeypatch, in_use, warns
+@pytest.mark.parametrize(("in_use", "refuses"), [(0.885, False), (0.892, True)])
+def test_disable_refuses_before_its_question_if_only_the_bytes_fit(
+    operator, monkeypatch, in_use, refuses
 ):
     """Their bytes are 0.6 % of the quota, and their pages 1.2 %."""
     for key in KEYS:
@@ -159,5 +159,5 @@ def test_disable_warns_before_its_question_if_only_the_bytes_fit(
     operator.etcd.fill(in_use)
     monkeypatch.setattr(console, "confirm", Mock(return_value=False))
     said = operator.run(*DISABLE, "widgts.example.com")
-    assert ("may stop with values left" in said.err) is warns
+    assert ("would then use" in said.err, console.confirm.called) == (refuses, not refuses)
     assert "no compressed value of widgts.example.com was found" in said.err

@@ -27,6 +27,7 @@ from etcdmaint.cli.compression.rewriting import (
     scope_of,
     with_history,
 )
+from etcdmaint.cli.compression.room_to_stop import require_room
 from etcdmaint.cli.exits import ExitCode
 from etcdmaint.cli.runs.compacting import compact_until_now
 from etcdmaint.cli.signals import run
@@ -81,8 +82,6 @@ async def _disable(
 ) -> int:
     """Check the quota, ask, change the policy, rewrite the values, and compact. Return the exit code."""
     from etcdmaint.cli.source.apiserver import check_etcd
-    from etcdmaint.health.room import can_hold
-    from etcdmaint.storage.quota_usage import measured_usage
 
     listed = format_list(names)
     async with reading_cluster(connection, scope, serializable=False) as etcd:
@@ -94,28 +93,13 @@ async def _disable(
         await refuse_after_the_move(connection.kubernetes, f"disable {' '.join(names)}")
         count = await count_frames(scope, etcd)
         frames = count.frames
-        growth = count.growth
         console.print_line(
             f"{format_count(frames, 'value')} of {listed} {'is' if frames == 1 else 'are'} compressed. "
-            f"Without compression, etcd needs {format_size(growth)} more."
+            f"Without compression, etcd needs {format_size(count.file_growth)} more."
         )
         if frames and (empty := format_list(name for name in names if not count.resources[name])):
             console.print_note(f"no compressed value of {empty} was found")
-        quota = connection.target.quota_bytes
-        usage = await measured_usage(etcd.cluster, quota) if growth else None
-    # `can_hold`: the bytes in use, plus the growth, stay within nine tenths of the quota.
-    if usage and not can_hold(usage, growth):
-        raise click.ClickException(
-            f"a member of etcd would then use {usage.share(growth):.0%} of its quota: first raise "
-            "--quota-backend-bytes, or delete objects"
-        )
-    # `growth` counts the values' own bytes. `file_growth` estimates the pages of etcd's file, which can be
-    # twice as much.
-    if usage and not can_hold(usage, count.file_growth):
-        console.print_note(
-            f"warning: a member may then use {usage.share(count.file_growth):.0%} of its quota, so this "
-            "may stop with values left. First raise --quota-backend-bytes, or delete objects"
-        )
+        await require_room(etcd.cluster, connection.target.quota_bytes, count)
     console.print_line(
         f"Afterwards, this command waits at least {format_duration(history)} until old revisions are "
         "compacted."
@@ -156,7 +140,9 @@ async def _stop_gateways(connection: ConnectionOptions, names: list[str], scope:
         gateway_object = GatewayObject(api, connection.object_name, keys.policy)
         if await gateway_object.find_if_installed() is not None:
             await gateway_object.wait(
-                await gateway_object.deselect(names), partial(_are_disabled, names)
+                await gateway_object.deselect(names),
+                partial(_are_disabled, names),
+                without_operator="delete the StorageCompressionConfiguration, and run this command again",
             )
         # Check the policy in etcd, and not the object: etcd compares that one with each write.
         async with await connection.open() as cluster:
@@ -182,7 +168,7 @@ def _are_disabled(names: list[str], status: StorageCompressionStatus) -> bool:
         raise click.ClickException(
             f"correct the StorageCompressionConfiguration first: {condition['message']}"
         )
-    # The operator's check of room is more cautious than this command's, and may lack the quota.
+    # This command has checked the room. The operator may lack the quota, or go by an earlier count.
     return condition.get("reason") == "NoRoom"
 
 

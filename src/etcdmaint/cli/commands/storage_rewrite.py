@@ -5,22 +5,24 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
 from functools import partial
 
 import click
 
 from etcdmaint.cli import console
 from etcdmaint.cli.compression._consent import ProposedRewrite
-from etcdmaint.cli.compression.rewriting import BARE, FRAMED, Rewritten
+from etcdmaint.cli.compression.rewriting import BARE, FRAMED, Rewritten, count_frames
 from etcdmaint.cli.compression.rewriting import HISTORY_SECONDS as HISTORY_SECONDS
 from etcdmaint.cli.compression.rewriting import gateway_policy as gateway_policy
 from etcdmaint.cli.compression.rewriting import rewrite_all as rewrite_all
 from etcdmaint.cli.compression.rewriting import with_history as with_history
+from etcdmaint.cli.compression.room_to_stop import require_room
 from etcdmaint.cli.exits import ExitCode
 from etcdmaint.cli.options import output_option
 from etcdmaint.cli.signals import run
 from etcdmaint.cli.source.connection import ConnectionOptions, with_connection
-from etcdmaint.cli.source.scanning import Scope, with_scope
+from etcdmaint.cli.source.scanning import Scope, reading_cluster, with_scope
 from etcdmaint.errors import InvalidInput
 
 
@@ -55,8 +57,9 @@ def rewrite(
     --to bare needs --encryption-config for encrypted values, which keep their provider and key. It exits with 1
     if it could not read or decrypt a value. API servers that still compress write compressed values again.
 
-    --to bare also takes these resources out of the gateways' policy in etcd. A running operator
-    puts them back: where there is one, use `etcdmaint gateway disable`.
+    --to bare also takes these resources out of the gateways' policy in etcd. While gateways run, it refuses
+    unless the values fit uncompressed. An operator puts back what its StorageCompressionConfiguration asks
+    for: where there is one, use `etcdmaint gateway disable`.
     """
     if connection.pods and form == FRAMED:
         raise InvalidInput(
@@ -74,6 +77,8 @@ def rewrite(
     proposed = ProposedRewrite(connection, scope, form, history, encrypted=True)
 
     async def work() -> Rewritten | None:
+        if form == BARE:
+            await _require_room_to_stop(connection, scope)
         if not yes and not await proposed.confirm(question.format(what)):
             return None
         if form == BARE:
@@ -90,14 +95,32 @@ def rewrite(
     return ExitCode.DONE if result.complete and not result.damaged else ExitCode.FAILED
 
 
+async def _require_room_to_stop(connection: ConnectionOptions, scope: Scope) -> None:
+    """Raise ClickException if running gateways compress resources of the scope that do not fit otherwise."""
+    from etcdmaint.storage.gateway_keys import read_keys
+
+    async with await connection.open() as cluster:
+        keys = await read_keys(cluster, scope.keyspace.root.decode())
+    prefixes = tuple(filter(partial(_overlaps, scope), map(keys.prefix_of, keys.policy.compress)))
+    if keys.records and prefixes:
+        # Gateways stop for the whole resource, also if the scope has only a part of it.
+        stopping = replace(scope, resources=prefixes)
+        async with reading_cluster(connection, stopping, serializable=False) as etcd:
+            count = await count_frames(stopping, etcd)
+            await require_room(etcd.cluster, connection.target.quota_bytes, count)
+
+
 async def _stop_gateways(connection: ConnectionOptions, scope: Scope) -> None:
     """Remove the resources whose keys overlap the scope from the gateways' policy in etcd."""
     from etcdmaint.storage.gateway_keys import stop_compressing
-    from etcdmaint.storage.scan import covers
-
-    def chosen(prefix: bytes) -> bool:
-        spans = scope.below_prefix.spans
-        return covers(spans, prefix) or any(start.startswith(prefix) for start, _ in spans)
 
     async with await connection.open() as cluster:
-        await stop_compressing(cluster, scope.keyspace.root.decode(), chosen)
+        await stop_compressing(cluster, scope.keyspace.root.decode(), partial(_overlaps, scope))
+
+
+def _overlaps(scope: Scope, prefix: bytes) -> bool:
+    """Return whether the scope has keys that begin with this prefix."""
+    from etcdmaint.storage.scan import covers
+
+    spans = scope.below_prefix.spans
+    return covers(spans, prefix) or any(start.startswith(prefix) for start, _ in spans)

@@ -10,8 +10,10 @@ object or its spec.gateway is deleted.
 
 from __future__ import annotations
 
+import asyncio
 from collections.abc import Callable, Mapping, Sequence
-from typing import TYPE_CHECKING, Any
+from copy import deepcopy
+from typing import TYPE_CHECKING, Any, Final
 
 import click
 
@@ -28,6 +30,9 @@ if TYPE_CHECKING:
     from etcdmaint.cli.options import ObjectName
     from etcdmaint.compression.gateway_policy import GatewayPolicy
     from etcdmaint.kube.client import Json, KubeApi
+
+# An operator that runs has usually seen a change by then.
+_OPERATOR_SECONDS: Final = 15.0
 
 
 class GatewayObject(CompressionObject):
@@ -93,11 +98,13 @@ class GatewayObject(CompressionObject):
         return await self._edit(resource, change)
 
     async def restore(self, resource: str | Sequence[str], before: Json | None) -> Json:
-        """Undo `select`: give this resource the settings that it had in the object `before`."""
+        """Undo `select`: give this resource the settings that it had in the object `before`, or in etcd."""
+        earlier = deepcopy(before["spec"]) if before else {}
+        _adopt(earlier, self._in_etcd)
 
         def change(spec: Json, name: str) -> None:
-            entry = _entry_of(before["spec"], name) if before else None
-            _set(spec, name, entry, compress=name in compressed(before))
+            was_compressed = name in compressed({"spec": earlier})
+            _set(spec, name, _entry_of(earlier, name), compress=was_compressed)
 
         return await self._edit(resource, change)
 
@@ -127,8 +134,7 @@ class GatewayObject(CompressionObject):
                     raise click.ClickException(
                         "the API servers of this cluster compress by themselves: use `etcdmaint compression`"
                     )
-            if "gateway" not in spec and self._in_etcd:
-                _adopt(spec, self._in_etcd)
+            _adopt(spec, self._in_etcd)
             for name in [resource] if isinstance(resource, str) else resource:
                 change(spec, name)
 
@@ -139,16 +145,20 @@ class GatewayObject(CompressionObject):
         obj: Json,
         done: Callable[[StorageCompressionStatus], bool],
         tell_flags: Callable[[], None] | None = None,
+        *,
+        without_operator: str = "install it again",
     ) -> None:
         """Wait until the operator has seen this generation of `obj`, and `done` is true of the status.
 
         Prints each new reason for the wait. Calls `tell_flags` once if API servers are not proven to use
         gateways, to print the flags that they need. They restart to get those, so the wait outlasts an API that
-        is down.
+        is down. `without_operator` is the advice for an operator that is uninstalled.
         """
         from etcdmaint.api.compression import COMPRESSIONS, StorageCompressionStatus
         from etcdmaint.kube._refused_probe import has_refusal, with_grant
 
+        loop = asyncio.get_running_loop()
+        overdue_at = loop.time() + _OPERATOR_SECONDS
         last_message = ""
         async for current in self.newest(COMPRESSIONS, obj):
             reason = ""
@@ -162,6 +172,8 @@ class GatewayObject(CompressionObject):
                 condition = condition_of(status)
                 reason = str(condition.get("reason"))
                 message = str(condition.get("message"))
+            elif loop.time() >= overdue_at:
+                message += f". Check that it runs. If it is uninstalled, {without_operator}"
             if message != last_message:
                 last_message = message
                 console.print_note(f"waiting: {with_grant(message)}")
@@ -202,10 +214,12 @@ def _name_of(obj: Json) -> str:
     return f"{obj['metadata']['namespace']}/{obj['metadata']['name']}"
 
 
-def _adopt(spec: Json, in_etcd: GatewayPolicy) -> None:
-    """Have the spec compress what the policy in etcd compresses, from the same sizes."""
+def _adopt(spec: Json, in_etcd: GatewayPolicy | None) -> None:
+    """Have a spec without `gateway` compress what the policy in etcd compresses, from the same sizes."""
     from etcdmaint.storage.gateway_keys import stored_resource
 
+    if "gateway" in spec or in_etcd is None:
+        return
     for name in in_etcd.begun:
         entry = _entry_of(spec, name) or {}
         if entry.get("algorithm") != "Deflate":

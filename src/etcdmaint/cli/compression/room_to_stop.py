@@ -1,0 +1,34 @@
+"""Refuses to stop the gateways' compression if etcd has no room for the uncompressed values.
+
+`gateway disable` and `storage rewrite --to bare` call it. Their rewrite stops before etcd is full. But the API
+servers' own updates would then store the remaining values uncompressed, and raise NOSPACE.
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+import click
+
+if TYPE_CHECKING:
+    from etcdmaint.etcd.cluster import ClusterClient
+    from etcdmaint.storage.frame_count import FrameCount
+
+
+async def require_room(cluster: ClusterClient, quota: int | None, count: FrameCount) -> None:
+    """Raise ClickException unless the counted values fit uncompressed. Raises ClusterNotHealthy too.
+
+    `quota` is for members that do not report theirs.
+    """
+    from etcdmaint.health.room import can_hold
+    from etcdmaint.storage.quota_usage import measured_usage
+
+    if not count.growth:
+        return
+    usage = await measured_usage(cluster, quota)
+    if not can_hold(usage, count.file_growth):
+        raise click.ClickException(
+            f"a member of etcd would then use {usage.share(count.file_growth):.0%} of its quota, so the "
+            "gateways are not stopped. First raise --quota-backend-bytes, or delete objects and run "
+            "`etcdmaint compact`"
+        )
