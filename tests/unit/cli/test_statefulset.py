@@ -1,8 +1,11 @@
 """What --statefulset takes from the Pods, and what it refuses. No etcd runs here."""
 
 import asyncio
+import errno
+import os
 import ssl
 import stat
+import sys
 import tempfile
 from datetime import UTC, datetime
 from types import SimpleNamespace
@@ -536,13 +539,24 @@ def test_only_this_user_can_open_a_tunnel_and_its_socket_ends_with_the_command(
 
     hosting.statefulset()
     with tempfile.TemporaryDirectory(name) as tmpdir:
-        monkeypatch.setattr(tempfile, "tempdir", tmpdir)
+        monkeypatch.setenv("TMPDIR", tmpdir)
         assert not while_connected(folder_of_the_sockets).exists()
 
 
-def test_without_a_temporary_folder_the_error_names_the_variable(hosting, monkeypatch):
+@pytest.mark.skipif(sys.platform != "linux", reason="only Linux has /dev/shm")
+def test_a_read_only_root_needs_no_volume_for_the_tunnels(hosting, monkeypatch):
+    writable = ["/dev/shm"]
+    real_mkdir = os.mkdir
+
+    def mkdir(path, *rest):
+        if os.path.dirname(path) not in writable:
+            raise OSError(errno.EROFS, "Read-only file system")
+        real_mkdir(path, *rest)
+
     hosting.statefulset()
-    monkeypatch.setattr(tempfile, "tempdir", "/no/such/folder")
+    monkeypatch.setattr(os, "mkdir", mkdir)
+    assert reached()
+    writable.clear()
     with pytest.raises(InvalidInput, match="Set TMPDIR"):
         reached()
 
@@ -576,5 +590,5 @@ def test_grpc_and_metrics_verify_the_pods_certificate_through_a_socket(
     with_tls(hosting)
     # gRPC reads the socket's path as a URL.
     with tempfile.TemporaryDirectory(" %41?#") as tmpdir:
-        monkeypatch.setattr(tempfile, "tempdir", tmpdir)
+        monkeypatch.setenv("TMPDIR", tmpdir)
         while_connected(ask)

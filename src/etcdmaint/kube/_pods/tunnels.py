@@ -32,6 +32,8 @@ _T = TypeVar("_T")
 _API_SECONDS = 3.0
 # A socket's path has at most 103 bytes on macOS, and 107 on Linux. Our folder and a socket's name take 23.
 _LONGEST_TMPDIR = 80
+# /dev/shm can be written in a container with a read-only root, and on a host whose disk is full.
+_SHARED_FOLDERS = ("/tmp", "/dev/shm")  # noqa: S108  # our folder in them has a random name
 
 
 def _private_folder() -> tempfile.TemporaryDirectory[str]:
@@ -40,16 +42,15 @@ def _private_folder() -> tempfile.TemporaryDirectory[str]:
     A tunnel reaches etcd with this user's rights in Kubernetes. Every user of the machine could connect to a
     TCP port, and many an etcd in Pods asks for no credentials.
     """
-    try:
-        fits = len(os.fsencode(tempfile.gettempdir())) <= _LONGEST_TMPDIR
-        return tempfile.TemporaryDirectory(
-            prefix="etcdmaint-",
-            dir=None if fits else "/tmp",  # noqa: S108  # the name is random
-            ignore_cleanup_errors=True,
-        )
-    except OSError as error:
-        fault = f"needs a temporary folder: {error.strerror}. Set TMPDIR to one that you can write"
-        raise InvalidInput("--statefulset", fault) from None
+    for parent in (os.environ.get("TMPDIR", ""), *_SHARED_FOLDERS):
+        if 0 < len(os.fsencode(parent)) <= _LONGEST_TMPDIR:
+            with suppress(OSError):
+                return tempfile.TemporaryDirectory(
+                    prefix="etcdmaint-", dir=parent, ignore_cleanup_errors=True
+                )
+    raise InvalidInput(
+        "--statefulset", "needs a temporary folder. Set TMPDIR to a short path that you can write"
+    )
 
 
 class PodTunnels:
