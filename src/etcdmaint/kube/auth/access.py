@@ -55,6 +55,11 @@ class ApiAccess:
         return replace(self, url=url.rstrip("/") or self.url)
 
     @property
+    def has_tls(self) -> bool:
+        """Whether the server's URL is an https:// one."""
+        return urlsplit(self.server).scheme == "https"
+
+    @property
     def insecure(self) -> bool:
         """Whether the kubeconfig says not to verify the server."""
         return not self.configuration.verify_ssl
@@ -68,7 +73,7 @@ class ApiAccess:
 
         Credentials are sent only over TLS, also where `url` names another server than theirs.
         """
-        if urlsplit(self.server).scheme != "https":
+        if not self.has_tls:
             return ""
         if self.login:
             await self.login.refresh()

@@ -22,13 +22,13 @@ PLUGIN = {"apiVersion": "client.authentication.k8s.io/v1", "command": "/no/such/
 
 
 @asynccontextmanager
-async def serving(folder, scheme):
+async def serving(folder, scheme, status=200, body=None):
     """Yield the URL of a server, and the Authorization header of each request that it gets."""
     headers = []
 
     async def answer(request):
         headers.append(request.headers.get("Authorization"))
-        return web.json_response({})
+        return web.json_response(body or {}, status=status)
 
     context = None
     if scheme == "https":
@@ -103,6 +103,26 @@ async def test_without_tls_no_credential_is_read_or_sent(tmp_path, user):
     async with serving(tmp_path, "http") as (url, headers):
         await as_a_command(await access_of(tmp_path, url, user))
     assert headers == [None]
+
+
+@pytest.mark.parametrize(
+    ("scheme", "status", "message", "is_explained"),
+    [
+        ("http", 401, "Unauthorized", True),
+        ("http", 403, 'User "system:anonymous" cannot get resource "secrets"', True),
+        ("http", 403, 'User "proxy" cannot get resource "secrets"', False),
+        ("https", 401, "Unauthorized", False),
+    ],
+)
+async def test_a_refusal_says_that_the_token_was_held_back(
+    tmp_path, scheme, status, message, is_explained
+):
+    async with serving(tmp_path, scheme, status, {"message": message}) as (url, _):
+        api = KubeApi(await access_of(tmp_path, url, TOKEN))
+        with pytest.raises(KubeError, match=message) as refusal:
+            await api.get(SECRETS, "ns", "name")
+        await api.close()
+    assert ("only to an https:// server" in str(refusal.value)) == is_explained
 
 
 async def test_the_token_of_one_server_does_not_go_to_another_without_tls(tmp_path):
