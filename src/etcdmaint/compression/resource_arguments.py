@@ -38,11 +38,11 @@ def resource_meant(group: str, resource: str) -> Selector:
 def checked_resource(group: str, resource: str) -> Selector:
     """Return `resource_meant`. Raises InvalidInput for names that no resource can have.
 
-    Whatever `Keyspace` finds in a key passes, and so does a resource of a newer Kubernetes.
+    A resource of a newer Kubernetes passes. The kind of a custom resource does not: its plural is not known.
     """
     meant = resource_meant(group, resource)
     group, resource = meant
-    if meant in INTERNAL or stored_as(*meant) or (_is_custom_group(group) and resource):
+    if meant in INTERNAL or stored_as(*meant) or (_is_custom_group(group) and well_formed(meant)):
         return meant
     # For example, ("apps", "secrets") has the wrong group, and ("secrets", "v1") the wrong order.
     has_wrong_group = built_in_named(resource, "") not in (None, meant)

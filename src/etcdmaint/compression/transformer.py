@@ -29,6 +29,7 @@ from etcdmaint.compression.frame import (
 )
 from etcdmaint.compression.inflation import LIMITER, InflationLimiter
 from etcdmaint.compression.metrics import Family, Metrics, ValueOutcome, adapted
+from etcdmaint.compression.policy_selectors import well_formed
 from etcdmaint.compression.resource_arguments import checked_resource
 from etcdmaint.compression.resources import INTERNAL, Keyspace, named, shown
 from etcdmaint.compression.rule import CompressionRule
@@ -307,7 +308,15 @@ class Transformers:
         Returns None if the key is not of a known resource. The caller must leave such a value unchanged.
         """
         resource = self.keys.resource(key)
-        return self.for_resource(*resource) if resource else None
+        if resource is None:
+            return None
+        try:
+            return self._transformer(*resource)
+        except InvalidInput:
+            # The encryption refuses names that no resource can have. Such a key is another program's.
+            if well_formed(resource):
+                raise
+            return None
 
     def for_resource(self, group: str, resource: str) -> Transformer:
         """Return the transformer of a resource. The core group is "".
@@ -315,12 +324,12 @@ class Transformers:
         Other spellings, such as `("v1", "Secret")`, have the transformer of the resource that they stand for,
         and `delegate_for` gets that resource. Raises InvalidInput for names that no resource can have.
         """
+        return self._transformer(*checked_resource(group, resource))
+
+    def _transformer(self, group: str, resource: str) -> Transformer:
         cached = self._cache.get((group, resource))
         if cached is not None:
             return cached
-        meant = checked_resource(group, resource)
-        if meant != (group, resource):
-            return self.for_resource(*meant)
         # The API server never compresses or encrypts its internal keys.
         internal = (group, resource) in INTERNAL
         transformer = Transformer(

@@ -15,6 +15,7 @@ from etcdmaint.compression import (
     Transformers,
     frame,
 )
+from etcdmaint.compression.resources import Keyspace
 
 KEY = b"/registry/secrets/default/web"
 SECRET = b"k8s\0" + b"a password " * 500
@@ -88,6 +89,11 @@ def test_the_callers_own_delegate_is_asked_for_the_resource_that_was_meant():
         ("", "v1/secrets"),
         ("", "secrets "),
         ("", ""),
+        ("example.com/v1", "Widget"),
+        ("example.com", "Widget"),
+        ("Example.com", "widgets"),
+        ("example.com", "widgets.example.com"),
+        ("events.k8s.io/v1", "Event"),
     ],
 )
 def test_names_that_no_resource_can_have_are_refused(names):
@@ -104,11 +110,15 @@ def test_a_name_in_a_file_matches_exactly_as_in_kubernetes(name):
 
 
 @pytest.mark.parametrize(
-    "folder", [b"a.b/Odd \xff", b"NETWORKING.k8s.io/x", b"networking.k8s.io/X", b"masterleases"]
+    "folder", [b"a.b/Odd \xff", b"NETWORKING.k8s.io/x", b"networking.k8s.io/X"]
 )
 def test_no_key_is_refused_for_the_name_of_its_resource(folder):
-    transformers = Transformers(Policy(), chain_of("secrets").for_resource)
-    assert transformers.for_key(b"/registry/" + folder + b"/name") is not None
+    key = b"/registry/" + folder + b"/name"
+    chain = chain_of("*.*")
+    assert Transformers(Policy(), chain.for_resource).for_key(key) is None
+    # A gateway and a scan read whatever is stored.
+    assert Transformers(Policy(), lambda *_: Identity()).for_key(key) is not None
+    assert chain.for_stored(*Keyspace().resource(key)).writes == ("aesgcm", "one")
 
 
 @pytest.mark.parametrize("rule", [DEFLATE, CompressionRule()], ids=["Deflate", "None"])

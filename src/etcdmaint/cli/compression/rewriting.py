@@ -214,7 +214,7 @@ def _chain_for(scope: Scope, key: bytes) -> ResourceChain:
     if scope.chain is None:
         raise EncryptionKeyMissing("no --encryption-config was given")
     # A built-in resource that is newer than this release may still be encrypted by the entry for `*.*`.
-    return scope.chain.for_resource(*(scope.keyspace.resource(key) or ("*", "*")))
+    return scope.chain.for_stored(*(scope.keyspace.resource(key) or ("*", "*")))
 
 
 async def gateway_policy(scope: Scope, cluster: ClusterClient) -> tuple[GatewayPolicy, Compare]:

@@ -108,7 +108,7 @@ class Scope:
 
     def decrypt_for(self, group: str, resource: str) -> Decrypt | None:
         """Return what decrypts the values of a resource, or None."""
-        return self.chain.for_resource(group, resource).decrypt if self.chain else None
+        return self.chain.for_stored(group, resource).decrypt if self.chain else None
 
 
 def _scope(kms_rate: float, **values: Any) -> Scope:

@@ -89,7 +89,7 @@ class Decoder:
     def chain_at(self, key: bytes) -> ResourceChain | None:
         """Return the encryption of the resource that a key belongs to, if both are known."""
         resource = self.keyspace.resource(key)
-        return self.chain.for_resource(*resource) if self.chain and resource else None
+        return self.chain.for_stored(*resource) if self.chain and resource else None
 
     def layers_of(self, value: bytes, key: bytes, *, keep_frame: bool = False) -> Iterator[bytes]:
         """Yield the value, then the decrypted value, then the decompressed one.

@@ -215,7 +215,10 @@ class EncryptionChain:
         The core group is "". Other spellings, such as `("v1", "Secret")`, have the chain of the resource that
         they stand for. Raises InvalidInput for names that no resource can have.
         """
-        group, resource = checked_resource(group, resource)
+        return self.for_stored(*checked_resource(group, resource))
+
+    def for_stored(self, group: str, resource: str) -> ResourceChain:
+        """Return the chain for the names in an etcd key, which any client may have written. Never raises."""
         # An alias such as `events.events.k8s.io` has the chain of the resource that stores it.
         group, resource = stored_as(group, resource) or (group, resource)
         # The API server's internal keys, which are in the core group, are not encrypted even under a wildcard.
