@@ -131,6 +131,14 @@ def test_an_outdated_password_is_looked_for_in_the_secret(run):
     assert "Check the Secret in the EtcdConnection's spec.auth" in said
 
 
+def test_another_etcd_can_be_rescued_without_the_annotation_that_a_full_etcd_cannot_store(run):
+    def refuse(_, access, **__):
+        raise errors.UnknownCluster(access.known_cluster.advice(8))
+
+    said = run("rescue --yes", "--connection", error=refuse)
+    assert f"accept-cluster-id={8:016x}`, or use --profile or --endpoints instead of" in said
+
+
 def test_a_viewer_gets_the_refusal_with_the_user_and_is_not_sent_to_the_chart(run, hosting):
     hosting.denied.add("secrets")
     said = run("diagnose", "--connection")
