@@ -88,7 +88,7 @@ def of_directory(facts: Facts) -> Iterator[Finding]:
     if (files := facts.file) is None or not files.in_directory:
         return
     if files.wrong_owner:
-        yield _wrong_owner(files.wrong_owner)
+        yield of_wrong_owner(files.wrong_owner)
     elif files.is_roots_restore:
         yield Finding(
             State.CHECKED,
@@ -123,7 +123,7 @@ def of_directory(facts: Facts) -> Iterator[Finding]:
         )
 
 
-def _wrong_owner(wrong: WrongOwner) -> Finding:
+def of_wrong_owner(wrong: WrongOwner) -> Finding:
     """Report the files that etcd's account cannot open, with the command that gives them back."""
     first, *others = wrong.paths
     name = shown(bytes(first.relative_to(wrong.folder.parent)))

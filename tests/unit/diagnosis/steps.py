@@ -112,7 +112,7 @@ STEPS = {
     "file_findings._LOG_IS_LOST": [WARNING],
     "file_findings._ways_out": [Followed("test_a_member_with_a_damaged_log_is_replaced", "member remove")],
     "file_findings.of_directory": [removed("If it is needed")],
-    "file_findings._wrong_owner": [Followed("test_a_file_that_root_has_left_is_named_and_given_back")],
+    "file_findings.of_wrong_owner": [Followed("test_a_file_that_root_has_left_is_named_and_given_back")],
     "fragmentation._UNSAFE": [unsafe("accept that")],
     "fragmentation.unsafe_warning": ["To upgrade is the step of KnownDefects, which is followed."],
     "fragmentation.fragmented": [Followed("test_free_pages")],

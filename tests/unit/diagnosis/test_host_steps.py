@@ -16,6 +16,7 @@ from etcdmaint.errors import MemberUnreachable
 from etcdmaint.etcd._local_disk import MeasuredDisk
 from etcdmaint.etcd.reachability import Unreachable
 from etcdmaint.etcd.snapshot.data_directory import MemberFiles
+from etcdmaint.etcd.snapshot.ownership import WrongOwner
 from etcdmaint.etcd.snapshot.wal import WriteAheadLog
 from etcdmaint.etcd.types import Member
 from etcdmaint.health.quota import is_full
@@ -177,6 +178,20 @@ def test_a_reset_is_offered_only_if_the_file_has_room(profile, size, state):
     found, _ = with_file(conclude(asked, 1.0), asked, file)
     offered = re.search("cluster-reset|force-new-cluster|snapshot restore", str(found.plan.steps))
     assert (found.state, bool(offered)) == (state, state is State.NO_MAJORITY)
+
+
+@pytest.mark.parametrize("one_answers", [True, False])
+def test_roots_file_is_given_back_before_a_reset_is_offered(one_answers):
+    asked = without_majority("rke2")
+    file = file_of("rke2", servers=3, size=500)
+    wrong = WrongOwner(Path("/etcd/member"), 997, 997, (Path("/etcd/member/snap/db"),), 0)
+    files = replace(file.file, in_directory=True, wrong_owner=wrong)
+    file = replace(file, alarms=frozenset(), file=files)
+    found, _ = with_file(conclude(asked, 1.0), asked if one_answers else Facts(members=()), file)
+    first, *others = found.plan.steps
+    assert (found.state, first.command) == (State.NO_MAJORITY, "chown -R 997:997 /etcd/member")
+    assert "member/snap/db belongs to root" in first.text
+    assert first.command not in [each.command for each in others]
 
 
 @pytest.mark.parametrize("profile", ["k3s", "rke2"])

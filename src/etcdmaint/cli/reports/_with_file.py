@@ -9,6 +9,7 @@ from dataclasses import replace
 
 from etcdmaint.cli.reports.conclusions import Diagnosis, conclude
 from etcdmaint.diagnosis._meaning.quotas import files_of, shared_quota
+from etcdmaint.diagnosis.file_findings import of_wrong_owner
 from etcdmaint.diagnosis.findings import Facts, State
 from etcdmaint.etcd.types import AlarmKind
 from etcdmaint.health.quota import has_room
@@ -30,6 +31,17 @@ def with_file(live: Diagnosis, live_facts: Facts, file: Facts) -> tuple[Diagnosi
         )
         findings = (of_file.findings[0], *lost, *of_file.findings[1:])
         return replace(of_file, findings=findings, checks=live.checks), file
+    if file.file and file.file.wrong_owner:
+        # That this is the cause is not certain, so the members' plan stays. But `chown` loses nothing, and
+        # must come before a reset.
+        owner = of_wrong_owner(file.file.wrong_owner)
+        (chown,) = owner.steps
+        chown = replace(chown, text=f"On this host, {owner.summary} {chown.text}")
+        first, *others = live.findings
+        live = replace(live, findings=(replace(first, steps=(chown, *first.steps)), *others))
+        of_file = replace(
+            of_file, findings=tuple(each for each in of_file.findings if each != owner)
+        )
     if live_facts.measured:
         return live, live_facts
     # No room can be made before a member answers, and one that is only slow must not be restarted.
