@@ -4,8 +4,6 @@ from __future__ import annotations
 
 import click
 
-from etcdmaint.etcd import offline_commands
-
 _DISCOVERY = "Give the address of one member with --endpoints"
 _OF_ETCDCTL = {
     **dict.fromkeys(
@@ -35,7 +33,6 @@ _OF_DEFRAG = {
         "Leave it out: a run disarms NOSPACE when no file is above 90% of its quota. `etcdmaint rescue` "
         "also compacts",
     ),
-    "--data-dir": f"For a member that is stopped, run `{offline_commands.DEFRAGMENT}` as root",
 }
 
 
@@ -45,7 +42,11 @@ def usage_error_message(error: click.UsageError) -> str:
         return error.format_message()
     advice_by_flag: dict[str, str] = {}
     if context.parent is None or context.command.name == "defrag":
-        advice_by_flag = _OF_ETCDCTL | _OF_DEFRAG
+        # Every command loads this module, and not all of them need the package `etcd`.
+        from etcdmaint.etcd.offline_commands import DEFRAGMENT
+
+        offline = {"--data-dir": f"For a member that is stopped, run `{DEFRAGMENT}` as root"}
+        advice_by_flag = _OF_ETCDCTL | _OF_DEFRAG | offline
     elif {"endpoints", "style"} <= {param.name for param in context.command.params}:
         advice_by_flag = _OF_ETCDCTL
     if any(

@@ -156,7 +156,7 @@ def test_a_turn_that_is_expected_to_be_too_long_is_refused(
     assert (refused[0] if refused else "") == reason
     if refused:
         assert "spec.maxTurn" in refused[1]
-        assert "etcdutl" in refused[1]
+        assert "defragment the member offline" in refused[1]
 
 
 class TestWhatIsKept:
