@@ -13,6 +13,7 @@ import pytest
 from hypothesis import HealthCheck, given, settings, strategies
 
 import etcdmaint
+from tests.diagnosing import Diagnose
 from tests.etcd.commandline import PatientCommandLine
 
 pytest_plugins = [
@@ -79,6 +80,12 @@ def patient_command_line(
     # Whoever runs the tests may have a cluster of their own.
     monkeypatch.setattr("etcdmaint.cli.source._identity.DEFAULT_KUBECONFIG", os.devnull)
     return PatientCommandLine(capsys, monkeypatch)
+
+
+@pytest.fixture
+def diagnose(etcdmaint: PatientCommandLine) -> Diagnose:
+    """`etcdmaint diagnose` against real servers, without the findings about the test machine."""
+    return Diagnose(etcdmaint)
 
 
 def pytest_collection_finish(session: pytest.Session) -> None:

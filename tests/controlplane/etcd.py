@@ -9,6 +9,7 @@ several advertised URLs, an old version. What tests do to members (pause, kill, 
 from __future__ import annotations
 
 import contextlib
+import os
 import shutil
 import subprocess
 from collections.abc import Callable, Mapping, Sequence
@@ -45,7 +46,13 @@ class _ScaledServer(Server):
     """Scales a member at each start, because tests change its quota, flags and release in between."""
 
     def command(self) -> list[str]:
-        return [*self.arguments, *scale.scaled(self.arguments)]
+        return [*self.arguments, *scale.scaled(self.arguments), *self._commit_interval()]
+
+    def _commit_interval(self) -> list[str]:
+        """ETCDMAINT_COMMIT_EVERY=1ms plays a slow machine, and 400ms a quick one. A test's own flag wins."""
+        interval = os.environ.get("ETCDMAINT_COMMIT_EVERY")
+        has_own = any(each.startswith("--backend-batch-interval") for each in self.arguments)
+        return [f"--backend-batch-interval={interval}"] if interval and not has_own else []
 
 
 class EtcdCluster(Startable):

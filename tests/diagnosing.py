@@ -1,0 +1,96 @@
+"""Runs `etcdmaint diagnose` against real servers, for the fixture `diagnose`.
+
+A busy test machine really has a slow disk, and its members really lose their leader. Those checks pass here
+whatever was measured, unless a test asks for them. So they change neither the state nor the plan.
+"""
+
+import re
+from dataclasses import dataclass, replace
+
+import pytest
+
+from etcdmaint.cli import console
+from etcdmaint.cli.commands import diagnose as command
+from etcdmaint.cli.reports import conclusions
+from etcdmaint.health.result import CheckName
+
+_SHORT_WATCH = 0.3
+_OF_THE_MACHINE = {
+    CheckName.WAL_FSYNC,
+    CheckName.BACKEND_COMMIT,
+    CheckName.PEER_LATENCY,
+    CheckName.LEADER_CHANGES,
+    CheckName.PROPOSALS,
+    CheckName.SLOW_REQUESTS,
+    CheckName.READ_LATENCY,
+    CheckName.MEMORY,
+}
+
+
+@dataclass(frozen=True)
+class Diagnosed:
+    """One diagnosis: what a person sees, and the document of `-o json`."""
+
+    screen: str
+    errors: str
+    document: dict
+
+    @property
+    def state(self):
+        return self.document["state"]
+
+    @property
+    def findings(self):
+        return self.document["findings"]
+
+    @property
+    def commands(self):
+        """The commands of the plan, in its order."""
+        return [step["command"] for step in self.document["plan"] if step["command"]]
+
+    def about(self, subject):
+        """Return the one finding whose summary has this pattern."""
+        found = [each for each in self.findings if re.search(subject, each["summary"])]
+        assert len(found) == 1, f"{len(found)} findings are about {subject!r}:\n{self.screen}"
+        return found[0]
+
+
+class Diagnose:
+    """Calls `etcdmaint diagnose` in this process."""
+
+    def __init__(self, etcdmaint):
+        self._etcdmaint = etcdmaint
+
+    def __call__(self, *flags, still=True, of_the_machine=False, code=0, environment=None):
+        """Return the diagnosis, which must end with the exit `code`.
+
+        A `still` etcd is watched briefly. Pass False for the real five seconds wherever something writes or
+        compacts. `of_the_machine` keeps the findings about the disk, the network, elections and memory.
+        """
+        conclude, show, shown = conclusions.conclude, console.show, []
+
+        def note_and_show(result, *arguments, **keywords):
+            shown.append(result)
+            return show(result, *arguments, **keywords)
+
+        with pytest.MonkeyPatch.context() as patch:
+            patch.setattr(console, "show", note_and_show)
+            if still:
+                patch.setattr(command, "WATCHING_SECONDS", _SHORT_WATCH)
+            if not of_the_machine:
+                patch.setattr(
+                    conclusions,
+                    "conclude",
+                    lambda facts, seconds: conclude(_on_a_quick_machine(facts), seconds),
+                )
+            said = self._etcdmaint("diagnose", *flags, environment=environment)
+        assert said.code == code, said.everything
+        return Diagnosed(said.out, said.err, console.document_of(shown[-1]) if shown else {})
+
+
+def _on_a_quick_machine(facts):
+    checks = tuple(
+        each.name.passed(each.message) if each.has_failed and each.name in _OF_THE_MACHINE else each
+        for each in facts.checks
+    )
+    return replace(facts, checks=checks, slow_disk=None, distant_leader=None)
