@@ -301,7 +301,7 @@ def _connection_accepted() -> Iterator[Case]:
         yield Case(f"serverName {name}", connection(tls={**TLS, "serverName": name}))
     for port in (1, 2381, 65535):
         yield Case(f"metricsPort {port}", connection(metricsPort=port))
-    for size in ("20Gi", 21474836480, "1Ei", "1.5", "8e9"):
+    for size in ("20Gi", 21474836480, "1Ei", "2.5", "8e9"):
         yield Case(f"volumeSize {size}", connection(volumeSize=size))
         yield Case(f"quotaBackendBytes {size}", connection(quotaBackendBytes=size))
     for turn in TURNS:

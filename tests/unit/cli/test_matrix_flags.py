@@ -147,7 +147,7 @@ KUBECONFIG: dict[str, Any] = {
     "apiVersion": "v1",
     "kind": "Config",
     "current-context": "a",
-    "clusters": [{"name": "a", "cluster": {"server": "http://127.0.0.1:1"}}],
+    "clusters": [{"name": "a", "cluster": {"server": "https://127.0.0.1:1"}}],
     "users": [{"name": "a", "user": {}}],
     "contexts": [{"name": "a", "context": {"cluster": "a", "user": "a"}}],
 }

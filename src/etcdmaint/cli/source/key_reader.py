@@ -14,7 +14,7 @@ from functools import partial
 from typing import TYPE_CHECKING, Final, Self
 
 from etcdmaint.cli import console
-from etcdmaint.errors import EtcdError, RevisionCompacted
+from etcdmaint.errors import EtcdError, EtcdmaintError, RevisionCompacted
 from etcdmaint.etcd.ranges import RangeReader
 from etcdmaint.etcd.types import prefix_end
 from etcdmaint.storage.history import oldest_revision
@@ -38,7 +38,7 @@ MAX_GAP: Final = 20_000
 _READS_AT_ONCE: Final = 128
 
 
-class SearchLimitReached(Exception):
+class SearchLimitReached(EtcdmaintError):
     """The search of a key's past has used up its reads, and etcd keeps older revisions."""
 
     def __init__(self, searched_to: int) -> None:

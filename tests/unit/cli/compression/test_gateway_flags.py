@@ -168,7 +168,7 @@ def test_enable_waits_for_its_own_resource_only(reason, message):
         status = StorageCompressionStatus.of(
             {"status": {"conditions": [condition], "gateways": gateways}}
         )
-        assert _are_enabled([name], status) is enabled
+        assert _are_enabled([name], status, compress=True) is enabled
 
 
 @pytest.mark.parametrize(
