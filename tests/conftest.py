@@ -17,14 +17,12 @@ from tests.diagnosing import Diagnose
 from tests.etcd.commandline import PatientCommandLine
 
 pytest_plugins = [
-    "tests.bare",
     "tests.controlplane.fixtures",
     "tests.costs",
     "tests.failed_commands",
     "tests.scheduling",
     "tests.seeds",
     "tests.server_logs",
-    "tests.standstill",
     "tests.tiers",
 ]
 

@@ -13,8 +13,6 @@ import runpy
 import sys
 from typing import NoReturn
 
-from tests import process_seeds
-
 NAMELESS = (sys.executable, "-m", "tests.nameless")
 """The start of a command whose next word is the module."""
 
@@ -30,7 +28,6 @@ def main() -> None:
     for name in ("LOGNAME", "USER", "LNAME", "USERNAME"):
         os.environ.pop(name, None)
     os.environ["HOME"] = "/"
-    process_seeds.take()
     del sys.argv[0]
     if any("operator" in word for word in sys.argv[:2]):
         # Looking for garbage takes a quarter of its start. Once it is loaded, it sets its own threshold.

@@ -1,12 +1,12 @@
 """Seeds the random draws of each test, and names the seed of one that fails.
 
 A test draws the same values alone and in a whole run. `make test SEED=7` draws others.
-tests/README.md says what stays random.
+The seed covers the module `random` in pytest's process, and so the product's jitter there. Nonces, keys, ports,
+tokens and all draws of other processes stay random.
 """
 
 import os
 import random
-from types import SimpleNamespace
 
 import pytest
 from hypothesis import settings
@@ -14,26 +14,16 @@ from hypothesis.internal.conjecture import providers
 
 SEED = os.environ.get("ETCDMAINT_SEED") or "0"
 _HASHES = os.environ.get("PYTHONHASHSEED") or "random"
-NONCES = random.Random(SEED)
-"""A generator of its own: Hypothesis forbids a strategy to draw from the module's."""
 
 
 def _seed(name):
     random.seed(f"{SEED} {name}")
-    NONCES.seed(random.random())
 
 
 @pytest.fixture(scope="session", autouse=True)
-def _seeded_product():
-    """The product's nonces and jitter are seeded as well."""
-    nonces = SimpleNamespace(**vars(os) | {"urandom": NONCES.randbytes})
-    jitter = SimpleNamespace(**vars(random) | {"Random": lambda: random.Random(random.random())})
+def _commands_order_their_sets_by_chance():
+    """Builds and generated pages must be the same whatever the order of a set is."""
     with pytest.MonkeyPatch.context() as patch:
-        for module in ("ciphers", "kms_v2"):
-            patch.setattr(f"etcdmaint.compression.encryption.{module}.os", nonces)
-        for module in ("handlers.runtime.controller", "kube.leases"):
-            patch.setattr(f"etcdmaint.{module}.random", jitter)
-        # Builds and generated pages must be the same whatever the order of a set is.
         patch.delenv("PYTHONHASHSEED", raising=False)
         yield
 

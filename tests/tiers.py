@@ -10,10 +10,7 @@ from tests.controlplane.build import ALLOWED_VARIABLE
 from tests.controlplane.etcd import VERSIONS
 from tests.controlplane.gosource import SOURCES
 from tests.controlplane.programs import CORE, PROGRAMS, REST, TIERS
-from tests.costs import cpu_seconds
 
-CPU_BUDGET = 420
-"""Seconds: three and a half minutes of two cores. A run above it still passes, since machines differ."""
 _UNIT = "tests/unit/"
 _PROVIDED = {"core": CORE, "rest": (*REST, *SOURCES["rest"])}
 
@@ -47,6 +44,12 @@ def pytest_addoption(parser):
     parser.addoption("--tier", choices=TIERS, help="run the tests of one tier: see tests/README.md")
 
 
+def pytest_configure(config):
+    """Without a path, pytest runs tests/unit. Its slow tests are left out, since some build a program."""
+    if config.args_source is pytest.Config.ArgsSource.TESTPATHS:
+        config.option.markexpr = "not slow and not soak"
+
+
 def pytest_ignore_collect(collection_path, config):
     """Every worker imports every file, so leave out those that cannot have a test of the tier."""
     tier = config.getoption("tier")
@@ -76,20 +79,3 @@ def pytest_runtest_protocol(item):
         if (allowed := allowed_programs(item)) is not None:
             patch.setenv(ALLOWED_VARIABLE, " ".join(allowed))
         return (yield)
-
-
-@pytest.hookimpl(wrapper=True, tryfirst=True)
-def pytest_terminal_summary(terminalreporter, config):
-    yield
-    if config.getoption("tier") != "core" or config.option.collectonly:
-        return
-    if not terminalreporter.stats.keys() & {"passed", "failed"}:
-        return
-    # The workers have ended, so their time and their servers' counts as that of our children.
-    used = cpu_seconds()
-    over = used > CPU_BUDGET
-    terminalreporter.write_line(
-        f"{used:.0f} CPU seconds, {'over' if over else 'within'} the budget of {CPU_BUDGET}.",
-        yellow=over,
-    )
-    terminalreporter.write_line("`make test-rest` has the other scenes on real servers.")

@@ -15,7 +15,6 @@ from typing import Any, Self
 
 import yaml
 
-from tests import process_seeds
 from tests.controlplane.apiserver import ControlPlane
 from tests.controlplane.kubeapi import ApiError
 from tests.controlplane.ports import Ports
@@ -180,7 +179,6 @@ class OperatorProcess(Startable):
         file = folder / f"operator-{number}.json"
         file.write_text(json.dumps(given))
         env = {**os.environ, "PYTHONPATH": str(ROOT), "PYTHONFAULTHANDLER": "1"}
-        env |= process_seeds.drawn()
         env.pop("POD_NAME", None)
         if pod is not None:
             env["POD_NAME"] = pod

@@ -11,7 +11,6 @@ from pathlib import Path
 
 import yaml
 
-from tests import process_seeds
 from tests.cluster.chart import ROOT, helm, of_kind, wait_bound
 from tests.cluster.objects import CRDS
 from tests.controlplane.apiserver import ControlPlane
@@ -32,7 +31,6 @@ class Replica(Server):
         command = [*NAMELESS, "etcdmaint", *local]
         environment = {
             **os.environ,
-            **process_seeds.drawn(),
             "PYTHONPATH": str(ROOT),
             "KUBECONFIG": str(kubeconfig),
             "POD_NAME": pod,

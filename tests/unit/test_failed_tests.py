@@ -8,8 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from tests import process_seeds, server_logs
-from tests.nameless import NAMELESS
+from tests import server_logs
 
 TESTS = """
 import os
@@ -17,7 +16,6 @@ import random
 
 import pytest
 
-from etcdmaint.compression.encryption import ciphers
 from tests.controlplane.processes import Server
 
 @pytest.fixture(scope="module")
@@ -39,7 +37,7 @@ def test_other(shared, tmp_path):
 def test_fails(shared, tmp_path, name):
     (tmp_path / "ended.log").write_text("last words")
     (tmp_path / "tls.key").write_text("no log")
-    print("drawn", shared, random.random(), ciphers.os.urandom(8).hex())
+    print("drawn", shared, random.random())
     assert False
 """
 
@@ -93,17 +91,3 @@ def test_the_end_of_a_long_log_is_kept(tmp_path, monkeypatch):
     (tmp_path / "scratch/etcd/m0.log").write_text("the end")
     assert server_logs.keep(tmp_path / "scratch", 0, tmp_path / "kept")
     assert (tmp_path / "kept/etcd/m0.log").read_text() == "end"
-
-
-@pytest.mark.slow
-def test_a_process_draws_by_the_seed_that_its_test_gives_it(tmp_path):
-    code = "import random; print(random.random(), random.Random().random(), hash('a'))"
-    (tmp_path / "drawing.py").write_text(code)
-
-    def drawn(variables):
-        env = os.environ | variables | {"PYTHONPATH": str(Path(__file__).parents[2])}
-        return set(subprocess.check_output([*NAMELESS, "drawing"], cwd=tmp_path, env=env).split())
-
-    first, second = process_seeds.drawn(), process_seeds.drawn()
-    assert drawn(first) == drawn(first)
-    assert drawn(first).isdisjoint(drawn(second))

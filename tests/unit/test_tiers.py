@@ -3,8 +3,10 @@
 import os
 import re
 import shlex
+import shutil
 import subprocess
 import sys
+import tomllib
 from collections import Counter
 from pathlib import Path
 
@@ -15,8 +17,6 @@ from tests.controlplane.programs import MODULES
 
 ROOT = Path(__file__).parents[2]
 TESTS = """
-import time
-
 import pytest
 
 from tests.controlplane import build
@@ -28,8 +28,6 @@ def test_marked(version):
 
 @pytest.mark.core
 def test_greedy():
-    while time.process_time() < 4:
-        pass
     build.find("kube-apiserver-1.38")
 
 def test_unmarked():
@@ -54,11 +52,10 @@ def run(folder, *flags):
 
 
 @pytest.mark.slow
-def test_the_core_refuses_other_programs_and_counts_the_cpu_of_its_workers(tmp_path):
+def test_the_core_refuses_other_programs(tmp_path):
     said, results = run(tmp_path, "--tier=core", "-n1")
     assert results == {("PASSED", "test_marked[3.7]"), ("FAILED", "test_greedy")}
     assert "this test's tier does not provide kube-apiserver-1.38: remove its mark `core`" in said
-    assert int(re.search(r"(\d+) CPU seconds, within the budget", said)[1]) >= 4
 
 
 @pytest.mark.slow
@@ -101,6 +98,29 @@ def test_the_two_scripts_run_each_test_but_the_long_sweeps_exactly_once():
     assert not gate + platforms - every, "these run twice, or are long sweeps"
     assert any(each.startswith("tests/node/") for each in platforms)
     assert not [each for each in platforms if each.startswith(("tests/compat/", "tests/unit/"))]
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("paths", "expected"), [([], {"quick"}), (["tests"], {"quick", "slow", "server"})]
+)
+def test_pytest_alone_runs_only_the_quick_unit_tests(tmp_path, paths, expected):
+    (tmp_path / "tests/unit").mkdir(parents=True)
+    (tmp_path / "tests/unit/test_one.py").write_text(
+        "import pytest\ndef test_quick(): pass\n@pytest.mark.slow\ndef test_slow(): pass"
+    )
+    (tmp_path / "tests/test_two.py").write_text("def test_server(): pass")
+    shutil.copy(ROOT / "pyproject.toml", tmp_path)
+    command = [sys.executable, "-m", "pytest", "-p", "tests.tiers", "--collect-only", "-q", *paths]
+    env = os.environ | {"PYTEST_ADDOPTS": "", "PYTHONPATH": str(ROOT)}
+    said = subprocess.check_output(command, cwd=tmp_path, env=env, text=True)
+    assert set(re.findall(r"::test_(\w+)", said)) == expected
+
+
+def test_the_extra_dev_has_what_the_tests_need():
+    project = tomllib.loads((ROOT / "pyproject.toml").read_text())["project"]
+    extras = project["optional-dependencies"]
+    assert set(extras["dev"]) >= set(extras["test"])
 
 
 def test_a_quick_unit_test_gets_no_program():

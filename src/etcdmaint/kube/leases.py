@@ -98,7 +98,6 @@ class Elector:
         self._timing = timing
         self._clock = clock
         self._changed = changed
-        self._random = random.Random()  # noqa: S311  # to spread requests, not to keep a secret
         self._token = secrets.token_hex(4)
         self._lease: Json = {}
         """The Lease as this process last wrote it."""
@@ -324,6 +323,6 @@ class Elector:
         period = self._timing.retry_period
         if self._trouble:
             period = min(period, _AFTER_TROUBLE)
-        pause = period * (1 + _JITTER * self._random.random())
+        pause = period * (1 + _JITTER * random.random())  # noqa: S311  # to spread requests
         until_free = self._free_at - self._clock.monotonic()
         return min(pause, until_free + 0.01) if until_free > 0 else pause

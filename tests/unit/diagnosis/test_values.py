@@ -2,6 +2,7 @@
 
 import base64
 import json
+import random
 
 import pytest
 
@@ -13,7 +14,6 @@ from etcdmaint.diagnosis.evidence import with_live
 from etcdmaint.diagnosis.findings import Facts, State
 from etcdmaint.storage.storage_statistics import none_for
 from etcdmaint.storage.usage import Usage
-from tests.seeds import NONCES
 from tests.unit.compression import objects
 from tests.unit.diagnosis.diagnosing import FLAGS, MIB, member
 
@@ -84,9 +84,11 @@ def test_what_is_in_order_gets_no_finding(values, beside):
 
 
 @pytest.mark.parametrize("provider", ["aescbc", "aesgcm", "secretbox"])
-def test_a_dropped_key_is_told_from_a_replaced_secret_and_nothing_is_to_be_deleted(keys, provider):
+def test_a_dropped_key_is_told_from_a_replaced_secret_and_nothing_is_to_be_deleted(
+    keys, provider, monkeypatch
+):
     # By chance, what a wrong secret makes of a random IV can begin like an object.
-    NONCES.seed(1)
+    monkeypatch.setattr("os.urandom", random.Random(1).randbytes)
     chain, same = keys("spring", b"1", provider)
     # Enough for aescbc to find a right padding with the wrong secret.
     values = {

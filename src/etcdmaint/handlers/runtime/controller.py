@@ -141,7 +141,6 @@ class Controller(ABC, Generic[T]):
         self._by_name: dict[ClusterKey, list[T]] = {}
         """Each value is a list, because an object and its successor share a name until the deletion is seen."""
         self._group: asyncio.TaskGroup | None = None
-        self._random = random.Random()  # noqa: S311  # to spread the load, not to keep a secret
         self._throttle = LoopThrottle()
         self._installed = True
         """Whether the last list found the kind. Only a change to False is logged."""
@@ -406,7 +405,7 @@ class Controller(ABC, Generic[T]):
     async def _keep_reconciling(self, tracked: T) -> None:
         """Call `_attempt` again and again, until the object is gone or needs no task. Then call `release`."""
         # Shorten the first pause at random, so that objects which were listed together drift apart.
-        pause_factor = self._random.uniform(0.5, 1.0)
+        pause_factor = random.uniform(0.5, 1.0)  # noqa: S311  # to spread the load
         try:
             while self._tracked.get(tracked.ref.uid) is tracked:
                 tracked.changed.clear()
@@ -437,7 +436,7 @@ class Controller(ABC, Generic[T]):
             if not self.knows(tracked.ref.uid) or _intent_of(tracked.obj) != intent:
                 return
             # Sleep for a random time, so that the waiting jobs do not all go on at once.
-            await self._deps.clock.sleep(min(delay, self._random.uniform(1.0, _TICK_SECONDS)))
+            await self._deps.clock.sleep(min(delay, random.uniform(1.0, _TICK_SECONDS)))  # noqa: S311
 
     def _aligned(self, pause: float) -> float:
         """Shorten a long pause so that it ends on a tick: at the time 102, a pause of 30 s becomes 28 s."""
