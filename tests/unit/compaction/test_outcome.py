@@ -19,3 +19,13 @@ async def test_an_announcement_is_done_only_when_etcd_is_compacted_that_far(comp
     await outcome.confirm(witness, None, 300.0, 300)
     assert (outcome.is_current, outcome.at) == (is_done, START if is_done else None)
     assert outcome.revision == compacted
+
+
+def test_of_many_announcements_the_oldest_and_the_newest_keep_waiting():
+    """The oldest shows how long the wait has lasted. Without it, frequent ones would never be overdue."""
+    outcome = AnnouncementTracker(SystemClock())
+    for revision in range(1, 101):
+        outcome.announce(revision, START)
+    waiting = [each.revision for each in outcome.pending]
+    assert (waiting[0], waiting[-1]) == (1, 100)
+    assert len(waiting) < 100

@@ -1,9 +1,18 @@
 """When a run gives up its etcd, once the endpoints lead to another."""
 
+from dataclasses import replace
+from types import SimpleNamespace
+from unittest.mock import AsyncMock, Mock
+
 import pytest
 
-from etcdmaint.defrag._cluster.replacement import is_gone
+from etcdmaint.defrag._cluster.replacement import is_gone, is_replaced
+from etcdmaint.defrag._cluster.view import ClusterConnection
+from etcdmaint.errors import MemberUnreachable
+from etcdmaint.etcd.endpoint import Endpoint
 from etcdmaint.etcd.reachability import Unreachable
+from etcdmaint.etcd.types import Member
+from etcdmaint.target import Target
 
 ANSWERS = None
 OTHER = Unreachable.OTHER_CLUSTER
@@ -29,3 +38,19 @@ SILENT = Unreachable.CONNECT_TIMEOUT
 def test_an_etcd_is_gone_only_by_evidence_or_by_a_choice(voters, by_itself, with_changed_endpoints):
     assert is_gone(voters, is_redirected=False) is by_itself
     assert is_gone(voters, is_redirected=True) is with_changed_endpoints
+
+
+@pytest.mark.parametrize(("host", "is_given_up"), [("old", False), ("new", True)])
+async def test_only_other_endpoints_count_as_choosing_another_etcd(host, is_given_up):
+    """A renewed certificate also makes the run connect anew. The silent member may still defragment."""
+    silent = SimpleNamespace(
+        members=[Member(1, "m1")],
+        refresh=AsyncMock(side_effect=MemberUnreachable("m1 is silent")),
+        last_endpoint=Mock(side_effect=MemberUnreachable("m1 has no address")),
+    )
+    view = ClusterConnection(1.0, None, AsyncMock(return_value=silent))
+    first = Target(seeds=(Endpoint("old"),))
+    await view.connect(first)
+    view.target = replace(first, seeds=(Endpoint(host),))
+    view.is_redirected = True
+    assert await is_replaced(view, None, 1.0) is is_given_up

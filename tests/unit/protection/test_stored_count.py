@@ -11,7 +11,7 @@ from etcdmaint.protection._early_compaction.growth import Retention
 from etcdmaint.protection.protector import Protection
 from tests.unit.defrag.pretended import MIB, now, timeless
 
-from .protected import BOTH, RESCUE, Protected, fill, on_volume, runs
+from .protected import BOTH, QUOTA, RESCUE, Protected, fill, on_volume, runs
 
 
 @pytest.fixture
@@ -108,6 +108,15 @@ def test_nothing_is_written(scene, why):
     scene.target = replace(scene.target, paused="an annotation" * ("pause" in why))
     timeless(follow(scene, 0, 100))
     assert LOG_KEY not in scene.world.keys
+
+
+@pytest.mark.parametrize(("room", "is_stored"), [(MIB // 2, False), (2 * MIB, True)])
+def test_nothing_is_written_into_the_last_mib_of_the_quota(scene, room, is_stored):
+    scene.live = QUOTA - room
+    on_volume(scene, 8192)
+    scene.world.resize(QUOTA - room, QUOTA - room)
+    timeless(follow(scene, 0, 100))
+    assert (LOG_KEY in scene.world.keys) is is_stored
 
 
 @pytest.mark.parametrize(

@@ -1,0 +1,29 @@
+"""What the operator concludes from a flood under its brake. The flood adds 30 bytes a second."""
+
+from types import SimpleNamespace
+from unittest.mock import AsyncMock, Mock
+
+import pytest
+
+from etcdmaint.api.brake import Brake, BrakeScope
+from etcdmaint.handlers.clusters._brake_tests import BrakeTests
+from etcdmaint.protection._floods.brake_testing import TEST_BRAKE_REASON, BrakeTestResult
+from etcdmaint.protection._floods.flood import Flood, Source
+from tests.unit.clock import START
+
+
+@pytest.mark.parametrize(
+    ("is_enforced", "result"), [(True, BrakeTestResult.WENT_ON), (False, BrakeTestResult.RUNNING)]
+)
+async def test_growth_counts_only_against_a_brake_that_is_enforced(is_enforced, result):
+    scope = BrakeScope("secrets", user="ci")
+    brakes = SimpleNamespace(
+        in_force=[Brake("a", scope, START, TEST_BRAKE_REASON, automatic=True)],
+        is_enforced=AsyncMock(return_value=is_enforced),
+    )
+    tests = BrakeTests()
+    tests.begin(scope, Flood(Source("secrets"), 30, 0, 10_000), 0, 0)
+    for now in 5, 10:
+        watch = SimpleNamespace(gained=Mock(return_value=30 * now))
+        await tests.update(watch, brakes, {}, now)
+    assert tests.results("secrets") == {scope: result}
