@@ -27,7 +27,7 @@ DOCTOR = $(NEEDS_PYTHON) -m scripts.doctor
 WITH_NODE := $(if $(filter 1,$(NODE)),node)
 LEFT_OUT := $(if $(WITH_NODE),,and not node)
 
-.PHONY: help install doctor programs node test test-all test-rest test-platforms test-node test-kind soak coverage unit unit-shipped unit-newest unit-others check format demo bundle image deploy release publish publish-files bench fuzz docs site pins clean
+.PHONY: help install doctor programs node test test-all test-rest test-platforms test-node test-kind soak repeat coverage unit unit-shipped unit-newest unit-others check format demo bundle image deploy release publish publish-files bench fuzz docs site pins clean
 
 help: ## Show what can be made
 	@grep -hE '^[a-z-]+:.*##' $(MAKEFILE_LIST) | sed 's/:.*##/\t/' | expand -t 15
@@ -107,6 +107,17 @@ test-kind: ## Follow docs/getting-started.md on a new kind cluster; it needs Doc
 soak: programs $(WITH_NODE) ## Run the long sweeps over faults, seeds and releases that `make test-all` takes samples of
 	@$(PYTEST) $(IN_PARALLEL) -m "soak $(LEFT_OUT)" tests; sweeps=$$?; \
 	ETCDMAINT_EXAMPLES=$${ETCDMAINT_EXAMPLES:-2000} $(PYTEST) -n auto -m "" --timeout=3600 $(MODELS) && exit $$sweeps
+
+# pytest exits with 1 if a test has failed. Any other error, such as an interruption, ends the loop.
+repeat: TIMES = 10
+repeat: install ## Run chosen tests several times, and count the runs that fail: TESTS='FILE -k NAME' TIMES=n
+	@$(if $(TESTS),,$(error name the tests: make repeat TESTS='FILE -k NAME' TIMES=10))
+	@[ "$(TIMES)" -gt 0 ] || { echo "TIMES must be a positive number" >&2; exit 2; }
+	@failed=0; for run in $$(seq $(TIMES)); do \
+		echo "==> run $$run of $(TIMES)"; \
+		$(PYTEST) -q $(TESTS); code=$$?; \
+		case $$code in 0) ;; 1) failed=$$((failed + 1)) ;; *) exit $$code ;; esac; \
+	done; echo "$$failed of $(TIMES) runs failed"; [ $$failed = 0 ]
 
 coverage: TESTS = --tier=core tests
 coverage: export COVERAGE_RCFILE = $(CURDIR)/tests/coverage.ini

@@ -8,6 +8,7 @@ on:
   schedule:
     # After the hour in which the default policy of the test clusters starts its nightly run.
     - cron: "7 5 * * *"
+    - cron: "7 7 * * *"
   workflow_call:
 
 permissions:
@@ -18,8 +19,10 @@ concurrency:
   cancel-in-progress: true
 
 env:
-  # The nightly run delays the operator, which shows races in the tests.
+  # The nightly runs delay the operator, which shows races in the tests.
   ETCDMAINT_LAG: ${{ github.event_name == 'schedule' && '0.3' || '0' }}
+  # In one of them etcd commits as on a slow machine, and in the other as on a quick one.
+  ETCDMAINT_COMMIT_EVERY: ${{ github.event.schedule == '7 5 * * *' && '1ms' || github.event.schedule == '7 7 * * *' && '400ms' || '' }}
 
 jobs:
   test:
@@ -41,7 +44,7 @@ jobs:
         with:
           init-shell: none
       # Some tests need root.
-      - run: sudo env "PATH=$PATH" "ETCDMAINT_CACHE=$HOME/.cache/etcdmaint" "ETCDMAINT_LAG=$ETCDMAINT_LAG" CI=true .ci/run
+      - run: sudo env "PATH=$PATH" "ETCDMAINT_CACHE=$HOME/.cache/etcdmaint" "ETCDMAINT_LAG=$ETCDMAINT_LAG" "ETCDMAINT_COMMIT_EVERY=$ETCDMAINT_COMMIT_EVERY" CI=true .ci/run
       - if: failure() || cancelled()
         uses: actions/upload-artifact@bbbca2ddaa5d8feaa63e36b76fdaad77386f024f # v7.0.0
         with:

@@ -124,6 +124,15 @@ def test_each_script_runs_for_main_and_each_night_with_a_late_operator(name, scr
     assert '"ETCDMAINT_LAG=$ETCDMAINT_LAG"' in command, "sudo drops the environment"
 
 
+def test_each_nightly_run_has_its_own_commit_interval():
+    workflow = WORKFLOWS["ci"]
+    intervals = re.findall(r"== '(.+?)' && '(\w+)'", workflow["env"]["ETCDMAINT_COMMIT_EVERY"])
+    nights = [each["cron"] for each in workflow[True]["schedule"]]
+    assert intervals == list(zip(nights, ["1ms", "400ms"], strict=True))
+    (command,) = (step["run"] for step in workflow["jobs"]["test"]["steps"] if "run" in step)
+    assert '"ETCDMAINT_COMMIT_EVERY=$ETCDMAINT_COMMIT_EVERY"' in command
+
+
 @pytest.mark.node
 @pytest.mark.timeout(1200)
 def test_the_commands_of_the_release_workflow_publish_everything(tmp_path, user, tools, host):
