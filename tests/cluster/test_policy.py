@@ -27,7 +27,7 @@ from tests.cluster.turns import filled
 from tests.controlplane.apiserver import ControlPlane
 from tests.controlplane.fixtures import EtcdClusterFactory
 from tests.controlplane.kubeapi import ApiError
-from tests.etcd.live_data import fill_with_live_data
+from tests.controlplane.quota import fill_exactly
 from tests.sampling import soak
 
 pytestmark = [pytest.mark.cluster, pytest.mark.timeout(900)]
@@ -133,7 +133,7 @@ def test_a_run_that_leaves_etcd_full_warns_and_its_policy_says_until_when_it_wai
 ):
     """D41, P25."""
     etcd = etcd_cluster_factory(size=1, quota_backend_bytes=8 << 20)
-    fill_with_live_data(etcd, lambda n: etcd.members[0].gateway.put(b"brim/%d" % n, b"x" * 20_000))
+    fill_exactly(etcd, lambda n: etcd.members[0].gateway.put(b"brim/%d" % n, b"x" * 20_000))
     connect(plane, namespace, etcd)
     start_operator(connection_intervals={"interval": 1.0})
     ask(plane, namespace, when={"noSpace": True})
