@@ -2,6 +2,9 @@
 
 A busy test machine really has a slow disk, and its members really lose their leader. Those checks pass here
 whatever was measured, unless a test asks for them. So they change neither the state nor the plan.
+
+`diagnose` takes one write during its watch for a steady rate, and an API server renews a Lease every ten
+seconds. Pause that server where the verdict depends on it.
 """
 
 import re

@@ -1,4 +1,11 @@
-"""Records the cluster before a file of stories, puts it back afterwards, and names what still differs."""
+"""Records the cluster before a file of stories, puts it back afterwards, and names what still differs.
+
+It puts back the chart's values, ConfigMaps, Secrets, the API servers and /etc/kubernetes. It deletes runs,
+brakes, compression objects and widgets. Undo anything else in a fixture, or the file fails.
+
+Events, Leases, statuses, the policy's runs, etcd's history, images, and what a newer Kubernetes creates for
+itself stay. The stored count of the raft log may appear, if it has its lease.
+"""
 
 import base64
 import json

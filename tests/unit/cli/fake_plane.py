@@ -2,6 +2,9 @@
 
 The guards of a command are tested here, because each needs a change at an exact moment. tests/cluster runs
 the same commands against real servers.
+
+A fake reads the state that a call depends on before it awaits anything, and does not rely on a watch
+staying open.
 """
 
 import json
