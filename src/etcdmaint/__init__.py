@@ -1,8 +1,4 @@
-"""etcdmaint keeps etcd small, fast and alive: it compacts, defragments and compresses.
-
-Codes such as D32 and R116 in comments are the numbers of requirements. They are listed in
-tests/requirement_sentences.yaml.
-"""
+"""etcdmaint keeps etcd small, fast and alive: it compacts, defragments and compresses."""
 
 import os
 import sys

@@ -138,7 +138,7 @@ def test_a_user_without_a_name_has_a_home_all_the_same(monkeypatch: pytest.Monke
 def test_the_holder_of_a_lock_is_a_number_where_the_user_has_no_name(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    """D63: `kubectl exec deploy/etcdmaint -- etcdmaint defrag` is such a user."""
+    """`kubectl exec deploy/etcdmaint -- etcdmaint defrag` is such a user."""
     monkeypatch.setattr("pwd.getpwuid", unknown)
     for name in ("LOGNAME", "USER", "LNAME", "USERNAME"):
         monkeypatch.delenv(name, raising=False)

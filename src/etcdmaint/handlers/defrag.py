@@ -9,7 +9,7 @@ A *run* defragments the members of one etcd cluster, one at a time. An EtcdDefra
 
 If its object is deleted or the operator shuts down, a run is not cancelled but asked to stop. It first waits
 for the member that is *in flight*: one that may be defragmenting now. The finalizer keeps a deleted object
-until then (D7 in tests/requirement_sentences.yaml).
+until then.
 
 Cozystack's etcd-operator may serve this kind too. A *deferral* says why a run is left to it. Its *older CRD*
 lacks our fields, so the API server drops them. A *rescue* is quota protection's work to free a full etcd.

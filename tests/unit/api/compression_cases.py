@@ -37,9 +37,9 @@ def many(number: int) -> dict[str, Any]:
 
 
 def _accepted() -> Iterator[Case]:
-    yield Case("R112: the KEP's sample", KEP_SAMPLE)
+    yield Case("the KEP's sample", KEP_SAMPLE)
     yield Case("nothing at all", {})
-    yield Case("R117: no entries", policy())
+    yield Case("no entries", policy())
     yield Case("two hundred entries", many(200))
     yield Case("as many entries as may be", many(256))
     full = [entry | {"minSize": "1.5Ki", "rewrite": "OnWrite"} for entry in many(256)["resources"]]
@@ -47,17 +47,15 @@ def _accepted() -> Iterator[Case]:
     names = [f"things.g{index}.example" for index in range(64)]
     yield Case("as many resources as may be", entry(resources=names))
     for name in ("secrets", "pods.", "*.", "*.apps", "*.*", "a-1.b-2.c", "*.example.com"):
-        yield Case(f"R105: {name}", entry(resources=[name]))
+        yield Case(name, entry(resources=[name]))
     yield Case("the longest name", entry(resources=["a" * 63 + "." + "b" * 253]))
-    yield Case("R111: the special before the general", policy(PODS, {**PODS, "resources": ["*.*"]}))
+    yield Case("the special before the general", policy(PODS, {**PODS, "resources": ["*.*"]}))
     wildcard = {"resources": ["*.*"], "algorithm": "Deflate"}
-    yield Case(
-        "R122: secrets after a wildcard", policy(wildcard, {**PODS, "resources": ["secrets"]})
-    )
+    yield Case("secrets after a wildcard", policy(wildcard, {**PODS, "resources": ["secrets"]}))
     for size in (64, "64", "1Ki", "1.5Ki", "1e3", "64000m", 1507327, "1507327", "+64", "1471Ki"):
-        yield Case(f"R108: minSize {size!r}", entry(minSize=size))
+        yield Case(f"minSize {size!r}", entry(minSize=size))
     for word in ("Eager", "OnWrite"):
-        yield Case(f"R176: rewrite {word} at beta", entry(rewrite=word) | {"stage": "beta"})
+        yield Case(f"rewrite {word} at beta", entry(rewrite=word) | {"stage": "beta"})
     for stage in ("alpha", "beta"):
         yield Case(f"stage {stage}", policy(PODS, stage=stage))
     for kind in ("EtcdCluster", "EtcdConnection"):
@@ -86,18 +84,16 @@ def _refused() -> Iterator[Case]:
     for value in ("", "pods", 1, True, {}):
         yield Case(f"resources {value!r}", {"resources": value}, "spec.resources")
         yield Case(f"its resources {value!r}", entry(resources=value), f"{first}.resources")
-    yield Case(
-        "R104: no algorithm", policy({"resources": ["pods"]}), f"{first}.algorithm", "equired"
-    )
+    yield Case("no algorithm", policy({"resources": ["pods"]}), f"{first}.algorithm", "equired")
     yield Case("no resources", policy({"algorithm": "None"}), f"{first}.resources", "equired")
     yield Case("an empty list of resources", entry(resources=[]), f"{first}.resources")
     for word in (*NO_STRINGS, "deflate", "Gzip", "none", "", "Deflate "):
-        yield Case(f"R104: algorithm {word!r}", entry(algorithm=word), f"{first}.algorithm")
+        yield Case(f"algorithm {word!r}", entry(algorithm=word), f"{first}.algorithm")
     for word in (*NO_STRINGS, "eager", "", "Never"):
         spec = entry(rewrite=word) | {"stage": "beta"}
         yield Case(f"rewrite {word!r}", spec, f"{first}.rewrite")
     yield Case(
-        "R109: rewrite at alpha",
+        "rewrite at alpha",
         entry(rewrite="OnWrite"),
         "spec.resources",
         "beta",
@@ -117,27 +113,23 @@ def _refused() -> Iterator[Case]:
         "a..b",
         "p_d",
     ):
-        yield Case(f"R109: a selector {name!r}", entry(resources=[name]), f"{first}.resources[0]")
+        yield Case(f"a selector {name!r}", entry(resources=[name]), f"{first}.resources[0]")
     yield Case("a name too long", entry(resources=["a" * 318]), f"{first}.resources[0]", "", None)
     for value in NO_STRINGS:
         yield Case(f"a selector {value!r}", entry(resources=[value]), f"{first}.resources[0]")
     yield Case(
-        "A20: a selector twice",
+        "a selector twice in one entry",
         entry(resources=["pods", "pods"]),
         f"{first}.resources[1]",
         "uplicate",
     )
     for size in (63, "63", 1507328, "1507328", 0, -1, "-64", 2**40, "1Mi64", "1Ti", "9" * 33):
-        yield Case(f"R108: minSize {size!r}", entry(minSize=size), f"{first}.minSize")
+        yield Case(f"minSize {size!r}", entry(minSize=size), f"{first}.minSize")
     for size in NO_SIZES:
         yield Case(f"minSize {size!r:.60}", entry(minSize=size), f"{first}.minSize")
-    yield Case("R11: a level", entry(level=1), f"{first}.level", "field")
-    yield Case(
-        "R83: a cap", policy(maxConcurrentDecompressions=4), "spec.maxConcurrentDec", "field"
-    )
-    yield Case(
-        "A20: a request limit", policy(maxRequestBytes="1Mi"), "spec.maxRequestBytes", "field"
-    )
+    yield Case("a level", entry(level=1), f"{first}.level", "field")
+    yield Case("a cap", policy(maxConcurrentDecompressions=4), "spec.maxConcurrentDec", "field")
+    yield Case("a request limit", policy(maxRequestBytes="1Mi"), "spec.maxRequestBytes", "field")
     yield Case("an entry too many", many(257), "spec.resources")
     names = [f"things.g{index}.example" for index in range(65)]
     yield Case("a resource too many", entry(resources=names), f"{first}.resources")
@@ -171,10 +163,10 @@ def _refused_by_the_operator_alone() -> Iterator[Case]:
         ("one selector in two spellings", PODS, "pods.", second),
     ):
         spec = policy(first, {**PODS, "resources": [then]})
-        yield Case(f"R110: {name}", spec, None, "never takes effect", path, "between entries")
+        yield Case(name, spec, None, "never takes effect", path, "between entries")
     spec = entry(resources=["*.apps", "deployments.apps"])
     path = "spec.resources[0].resources[1]"
-    yield Case("A20: beside its own wildcard", spec, None, "covered", path, "within an entry")
+    yield Case("beside its own wildcard", spec, None, "covered", path, "within an entry")
     path = "spec.resources[0].minSize"
     for size in ("64.5", "1507327.5", "1.3Ki"):
         yield Case(
@@ -186,9 +178,7 @@ def _refused_by_the_operator_alone() -> Iterator[Case]:
             "a pattern sees no fraction",
         )
     for size in ("2000k", "63000m", "2.0Mi", "1e7", ".03125Ki"):
-        yield Case(
-            f"R108: minSize {size}", entry(minSize=size), None, "at least 64", path, "nor a unit"
-        )
+        yield Case(f"minSize {size}", entry(minSize=size), None, "at least 64", path, "nor a unit")
 
 
 ADMITTED: Final = (*_accepted(), *_refused_by_the_operator_alone())

@@ -23,7 +23,7 @@ from tests.unit.api.rubbish import ANYTHING
 
 @pytest.mark.parametrize("cases", by_field(COMPRESSION_CASES))
 def test_the_operator_says_what_the_crd_says_and_what_the_crd_cannot_see(cases: list[Case]) -> None:
-    """R102 to R113: by the same code as the file's."""
+    """By the same code as the file's."""
     for case in cases:
         valid = read_policy(stored(case.spec)).valid
         told = f"{case.name}: {valid.message}"
@@ -45,7 +45,7 @@ def test_the_names_of_the_cases_are_unique() -> None:
 
 
 def test_what_is_left_out_has_its_default_but_for_what_the_file_would_say() -> None:
-    """A20: a default is never written out, so none is filled in."""
+    """A default is never written out, so none is filled in."""
     spec = StorageCompressionConfiguration.parse(stored(policy(PODS))).spec
     assert spec.stage is CompressionStage.ALPHA
     assert spec.cluster_ref is None

@@ -189,7 +189,6 @@ def test_the_closed_sets_are_one_set_each() -> None:
 
 
 def test_the_domain_has_the_same_defaults() -> None:
-    """D20."""
     given = spec_of({"clusterRef": REF}).rule
     wanted = Rule()
     assert given.all == wanted.all
@@ -242,7 +241,7 @@ def test_the_default_columns_of_a_connection_keep_their_positions() -> None:
 
 
 def test_the_rule_of_a_policy_is_that_of_a_run() -> None:
-    """P40: word for word, so that whatever a policy may say its runs may."""
+    """Word for word, so that whatever a policy may say its runs may."""
     run, policy = (schema(crd)["properties"]["spec"] for crd in (DEFRAG, POLICY))
     for field in ("rule", "leaderTransfer", "clusterRef"):
         assert policy["properties"][field] == run["properties"][field]

@@ -35,7 +35,7 @@ def refusal(parse: Any, obj: Any) -> InvalidInput | None:
 @given(obj=ANYTHING)
 @example(obj={})
 def test_any_json_is_refused_or_read(parse: Any, obj: Any) -> None:
-    """D52: the operator never crashes on an object."""
+    """The operator never crashes on an object."""
     refused = refusal(parse, obj)
     assert refused is None or (len(refused.fault) < 300 and "\n" not in str(refused))
 
@@ -43,7 +43,6 @@ def test_any_json_is_refused_or_read(parse: Any, obj: Any) -> None:
 @pytest.mark.parametrize("parse", [EtcdDefrag.parse, EtcdConnection.parse])
 @pytest.mark.parametrize("field", ["metadata", "spec", "status", "else"])
 def test_what_is_nested_beyond_measure_is_refused_or_read(parse: Any, field: str) -> None:
-    """D52."""
     deep: Any = []
     for _ in range(5000):
         deep = [deep]
@@ -63,7 +62,6 @@ VALID = [
 def test_a_valid_object_with_one_value_replaced_is_refused_or_read(
     valid: Any, rubbish: Any, data: st.DataObject
 ) -> None:
-    """D52."""
     parse, spec = valid
     obj = json.loads(json.dumps({"metadata": METADATA, "spec": spec, "status": {}}))
     place = obj
@@ -80,7 +78,7 @@ def test_a_valid_object_with_one_value_replaced_is_refused_or_read(
 @FEW
 @given(status=ANYTHING)
 def test_no_status_stops_an_object_from_being_read(status: Any) -> None:
-    """D2, D52: a status may be written by anybody."""
+    """A status may be written by anybody."""
     obj = {"metadata": METADATA, "spec": {"clusterRef": {"name": "etcd"}}, "status": status}
     EtcdDefrag.parse(obj)
     json.dumps(EtcdDefragStatus.of(obj).to_wire())

@@ -52,20 +52,18 @@ def check(case: Case, refused: InvalidInput | None) -> None:
 
 @pytest.mark.parametrize("cases", by_field(DEFRAG_CASES))
 def test_the_model_of_an_etcddefrag_says_what_the_crd_says(cases: list[Case]) -> None:
-    """D20, D52."""
     for case in cases:
         check(case, refusal(EtcdDefrag.parse, case.spec))
 
 
 @pytest.mark.parametrize("cases", by_field(POLICY_CASES))
 def test_the_model_of_an_etcddefragpolicy_says_what_the_crd_says(cases: list[Case]) -> None:
-    """P33."""
     for case in cases:
         check(case, refusal(EtcdDefragPolicy.parse, case.spec))
 
 
 def test_whatever_the_crd_of_an_etcdconnection_accepts_can_be_read_and_dialled() -> None:
-    """D51, D52: its rules are the CRD's alone, and what they refuse does no harm here either."""
+    """Its rules are the CRD's alone, and what they refuse does no harm here either."""
     for case in CONNECTION_CASES:
         refused = refusal(EtcdConnection.parse, case.spec)
         if case.field is None:
@@ -82,7 +80,6 @@ def test_the_names_of_the_cases_are_unique() -> None:
 
 
 def test_no_rule_is_an_empty_rule_is_two_hundred_mebibytes() -> None:
-    """D20."""
     assert spec_of({"clusterRef": REF}) == spec_of(rule())
     given = spec_of(rule()).rule
     assert not given.all
@@ -104,7 +101,6 @@ def test_no_rule_is_an_empty_rule_is_two_hundred_mebibytes() -> None:
 def test_an_omitted_least_win_is_the_smaller_of_its_default_and_the_threshold(
     fields: dict[str, Any], least: int
 ) -> None:
-    """D20."""
     assert spec_of(rule(**fields)).rule.min_reclaim == least
 
 

@@ -16,7 +16,7 @@ from tests.unit.api.documents import FULL, FULL_CONNECTION, NOON, ROW, stored
 
 
 def test_a_row_is_written_in_the_words_of_the_api() -> None:
-    """D32: the intent is in the row."""
+    """The intent is in the row."""
     assert ROW.to_wire() == {
         "name": "etcd-0",
         "memberID": "8e9e05c52164694d",
@@ -35,13 +35,13 @@ def test_a_row_is_written_in_the_words_of_the_api() -> None:
 
 
 def test_what_is_unknown_is_not_written() -> None:
-    """D35: an unknown size stays absent."""
+    """An unknown size stays absent."""
     assert StatusRow(name="etcd-0").to_wire() == {"name": "etcd-0"}
     assert EtcdDefragStatus().to_wire() == {"members": [], "conditions": []}
 
 
 def test_a_status_is_read_back_as_it_was_written() -> None:
-    """D2: a run goes on from its status."""
+    """A run goes on from its status."""
     assert EtcdDefragStatus.of(stored({"clusterRef": REF}, FULL.to_wire())) == FULL
     wire = FULL_CONNECTION.to_wire()
     assert EtcdConnectionStatus.model_validate(wire) == FULL_CONNECTION
@@ -94,14 +94,12 @@ def test_a_phase_that_is_none_is_no_phase(phase: Any) -> None:
     [("Pending", False), ("Running", False), ("Complete", True), ("Failed", True)],
 )
 def test_the_last_two_phases_are_the_end(phase: str, finished: bool) -> None:
-    """D1."""
     found = EtcdDefragStatus.of({"status": {"phase": phase}}).phase
     assert found is not None
     assert found.terminal is finished
 
 
 def test_the_status_of_an_object_without_a_spec_is_read() -> None:
-    """D52."""
     assert EtcdDefragStatus.of({"status": {"phase": "Failed"}}).phase is Phase.FAILED
     assert EtcdDefragStatus.of({}) == EtcdDefragStatus.of({"status": 5}) == EtcdDefragStatus()
 
@@ -156,7 +154,7 @@ def test_a_time_is_written_in_utc_and_whole_seconds() -> None:
 
 @pytest.mark.parametrize("switch", [is_paused, is_dry_run])
 def test_a_switch_is_on_unless_it_says_false(switch: Any) -> None:
-    """D8, D9: whoever writes `yes` on the stop button means it."""
+    """Whoever writes `yes` on the stop button means it."""
     name = "etcdmaint.io/paused" if switch is is_paused else "etcdmaint.io/dry-run"
     for value in ("true", "True", "yes", "1", "", "please"):
         assert switch({name: value})
@@ -167,7 +165,6 @@ def test_a_switch_is_on_unless_it_says_false(switch: Any) -> None:
 
 
 def test_a_dry_run_is_asked_for_by_the_spec_or_by_the_annotation() -> None:
-    """D8."""
     plain = {"clusterRef": REF}
     assert not EtcdDefrag.parse(stored(plain)).dry_run
     assert EtcdDefrag.parse(stored({**plain, "dryRun": True})).dry_run
@@ -176,7 +173,6 @@ def test_a_dry_run_is_asked_for_by_the_spec_or_by_the_annotation() -> None:
 
 
 def test_the_other_annotations_are_read() -> None:
-    """D9, D17."""
     annotations = {"etcdmaint.io/allow-unsafe-version": " 3.5.0 ", "etcdmaint.io/paused": "true"}
     parsed = EtcdDefrag.parse(stored({"clusterRef": REF}, annotations=annotations))
     assert parsed.allow_unsafe_version == "3.5.0"

@@ -33,7 +33,6 @@ from etcdmaint.etcd.types import KeyValue
     ],
 )
 def test_a_round_that_compacts_nothing_says_why(held: Round, code: ExitCode, text: str) -> None:
-    """C9, C10, C11, C15."""
     found = result_of(held, State(2, 80))
     assert found.exit_code == code
     assert text in found.message
@@ -88,7 +87,7 @@ class _Connection:
 async def test_watch_goes_on_where_the_endpoints_lead_to_different_clusters_for_a_moment(
     capsys: pytest.CaptureFixture[str],
 ) -> None:
-    """C22, C24: whoever follows a cluster through its replacement is not left alone by a moment of two."""
+    """Whoever follows a cluster through its replacement is not left alone by a moment of two."""
     cluster = _Flaky()
     following: Any = _Connection(cluster)
     with pytest.raises(KeyboardInterrupt):

@@ -22,7 +22,6 @@ def test_the_policy_has_the_settings_of_the_example() -> None:
 
 
 def test_every_example_of_a_rule_takes_whoever_the_usual_alert_is_about() -> None:
-    """P41."""
     rules = {}
     for path in sorted(EXAMPLES.glob("*.yaml")):
         for document in yaml.safe_load_all(path.read_text()):

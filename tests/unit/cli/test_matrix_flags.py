@@ -270,7 +270,7 @@ def changed(**parts: Any) -> str:
 async def test_a_kubeconfig_that_is_none_is_refused_and_not_quoted(
     tmp_path: Path, text: str
 ) -> None:
-    """D51: whatever stands where, a token is never told."""
+    """Whatever stands where, a token is never told."""
     file = tmp_path / "kubeconfig"
     file.write_text(text, encoding="latin-1")
     with pytest.raises(InvalidInput) as refused:

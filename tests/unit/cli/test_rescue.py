@@ -70,7 +70,7 @@ def test_beside_a_silent_member_only_what_can_work_is_advised(reason, leader, er
 
 
 def test_the_plan_tells_history_from_live_keys(capsys: pytest.CaptureFixture[str]) -> None:
-    """D41: 12222 revisions that are nearly all live give nothing back."""
+    """12222 revisions that are nearly all live give nothing back."""
     found = Findings(full=("etcd-0",), head=12223, compacted=1, live_keys=12200)
     show_plan(found, 0.0)
     told = capsys.readouterr().out
@@ -81,7 +81,7 @@ def test_the_plan_tells_history_from_live_keys(capsys: pytest.CaptureFixture[str
 def test_an_alarm_that_stays_leads_to_the_steps_for_a_deletion(
     capsys: pytest.CaptureFixture[str],
 ) -> None:
-    """D41: `diagnose` knows what can be deleted now."""
+    """`diagnose` knows what can be deleted now."""
     rescued = Rescued(Ending.ALARM_LEFT, "AlarmArmed", "NOSPACE stays armed")
     assert _finish(result_of(rescued), "table") == 4
     told = capsys.readouterr()
@@ -183,7 +183,7 @@ def counted(etcdmaint: CommandLine, monkeypatch: pytest.MonkeyPatch) -> Counted:
 def test_what_fills_etcd_is_told_without_the_name_of_an_object(
     counted: Counted, ending: Ending
 ) -> None:
-    """D41: also where the alarm stays: live data is the cause, so this is when it matters most which."""
+    """Also where the alarm stays: live data is the cause, so this is when it matters most which."""
     for key in (
         b"/registry/pods/ns/hunter2",
         b"/registry/things.example/ns/x",
@@ -260,7 +260,7 @@ def test_a_rescue_has_ended_well_also_where_it_is_not_known_what_fills_etcd(
 
 
 def test_ctrl_c_while_etcd_is_counted_only_ends_the_counting(counted: Counted) -> None:
-    """D7: half of it is not taken for the whole."""
+    """Half of it is not taken for the whole."""
 
     def interrupt(chunk: int) -> None:
         os.kill(os.getpid(), signal.SIGINT)

@@ -94,7 +94,6 @@ def test_a_healthy_cluster_is_told_by_name_with_every_figure() -> None:
 def test_a_quota_is_told_by_the_member_or_else_by_who_knows_it(
     quota: int, metrics: MemberMetrics | None, told: int | None, shown: int | None
 ) -> None:
-    """D21."""
     found = report({1: said(1, db_size_quota=quota)}, metrics={1: metrics}, quota_bytes=told)
     assert found.members[0].quota == shown
 
@@ -125,7 +124,6 @@ def test_a_cluster_without_a_leader_has_no_lag_and_no_leader() -> None:
 
 
 def test_alarms_are_told_of_the_member_that_raised_them() -> None:
-    """D15."""
     alarms = ("memberID:2  alarm:NOSPACE", "alarm:CORRUPT ")
     found = report({1: said(1, errors=alarms), 2: said(2, errors=alarms)})
     assert [member.alarms for member in found.members] == [(), ("NOSPACE",)]
@@ -215,7 +213,6 @@ def test_the_table_fits_a_terminal_unless_it_is_asked_to_be_wide(
 def test_who_holds_the_lock_is_told(
     lock: LockValue | EtcdError | None, words: str, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    """D63."""
     show(report({1: said(1), 2: said(2)}, lock=lock), "table")
     assert words in capsys.readouterr().out
 
@@ -236,7 +233,7 @@ def test_who_holds_the_lock_is_told(
     ],
 )
 def test_how_history_stands_is_told(history: History | EtcdError, words: str) -> None:
-    """C30: the key says what a compactor meant to do, and etcd what it did."""
+    """The key says what a compactor meant to do, and etcd what it did."""
     metrics = {1: MemberMetrics(last_compaction=time.time() - 60)}
     assert words in report({1: said(1)}, metrics=metrics, history=history).compaction
 
@@ -317,7 +314,7 @@ DENIED = PermissionDenied("denied")
 async def test_one_linearizable_read_tells_of_the_lock_and_of_reads(
     answers: tuple[EtcdError | None, ...], known: bool, answered: bool
 ) -> None:
-    """H2, D60: whoever answers; and a refusal for lack of rights is an answer."""
+    """Whoever answers; and a refusal for lack of rights is an answer."""
     cluster = Voters(*answers)
     found = await survey(Opened(cluster))  # a stand-in of its shape
     assert (found.lock_error is None) is known

@@ -28,7 +28,7 @@ POD_KEY = ("--etcd-key", "/registry/pods/a/b")
 
 
 def test_a_value_is_told_layer_by_layer(storage: Storage) -> None:
-    """R25, R189: frame and content, each with what its bytes tell, and the object."""
+    """Frame and content, each with what its bytes tell, and the object."""
     said = storage("decode", "-o", "json", stdin=frame.encode(POD))
     outer, inner = said.document()["layers"]
     assert said.code == 0
@@ -62,7 +62,7 @@ def test_a_zeroed_checksum_is_shown_as_eight_digits(storage: Storage) -> None:
 def test_each_class_of_error_has_its_exit_code(
     storage: Storage, value: bytes, code: int, style: str
 ) -> None:
-    """R24, R85 to R88: an unknown algorithm is reported, never guessed at."""
+    """An unknown algorithm is reported, never guessed at."""
     said = storage("decode", "-o", style, stdin=value)
     assert said.code == code
     assert len(said.err.strip().splitlines()) == 1
@@ -139,7 +139,7 @@ def test_an_object_that_breaks_off_or_is_nested_without_end_is_damage(
 def test_what_is_no_object_is_damage_where_one_must_be(
     storage: Storage, key: str, value: bytes, code: int
 ) -> None:
-    """A1: a hit in the first byte of a frame passes the format, and not the key."""
+    """A hit in the first byte of a frame passes the format, and not the key."""
     said = storage("decode", "--etcd-key", key, stdin=value)
     assert said.code == code
     assert ("damaged" in said.err) is (code == 10)
@@ -181,7 +181,7 @@ def test_a_secret_is_known_by_its_key_too(storage: Storage) -> None:
 def test_encryption_goes_on_and_off_with_the_key_as_authenticated_data(
     storage: Storage, config: str
 ) -> None:
-    """R19: frame inside, encryption outside; another etcd key does not open it."""
+    """Frame inside, encryption outside; another etcd key does not open it."""
     flags = (config, "--etcd-key", "/registry/secrets/default/s1")
     framed = frame.encode(SECRET)
     stored = storage("encode", "--frame", *flags, stdin=SECRET).out
@@ -264,7 +264,6 @@ def test_a_key_is_needed_where_it_chooses_the_encryption(storage: Storage, confi
 
 
 def test_what_is_too_large_is_refused(storage: Storage) -> None:
-    """R41, A7."""
     said = storage("encode", "--frame", stdin=b"k" * (frame.MAX_PLAINTEXT_BYTES + 1))
     assert said.code == 2
     assert str(frame.MAX_PLAINTEXT_BYTES) in said.err

@@ -53,7 +53,7 @@ def file(tmp_path: Path) -> Path:
 def test_good_files_of_each_kind_are_told_with_their_hash(
     etcdmaint: CommandLine, file: Path
 ) -> None:
-    """R101, A15: the hash that every process in front of one etcd must have."""
+    """The hash that every process in front of one etcd must have."""
     for text, kind in (
         (POLICY, "StorageCompressionConfiguration"),
         (ENCRYPTION, "EncryptionConfiguration"),
@@ -72,7 +72,6 @@ def test_good_files_of_each_kind_are_told_with_their_hash(
 
 
 def test_every_fault_of_a_policy_is_told_with_its_line(etcdmaint: CommandLine, file: Path) -> None:
-    """R104, R108 to R110."""
     file.write_text(
         POLICY.replace("2Ki", "63").replace("algorithm: None", "algorithm: Gzip")
         + "  - resources: [pods]\n    algorithm: Deflate\n    level: 9\n"
@@ -114,7 +113,6 @@ def test_every_fault_of_an_encryption_configuration_is_told_without_its_keys(
 
 
 def test_the_stage_and_the_oldest_reader_decide(etcdmaint: CommandLine, file: Path) -> None:
-    """A20, R116."""
     file.write_text(POLICY + "    rewrite: OnWrite\n")
     assert etcdmaint("storage", "validate", str(file)).code == 1
     assert etcdmaint("storage", "validate", str(file), "--stage=beta").code == 1
@@ -156,7 +154,7 @@ def test_a_file_that_is_not_there_is_wrong_usage(etcdmaint: CommandLine) -> None
 
 
 def test_what_is_rendered_loads_and_means_the_same(etcdmaint: CommandLine, file: Path) -> None:
-    """A20: no default is written out, and the strict loader takes it."""
+    """No default is written out, and the strict loader takes it."""
     file.write_text(OBJECT)
     said = etcdmaint("storage", "validate", "--render", str(file))
     assert said.code == 0

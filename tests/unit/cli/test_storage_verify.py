@@ -105,7 +105,6 @@ Verified = Callable[..., tuple[int, dict[str, Any], str]]
 
 
 def test_a_clean_etcd_is_verified_at_one_revision(etcd: Etcd, verified: Verified) -> None:
-    """R150."""
     code, found, _ = verified()
     assert (code, found["verified"], found["revision"]) == (0, True, etcd.revision)
     assert {row["resource"]: row["listed"] for row in found["resources"]} == {
@@ -128,7 +127,7 @@ def test_what_was_not_looked_at_is_not_claimed(
 def test_a_revision_that_is_compacted_away_again_and_again_is_not_verified(
     etcd: Etcd, verified: Verified, monkeypatch: pytest.MonkeyPatch, times: int, who: str
 ) -> None:
-    """R150: it starts again, and what never comes to an end is no proof."""
+    """It starts again, and what never comes to an end is no proof."""
     left = [times]
 
     def compact() -> bool:
@@ -161,7 +160,7 @@ def test_a_revision_that_is_compacted_away_again_and_again_is_not_verified(
 def test_two_addresses_of_one_api_server_do_not_stand_for_two(
     etcd: Etcd, verified: Verified, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """R139, R148: a balancer's address and a server's own."""
+    """A balancer's address and a server's own."""
     monkeypatch.setattr(Server, "process", "same")
     code, found, _ = verified("--apiserver=https://vip", "--apiserver=https://10.0.0.1:6443")
     assert code == 15

@@ -57,7 +57,7 @@ class World:
     """When the key was written by a contender, and its version then."""
     compactions: list[tuple[float, int]] = field(default_factory=list)
     tampered: bool = False
-    """Somebody else has deleted the key: from then on versions may coincide (C17)."""
+    """Somebody else has deleted the key: from then on versions may coincide."""
 
     def __post_init__(self) -> None:
         self._agenda: list[tuple[float, int, Coroutine[Any, Any, None]]] = []

@@ -44,7 +44,7 @@ async def compacting(
 async def test_each_interval_has_one_round_and_the_first_compacts_to_the_revision_of_the_start() -> (
     None
 ):
-    """C4, C5, C6: each compacts to the revision of the round before."""
+    """Each compacts to the revision of the round before."""
     store = WatchedStore(revision=10)
     async with compacting(store) as (world, compactor):
         await world.clock.advance(INTERVAL - 1)
@@ -90,7 +90,6 @@ async def test_a_compaction_of_a_full_etcd_is_logged_too(caplog: pytest.LogCaptu
 
 
 async def test_if_the_key_cannot_be_read_at_the_start_the_first_round_compacts_nothing() -> None:
-    """C5."""
     store = WatchedStore(revision=10)
     store.refuse = lambda rpc: NoLeader("away") if rpc == "range" else None
     async with compacting(store) as (world, _):
@@ -101,7 +100,7 @@ async def test_if_the_key_cannot_be_read_at_the_start_the_first_round_compacts_n
 
 @pytest.mark.parametrize("turns", [0, 1, 2, 3, 5, 8, 13])
 async def test_it_can_be_stopped_at_any_await(turns: int) -> None:
-    """C20: also in the middle of a round; the store is as the last RPC left it."""
+    """Also in the middle of a round; the store is as the last RPC left it."""
     store = WatchedStore(revision=10)
     async with running() as world:
         participant = world.join(store)
@@ -115,7 +114,7 @@ async def test_it_can_be_stopped_at_any_await(turns: int) -> None:
 
 
 async def test_an_rpc_in_flight_ends_with_it() -> None:
-    """C20: a call that hangs does not keep it."""
+    """A call that hangs does not keep it."""
     store, hanging = WatchedStore(revision=10), asyncio.Event()
 
     async def hang(*_: object, **__: object) -> None:
@@ -129,7 +128,7 @@ async def test_an_rpc_in_flight_ends_with_it() -> None:
 
 
 async def test_a_round_that_fails_is_one_of_many(caplog: pytest.LogCaptureFixture) -> None:
-    """C12, C13: logged once an interval, and the next round is held."""
+    """Logged once an interval, and the next round is held."""
     caplog.set_level(logging.WARNING, "etcdmaint")
     store = WatchedStore(revision=10)
     async with compacting(store) as (world, compactor):
@@ -145,7 +144,6 @@ async def test_a_round_that_fails_is_one_of_many(caplog: pytest.LogCaptureFixtur
 
 
 async def test_a_cluster_that_cannot_be_reached_leaves_the_state_as_it_is() -> None:
-    """C38."""
     store = WatchedStore(revision=10)
     async with running() as world:
         participant = world.join(store)
@@ -159,7 +157,7 @@ async def test_a_cluster_that_cannot_be_reached_leaves_the_state_as_it_is() -> N
 
 
 async def test_a_round_that_could_not_be_sent_is_held_with_the_next_member() -> None:
-    """C12: nothing has left this process, so nothing is asked twice."""
+    """Nothing has left this process, so nothing is asked twice."""
     dead, store = WatchedStore(revision=10), WatchedStore(revision=10)
     dead.refuse = lambda _: MemberUnreachable("down")
     async with compacting(dead, store) as (world, _):
@@ -168,7 +166,7 @@ async def test_a_round_that_could_not_be_sent_is_held_with_the_next_member() -> 
 
 
 async def test_after_a_failure_another_member_is_asked() -> None:
-    """C12: one that hangs costs one round."""
+    """One that hangs costs one round."""
     hanging, store = WatchedStore(revision=10), WatchedStore(revision=10)
     async with compacting(hanging, store) as (world, _):
         await world.clock.advance(INTERVAL / 2)
@@ -178,7 +176,7 @@ async def test_after_a_failure_another_member_is_asked() -> None:
 
 
 async def test_a_compaction_that_could_not_be_sent_is_not_a_second_election() -> None:
-    """C13: the swap is done; asking the next member would be a swap again."""
+    """The swap is done; asking the next member would be a swap again."""
     broken, other = WatchedStore(revision=10), WatchedStore(revision=10)
     broken.refuse = lambda rpc: MemberUnreachable("gone") if rpc == "compact" else None
     async with compacting(broken, other) as (world, compactor):
@@ -188,7 +186,7 @@ async def test_a_compaction_that_could_not_be_sent_is_not_a_second_election() ->
 
 
 async def test_a_younger_store_begins_anew_and_has_the_time_for_it() -> None:
-    """C15, C19: one round sees that it was restored, and the next compacts; that is no stall."""
+    """One round sees that it was restored, and the next compacts; that is no stall."""
     store = WatchedStore(revision=1000)
     async with compacting(store) as (world, compactor):
         await world.clock.advance(3 * INTERVAL)
@@ -207,7 +205,7 @@ async def test_a_younger_store_begins_anew_and_has_the_time_for_it() -> None:
 
 
 async def test_one_owner_has_one_compactor_for_a_cluster_by_whatever_name_it_is_reached() -> None:
-    """C31, C33: endpoints, their order and the credentials do not matter, etcd's ID does."""
+    """Endpoints, their order and the credentials do not matter, etcd's ID does."""
     store, other = WatchedStore(revision=10), WatchedStore(revision=10)
     async with running() as world:
         first, second = world.join(store), world.join(store)
@@ -218,7 +216,6 @@ async def test_one_owner_has_one_compactor_for_a_cluster_by_whatever_name_it_is_
 
 
 async def test_two_owners_with_one_cluster_id_keep_their_own_connection_and_interval() -> None:
-    """C32."""
     quick, slow = WatchedStore(revision=10), WatchedStore(revision=10)
     async with running() as world:
         world.compactors.join(Participant(FakeCluster([quick]), 10, owner=("a",)))
@@ -229,7 +226,7 @@ async def test_two_owners_with_one_cluster_id_keep_their_own_connection_and_inte
 
 
 async def test_the_shortest_interval_holds_and_then_the_next_shortest() -> None:
-    """C34, C35, C37: the one compactor goes on, and forgets nothing, whoever joins or leaves."""
+    """The one compactor goes on, and forgets nothing, whoever joins or leaves."""
     store = WatchedStore(revision=10)
     async with running() as world:
         slow = world.join(store, interval=600)
@@ -250,7 +247,7 @@ async def test_the_shortest_interval_holds_and_then_the_next_shortest() -> None:
 
 
 async def test_when_the_last_one_leaves_it_ends() -> None:
-    """C36: leaving twice is leaving once."""
+    """Leaving twice is leaving once."""
     store = WatchedStore(revision=10)
     async with running() as world:
         first, second = world.join(store), world.join(store)
@@ -264,7 +261,7 @@ async def test_when_the_last_one_leaves_it_ends() -> None:
 
 
 async def test_a_user_who_may_less_does_not_keep_the_others_from_compacting() -> None:
-    """C37: two newer ones may not compact; the one who may is found, and stays in use."""
+    """Two newer ones may not compact; the one who may is found, and stays in use."""
     store, refusing = WatchedStore(revision=10), WatchedStore(revision=10)
     refusing.refuse = lambda _: PermissionDenied("no")
     async with running() as world:
@@ -277,7 +274,7 @@ async def test_a_user_who_may_less_does_not_keep_the_others_from_compacting() ->
 
 
 async def test_an_address_that_leads_to_another_cluster_joins_that_one() -> None:
-    """C37: restored under a new ID, perhaps."""
+    """Restored under a new ID, perhaps."""
     async with running() as world:
         participant = world.join(WatchedStore())
         participant.cluster = FakeCluster([WatchedStore()], cluster_id=0xDEAD)
@@ -286,7 +283,7 @@ async def test_an_address_that_leads_to_another_cluster_joins_that_one() -> None
 
 
 async def test_a_fault_with_one_cluster_stays_with_it() -> None:
-    """C20: the others go on, and so does it, a while later."""
+    """The others go on, and so does it, a while later."""
     bad, good = WatchedStore(revision=10), WatchedStore(revision=10)
 
     def fault(_: str) -> None:
@@ -307,7 +304,7 @@ async def test_a_fault_with_one_cluster_stays_with_it() -> None:
 
 
 async def test_it_watches_from_the_revision_that_it_has_read() -> None:
-    """C19, C22, C30: every other compactor's round is seen at once; what was so before has no time."""
+    """Every other compactor's round is seen at once; what was so before has no time."""
     store = WatchedStore(revision=41)
     store.put(b"30")
     async with compacting(store) as (world, compactor):
@@ -324,7 +321,7 @@ async def test_it_watches_from_the_revision_that_it_has_read() -> None:
 
 
 async def test_a_watch_that_ends_begins_again_after_a_second() -> None:
-    """C22, C24, C28: with a fresh read, from its revision; what is seen twice is no news."""
+    """With a fresh read, from its revision; what is seen twice is no news."""
     store = WatchedStore(revision=41)
     store.put(b"30")
     async with compacting(store) as (world, compactor):
@@ -342,15 +339,14 @@ async def test_a_watch_that_ends_begins_again_after_a_second() -> None:
 @pytest.mark.parametrize(
     ("told", "revision", "version"),
     [
-        ([], 30, 1),  # C25: a message without events is a sign of life
-        ([b"40", b"7", b"35"], 35, 4),  # C26: of several events the last counts
-        ([None], 30, 0),  # C27: a deleted key changes nothing that was known
-        ([b"20"], 30, 2),  # C19: nothing goes back
-        ([b"x"], 30, 2),  # C23
+        ([], 30, 1),  # a message without events is a sign of life
+        ([b"40", b"7", b"35"], 35, 4),  # of several events the last counts
+        ([None], 30, 0),  # a deleted key changes nothing that was known
+        ([b"20"], 30, 2),  # nothing goes back
+        ([b"x"], 30, 2),
     ],
 )
 async def test_what_an_event_tells(told: list[bytes | None], revision: int, version: int) -> None:
-    """C19, C23, C25, C26, C27."""
     store = WatchedStore(revision=41)
     store.put(b"30")
     async with compacting(store) as (world, compactor):
@@ -362,7 +358,7 @@ async def test_what_an_event_tells(told: list[bytes | None], revision: int, vers
 
 
 async def test_a_key_without_a_revision_is_read_again_each_second_and_not_watched() -> None:
-    """C23: one that is not there is watched."""
+    """One that is not there is watched."""
     store = WatchedStore(revision=41)
     store.put(b"x")
     async with compacting(store) as (world, _):
@@ -374,7 +370,7 @@ async def test_a_key_without_a_revision_is_read_again_each_second_and_not_watche
 
 
 async def test_its_own_round_is_never_taken_for_anothers() -> None:
-    """C17, C30: also where the watch tells of it before its answer has come."""
+    """Also where the watch tells of it before its answer has come."""
     store = WatchedStore(revision=41)
     async with compacting(store) as (world, compactor):
         await world.clock.advance(INTERVAL)
@@ -401,7 +397,7 @@ async def test_its_own_round_is_never_taken_for_anothers() -> None:
 
 @pytest.mark.parametrize("error", [PermissionDenied("no"), NoLeader("away")])
 async def test_a_watch_that_cannot_begin_is_tried_less_and_less_often(error: EtcdError) -> None:
-    """C22: no hot loop; and it begins once etcd allows it."""
+    """No hot loop; and it begins once etcd allows it."""
     store = WatchedStore(revision=41)
     asked = []
     store.refuse = lambda rpc: asked.append(rpc) or error if rpc == "range" else None
@@ -417,7 +413,7 @@ async def test_a_watch_that_cannot_begin_is_tried_less_and_less_often(error: Etc
 
 
 async def test_it_has_stalled_after_two_intervals_without_any_compaction() -> None:
-    """C7, C34: a compactor that dies leaves a shorter gap, and another interval does not heal it."""
+    """A compactor that dies leaves a shorter gap, and another interval does not heal it."""
     store = WatchedStore(revision=41)
     async with compacting(store) as (world, compactor):
         await world.clock.advance(2 * INTERVAL)
@@ -435,7 +431,7 @@ async def test_it_has_stalled_after_two_intervals_without_any_compaction() -> No
 
 
 async def test_what_it_has_only_announced_is_no_compaction() -> None:
-    """C8, C13, C30: that its own compaction failed only its own round knows; others are believed."""
+    """That its own compaction failed only its own round knows; others are believed."""
     store = WatchedStore(revision=41)
     async with compacting(store) as (world, compactor):
         await world.clock.advance(2 * INTERVAL)

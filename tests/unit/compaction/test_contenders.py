@@ -31,7 +31,7 @@ def world_of(count: int, *, seed: int = 1, latency: float = 0.0) -> World:
 
 @pytest.mark.parametrize("seed", range(5))
 def test_ten_contenders_over_a_hundred_intervals_compact_once_in_each(seed: int) -> None:
-    """C4, C7: with delays of up to 4 s, whoever wins."""
+    """With delays of up to 4 s, whoever wins."""
     world = world_of(TEN, seed=seed, latency=2.0)
     for _ in range(101):
         world.write(7)
@@ -45,7 +45,7 @@ def test_ten_contenders_over_a_hundred_intervals_compact_once_in_each(seed: int)
 
 
 def test_nothing_happens_before_one_whole_interval_is_over() -> None:
-    """C4: no first round at once, and no jitter."""
+    """No first round at once, and no jitter."""
     world = world_of(1)
     world.pass_time(INTERVAL * 0.999)
     assert world.swaps == []
@@ -56,7 +56,7 @@ def test_nothing_happens_before_one_whole_interval_is_over() -> None:
 def test_when_the_winner_dies_the_gap_is_longer_than_one_interval_and_shorter_than_two(
     seed: int,
 ) -> None:
-    """C7: the next in line has learned the version within the interval, and waits a whole one."""
+    """The next in line has learned the version within the interval, and waits a whole one."""
     world = world_of(3, seed=seed)
     world.pass_time(INTERVAL * 5)
     when, version = world.swaps[-1]
@@ -147,4 +147,4 @@ class Election(RuleBasedStateMachine):
 
 Election.TestCase.settings = settings(max_examples=60, stateful_step_count=40, deadline=None)
 TestElection = Election.TestCase
-TestElection.__doc__ = "C7, C8, C11, C12, C13, C17: the invariants hold whatever happens."
+TestElection.__doc__ = "The invariants hold whatever happens."

@@ -49,7 +49,7 @@ async def rounds(store: InMemoryStore, state: State, count: int) -> list[Round]:
 
 
 def test_the_request_is_one_txn_on_the_version_of_the_one_key() -> None:
-    """C1, C2: If version, Then Put of the decimal revision, Else Get; no separate read."""
+    """If version, Then Put of the decimal revision, Else Get; no separate read."""
     condition, then, otherwise = request(State(version=7, revision=4815162342))
     assert condition == [Compare.version(b"compact_rev_key", 7)]
     assert then == [PutOp(b"compact_rev_key", b"4815162342")]
@@ -71,7 +71,7 @@ def test_the_request_is_one_txn_on_the_version_of_the_one_key() -> None:
     ],
 )
 def test_the_request_on_the_wire(state: State, wire: str) -> None:
-    """C1, C2: byte for byte; tests/cluster compares it with what a real kube-apiserver sends."""
+    """Byte for byte; tests/cluster compares it with what a real kube-apiserver sends."""
     condition, then, otherwise = request(state)
     message = messages.txn_request(tuple(condition), tuple(then), tuple(otherwise))
     assert message.SerializeToString().hex() == wire.replace(" ", "")
@@ -81,7 +81,7 @@ def test_the_request_on_the_wire(state: State, wire: str) -> None:
 
 
 async def test_the_first_caller_creates_the_key_and_compacts_nothing() -> None:
-    """C3, C5, C18: version 0 is no key; "0" is written, the revision remembered; one write."""
+    """Version 0 is no key; "0" is written, the revision remembered; one write."""
     store = InMemoryStore(revision=41)
     held = await run_round(store, State())
     assert held == Round(Result.BOOTSTRAP, State(1, 42), swapped=True, key_revision=42)
@@ -91,7 +91,7 @@ async def test_the_first_caller_creates_the_key_and_compacts_nothing() -> None:
 
 
 async def test_the_winner_compacts_to_the_revision_of_its_tick_before() -> None:
-    """C6: the sequence of the upstream test: put-1, put+1, put2+1."""
+    """The sequence of the upstream test: put-1, put+1, put2+1."""
     store = InMemoryStore(revision=9)
     first = await run_round(store, State())
     store.write()
@@ -108,21 +108,20 @@ async def test_the_winner_compacts_to_the_revision_of_its_tick_before() -> None:
 
 
 async def test_compaction_is_logical() -> None:
-    """C16: nobody waits for the space."""
+    """Nobody waits for the space."""
     store = InMemoryStore()
     await rounds(store, State(), 3)
     assert [physical for _, physical in store.compactions] == [False, False]
 
 
 async def test_a_round_of_an_idle_store_writes_one_revision() -> None:
-    """C18: and nothing else."""
     store = InMemoryStore(revision=5)
     await rounds(store, State(), 4)
     assert store.revision == 9
 
 
 async def test_the_swap_comes_before_the_compaction() -> None:
-    """C8, C13: when it fails, the key says already what was not done; the next round does more."""
+    """When it fails, the key says already what was not done; the next round does more."""
     store = InMemoryStore(revision=5)
     state = (await run_round(store, State())).state
     store.refuse = lambda rpc: RPCTimeout("late") if rpc == "compact" else None
@@ -138,7 +137,7 @@ async def test_the_swap_comes_before_the_compaction() -> None:
 
 
 async def test_a_loser_adopts_what_the_same_answer_tells() -> None:
-    """C9: version and revision of the winner, its own head; no compaction and no error."""
+    """Version and revision of the winner, its own head; no compaction and no error."""
     store = InMemoryStore(revision=10)
     winner = (await run_round(store, State())).state
     await run_round(store, winner)
@@ -151,7 +150,6 @@ async def test_a_loser_adopts_what_the_same_answer_tells() -> None:
 
 @pytest.mark.parametrize("value", [b"abc", b"", b"1 ", b"1_0", b"0x10", b"9" * 30, b"\xff"])
 async def test_a_loser_takes_the_version_but_no_revision_from_rubbish(value: bytes) -> None:
-    """C10."""
     store = InMemoryStore(revision=10)
     store.put(value)
     lost = await run_round(store, State())
@@ -160,7 +158,7 @@ async def test_a_loser_takes_the_version_but_no_revision_from_rubbish(value: byt
 
 
 async def test_a_key_that_was_deleted_is_version_0() -> None:
-    """C11: etcd answers an empty range; the next round creates the key anew."""
+    """etcd answers an empty range; the next round creates the key anew."""
     store = InMemoryStore(revision=10)
     state = (await rounds(store, State(), 3))[-1].state
     store.delete()
@@ -173,13 +171,13 @@ async def test_a_key_that_was_deleted_is_version_0() -> None:
 
 @pytest.mark.parametrize("answer", [(), (RangeResult(Header(1, 1, 9)),)])
 def test_no_shape_of_an_empty_answer_trips_a_loser(answer: tuple[RangeResult, ...]) -> None:
-    """C11: nothing is indexed that may not be there."""
+    """Nothing is indexed that may not be there."""
     verdict = decide(State(3, 5), TxnResult(Header(1, 1, 9), False, answer))
     assert (verdict.result, verdict.state) == (Result.LOST, State(0, 9))
 
 
 async def test_a_txn_without_an_answer_changes_nothing() -> None:
-    """C12: and where it had been carried out, the next swap loses and learns."""
+    """And where it had been carried out, the next swap loses and learns."""
     store = InMemoryStore(revision=10)
     state = (await run_round(store, State())).state
     store.refuse = lambda rpc: RPCTimeout("late") if rpc == "txn" else None
@@ -192,7 +190,6 @@ async def test_a_txn_without_an_answer_changes_nothing() -> None:
 
 
 async def test_another_client_has_compacted_as_far_already() -> None:
-    """C14: benign, and recorded."""
     store = InMemoryStore(revision=10)
     state = (await run_round(store, State())).state
     store.compacted = store.revision
@@ -204,7 +201,7 @@ async def test_another_client_has_compacted_as_far_already() -> None:
 async def test_a_stale_contender_whose_version_coincides_compacts_to_its_own_older_revision() -> (
     None
 ):
-    """C17: the key was deleted and made anew meanwhile; the harm is bounded."""
+    """The key was deleted and made anew meanwhile; the harm is bounded."""
     store = InMemoryStore(revision=10)
     stale = (await rounds(store, State(), 2))[-1].state
     store.delete()
@@ -216,7 +213,7 @@ async def test_a_stale_contender_whose_version_coincides_compacts_to_its_own_old
 
 
 async def test_a_younger_store_makes_it_begin_anew() -> None:
-    """C15, C17: restored from a snapshot: all that it remembers is void, so no future revision is asked."""
+    """Restored from a snapshot: all that it remembers is void, so no future revision is asked."""
     store = InMemoryStore(revision=100)
     state = (await rounds(store, State(), 4))[-1].state
     store.revision, store.compacted, store.compactions = 60, 50, []
@@ -229,7 +226,7 @@ async def test_a_younger_store_makes_it_begin_anew() -> None:
 
 
 async def test_a_younger_store_whose_version_coincides_is_not_compacted_either() -> None:
-    """C17: the swap goes through, and is all that happens."""
+    """The swap goes through, and is all that happens."""
     store = InMemoryStore(revision=50)
     store.put(b"40")
     held = await run_round(store, State(version=1, revision=900))
@@ -241,7 +238,7 @@ async def test_a_younger_store_whose_version_coincides_is_not_compacted_either()
 
 
 async def test_under_nospace_it_compacts_physically_to_what_it_saw_one_interval_ago() -> None:
-    """C14: the swap is refused, losing branch and all; the key follows once writes work again."""
+    """The swap is refused, losing branch and all; the key follows once writes work again."""
     store = InMemoryStore(revision=10)
     state = (await rounds(store, State(), 2))[-1].state
     store.write(20)
@@ -263,7 +260,7 @@ async def test_under_nospace_it_compacts_physically_to_what_it_saw_one_interval_
 
 
 async def test_under_nospace_each_member_is_made_to_wait_for_its_own_compaction() -> None:
-    """C14, C16: each compaction walks all keys, so there is one; a member that is away holds up nobody."""
+    """Each compaction walks all keys, so there is one; a member that is away holds up nobody."""
     store, second, away = (InMemoryStore(revision=50, nospace=True) for _ in range(3))
     asked = []
     away.refuse, second.refuse = lambda _: RPCTimeout("away"), asked.append
@@ -274,7 +271,7 @@ async def test_under_nospace_each_member_is_made_to_wait_for_its_own_compaction(
 
 
 async def test_under_nospace_a_newcomer_first_looks() -> None:
-    """C4: never younger than one interval."""
+    """Never younger than one interval."""
     store = InMemoryStore(revision=10, nospace=True)
     store.kv = KeyValue(KEY, b"5", 4, 1, 7)
     first = await run_round(store, State())
@@ -286,7 +283,7 @@ async def test_under_nospace_a_newcomer_first_looks() -> None:
 
 
 async def test_a_younger_store_under_nospace_is_not_compacted() -> None:
-    """C15: a restored cluster may be over its quota at once."""
+    """A restored cluster may be over its quota at once."""
     store = InMemoryStore(revision=10, nospace=True)
     held = await run_round(store, State(3, 400))
     assert (held.state, held.new_world, store.compactions) == (State(), True, [])
@@ -296,7 +293,7 @@ async def test_a_younger_store_under_nospace_is_not_compacted() -> None:
 
 
 async def test_who_may_not_compact_wins_no_second_time() -> None:
-    """C8: else nobody would ever compact: it takes the interval and cannot use it."""
+    """Else nobody would ever compact: it takes the interval and cannot use it."""
     store = InMemoryStore(revision=10)
     state = (await run_round(store, State())).state
     store.refuse = lambda rpc: PermissionDenied("no") if rpc == "compact" else None
@@ -323,7 +320,6 @@ async def test_asking_for_the_right_to_compact_takes_no_history() -> None:
 
 @given(revision=st.integers(min_value=0, max_value=2**62))
 def test_what_a_winner_writes_every_other_reads(revision: int) -> None:
-    """C1."""
     _, (put,), _ = request(State(1, revision))
     assert isinstance(put, PutOp)
     kv = KeyValue(KEY, put.value, 1, 1, 1)
@@ -332,19 +328,18 @@ def test_what_a_winner_writes_every_other_reads(revision: int) -> None:
 
 @given(value=st.binary(max_size=40), head=st.integers(min_value=1, max_value=2**62))
 def test_a_value_is_a_revision_of_this_store_or_nothing(value: bytes, head: int) -> None:
-    """C10, C23."""
     said = advertised(KeyValue(KEY, value, 1, 1, 1), head)
     assert said is None or 0 <= said <= head
 
 
 def test_a_revision_beyond_the_store_is_not_believed() -> None:
-    """C30: nothing can have been compacted there; it would hold the view fast for ever."""
+    """Nothing can have been compacted there; it would hold the view fast for ever."""
     assert advertised(KeyValue(KEY, b"9223372036854775807", 1, 1, 1), 100) is None
     assert advertised(None, 100) == 0
 
 
 async def test_a_round_raises_nothing() -> None:
-    """C12, C13: whatever the RPCs end with."""
+    """Whatever the RPCs end with."""
     for rpc in ("txn", "range", "compact"):
         for nospace in (False, True):
             store = InMemoryStore(revision=10, nospace=nospace)

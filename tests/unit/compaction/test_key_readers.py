@@ -53,7 +53,6 @@ class Store(InMemoryStore):
     ids=lambda each: each[-1] if isinstance(each, list) else None,
 )
 async def test_the_key_is_created_unless_the_keys_are_an_applications(keys, created):
-    """C1."""
     rescued, compacted = Store(revision=100, keys=keys), Store(revision=100, keys=keys)
     assert await HISTORY.publish(rescued, 90) is created
     held = await run_round(compacted, State(0, 90), once=True)

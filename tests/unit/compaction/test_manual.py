@@ -24,7 +24,7 @@ HISTORY = ManualCompaction(timeout=1.0, limit=1.0)
 async def test_they_are_told_unless_they_know(
     value: bytes | None, told: bool, written: bytes
 ) -> None:
-    """C1, C14: without a key nobody believes anything. It is made since this store may be Kubernetes'."""
+    """Without a key nobody believes anything. It is made since this store may be Kubernetes'."""
     store = InMemoryStore(revision=100)
     if value is not None:
         store.put(value)
@@ -36,7 +36,6 @@ async def test_they_are_told_unless_they_know(
 
 
 async def test_who_knows_more_is_left_alone() -> None:
-    """C1."""
     store = InMemoryStore(revision=100)
     store.put(b"95")
     assert await HISTORY.is_told(store, 90)
@@ -64,6 +63,6 @@ class Silent(InMemoryStore):
 
 
 async def test_what_etcd_does_not_say_is_not_taken_for_nothing() -> None:
-    """C30: it is compacted, so 0 would be a lie."""
+    """It is compacted, so 0 would be a lie."""
     with pytest.raises(RPCTimeout, match="does not say"):
         await read_compacted(Silent(revision=100), timeout=0.01)

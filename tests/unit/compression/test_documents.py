@@ -13,7 +13,7 @@ PAGE = DOCS / "concepts" / "compression-frame.md"
 
 
 def test_the_frames_of_the_concept_page_are_frames() -> None:
-    """R25: each hexdump of the page decodes to what the page says it holds."""
+    """Each hexdump of the page decodes to what the page says it holds."""
     dumps = re.findall(r"((?:^[0-9a-f]{8}: .*\n)+)", PAGE.read_text(), re.MULTILINE)
     values = [
         bytes.fromhex("".join(line.partition(": ")[2][:48] for line in dump.splitlines()))
@@ -25,14 +25,13 @@ def test_the_frames_of_the_concept_page_are_frames() -> None:
 
 
 def test_the_page_names_the_counters_that_reveal_whether_an_object_compresses() -> None:
-    """A13."""
     text = PAGE.read_text()
     for outcome in (ValueOutcome.STORED, ValueOutcome.COMPRESSED):
         assert f'`outcome="{outcome}"`' in text
 
 
 def test_the_steps_of_a_downgrade_are_in_a_safe_order() -> None:
-    """R148, R155, R195: stop writing frames, migrate, and only then verify."""
+    """Stop writing frames, migrate, and only then verify."""
     page = (DOCS / "how-to" / "verify-a-downgrade.md").read_text()
     steps = re.findall(r"^\d\. .*", page, re.MULTILINE)
     order = [

@@ -34,7 +34,6 @@ def faults(case: dict[str, Any]) -> tuple[Problem, ...]:
 
 @for_each("draft_policies", verdict="valid")
 def test_a_good_file_gives_every_resource_its_rule(case: dict[str, Any]) -> None:
-    """R102 to R108, R111 to R113, R116 to R123, R126, R176, A3, A4, A11, A16, A17."""
     policy = load(case)
 
     assert faults(case) == ()
@@ -49,7 +48,6 @@ def test_a_good_file_gives_every_resource_its_rule(case: dict[str, Any]) -> None
 
 @for_each("draft_policies", verdict="invalid")
 def test_a_bad_file_is_refused_with_the_path_of_the_fault(case: dict[str, Any]) -> None:
-    """R11, R83, R102 to R110, R116, R125, R182, A20."""
     found = faults(case)
 
     assert found
@@ -62,7 +60,7 @@ def test_a_bad_file_is_refused_with_the_path_of_the_fault(case: dict[str, Any]) 
 
 @for_each("draft_policies", verdict="either")
 def test_where_the_documents_leave_it_open_a_refusal_names_the_field(case: dict[str, Any]) -> None:
-    """R83, R110, R112, A11, A20: the open ones are decided, and the decision is told."""
+    """The open ones are decided, and the decision is told."""
     accepted = {
         "a resource of the internal allocators",
         "a resource of the removed group extensions",
@@ -77,7 +75,6 @@ def test_where_the_documents_leave_it_open_a_refusal_names_the_field(case: dict[
 def test_first_byte_length_and_policy_decide_what_is_a_frame_and_what_is_stale(
     case: dict[str, Any],
 ) -> None:
-    """R33 to R36, R40, R41, R44, R45, R47, R53, R55, R59, R177, R178, A3, A17."""
     policy = load(case)
 
     assert case["decisions"]

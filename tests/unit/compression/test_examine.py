@@ -45,7 +45,7 @@ KINDS = {
 
 @pytest.mark.parametrize(("value", "content"), KINDS.values(), ids=KINDS)
 def test_a_value_is_what_it_is(value: bytes, content: Content) -> None:
-    """R150, A1, A2: frames by being read whole, damage by its class."""
+    """Frames by being read whole, damage by its class."""
     form, plaintext, stale = examine(value, KEY)
     assert form == Form(content)
     assert not stale
@@ -68,7 +68,7 @@ def test_what_kubernetes_itself_stored_is_whole(case: dict[str, Any]) -> None:
 
 @for_each("frames_rejected")
 def test_every_rejected_frame_has_its_class(case: dict[str, Any]) -> None:
-    """R85 to R88, R90: the classes of the vectors are the columns of a scan."""
+    """The classes of the vectors are the columns of a scan."""
     classes = {
         "checksum": {Content.CHECKSUM},
         "unsupported": {Content.NEWER},
@@ -98,7 +98,7 @@ def opened(value: bytes, stale: bool = False) -> Any:
 
 
 def test_a_decrypted_value_is_told_by_both() -> None:
-    """R19: the frame is inside of the encryption."""
+    """The frame is inside of the encryption."""
     form, plaintext, stale = examine(b"k8s:enc:any", KEY, opened(objects.DEFLATED, stale=True))
     assert form == Form(Content.DEFLATE, "aesgcm", "key-1")
     assert str(form) == "deflate frame in aesgcm key-1"
@@ -114,7 +114,7 @@ def refusing(error: Exception) -> Any:
 
 
 def test_failures_to_decrypt_are_told_apart() -> None:
-    """R86, R95: damage under a key that we hold is damage, a key that we lack is not."""
+    """Damage under a key that we hold is damage, a key that we lack is not."""
     value = b"k8s:enc:aesgcm:v1:key-1:xyz"
     damaged, _, _ = examine(value, KEY, refusing(DecryptionFailed("no")))
     missing, _, _ = examine(value, KEY, refusing(EncryptionKeyMissing("no")))
@@ -125,7 +125,7 @@ def test_failures_to_decrypt_are_told_apart() -> None:
 
 
 def test_a_plain_value_that_the_configuration_cannot_read_is_stale() -> None:
-    """R48: kube-apiserver would encrypt it."""
+    """kube-apiserver would encrypt it."""
     value = objects.protobuf()
     told = examine(value, KEY, refusing(EncryptionKeyMissing("not encrypted")))
     assert told == (Form(Content.PROTOBUF), value, True)

@@ -19,7 +19,7 @@ CLASSES = {
 
 @for_each("frames")
 def test_a_good_value_decodes_to_its_plaintext(case: dict[str, Any]) -> None:
-    """R1 to R12, R16, R61 to R63, R68, A9, A10: what others wrote reads back."""
+    """What others wrote reads back."""
     value = octets(case["value"])
 
     assert frame.is_framed(value) is case["framed"]
@@ -36,7 +36,7 @@ def test_a_good_value_decodes_to_its_plaintext(case: dict[str, Any]) -> None:
 
 @for_each("frames_rejected")
 def test_a_bad_value_is_refused_with_its_class(case: dict[str, Any]) -> None:
-    """R13 to R15, R69 to R76, R85 to R88, R90 to R92, A1, A2, A9: the class, and nothing else."""
+    """The class, and nothing else."""
     value = octets(case["value"])
 
     if case["class"] == "passthrough":

@@ -18,7 +18,7 @@ CORPUS = Path(__file__).parents[2] / "fuzz" / "corpus"
 
 @pytest.mark.parametrize("target", TARGETS)
 def test_the_corpus_and_what_is_near_it_break_nothing(target: str) -> None:
-    """R64 to R67, R162: the seeds replayed, and each of them damaged a few times."""
+    """The seeds replayed, and each of them damaged a few times."""
     seeds = [path.read_bytes() for path in sorted((CORPUS / target).iterdir())]
     assert len(seeds) >= 8
     rng = random.Random(target)
@@ -34,7 +34,7 @@ def test_the_corpus_and_what_is_near_it_break_nothing(target: str) -> None:
 
 
 def test_a_run_in_bulk_takes_every_way_there_is(capsys: pytest.CaptureFixture[str]) -> None:
-    """R64, R90: half of the checksums are renewed, a third have a valid length over a bad stream."""
+    """Half of the checksums are renewed, a third have a valid length over a bad stream."""
     counts = bulk.run(12_000, seed=1)
     families = {
         family: sum(count for (of, _), count in counts.items() if of is family) for family in Family

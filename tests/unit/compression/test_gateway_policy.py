@@ -44,7 +44,7 @@ RECORD = GatewayRecord("a", "1", 7).render()
     ],
 )
 def test_what_cannot_be_read_ends_no_process(data: bytes) -> None:
-    """G17, G19: an API server depends on each gateway, and all gateways read the same policy."""
+    """An API server depends on each gateway, and all gateways read the same policy."""
     with pytest.raises(InvalidInput):
         GatewayPolicy.parse(data)
     assert GatewayRecord.parse(data) is None
@@ -61,7 +61,7 @@ def test_what_cannot_be_read_ends_no_process(data: bytes) -> None:
     ],
 )
 def test_only_a_bare_value_that_can_be_written_back_is_compressed(start, size, is_compressed):
-    """G11: etcd's --max-request-bytes also limits the way back."""
+    """etcd's --max-request-bytes also limits the way back."""
     policy = gateway_policy("configmaps", largest_value=9000).policy
     frame = framed(transformers(policy, b"/registry").for_key(KEY), start.ljust(size), KEY)
     assert (frame is not None) is is_compressed

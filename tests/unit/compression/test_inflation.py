@@ -21,12 +21,10 @@ from etcdmaint.compression.inflation import (
     ("cpus", "cap"), [(1, 4), (2, 4), (3, 6), (8, 16), (191, 382), (192, 384), (400, 384)]
 )
 def test_the_cap_is_twice_the_cpus_within_bounds(cpus: int, cap: int) -> None:
-    """R78, R83."""
     assert inflation_cap(cpus) == cap
 
 
 def test_the_process_has_one_limiter_by_its_own_cpus() -> None:
-    """R77: derived, not configured."""
     assert inflation_cap(available_cpus()) == LIMITER.cap
 
 
@@ -48,7 +46,7 @@ def test_the_process_has_one_limiter_by_its_own_cpus() -> None:
 def test_a_cgroups_quota_counts_where_it_is_smaller(
     tmp_path: Path, files: dict[str, str], cpus: int | None
 ) -> None:
-    """R78: both versions of cgroups; rounded up; no quota is no limit."""
+    """Both versions of cgroups; rounded up; no quota is no limit."""
     for name, content in files.items():
         (tmp_path / name).parent.mkdir(exist_ok=True)
         (tmp_path / name).write_text(content)
@@ -57,7 +55,6 @@ def test_a_cgroups_quota_counts_where_it_is_smaller(
 
 
 def test_a_turn_comes_back_whatever_happens_inside() -> None:
-    """R81."""
     limiter = InflationLimiter(1)
     for _ in range(100):
         with pytest.raises(ZeroDivisionError), limiter.within(0):
@@ -67,7 +64,7 @@ def test_a_turn_comes_back_whatever_happens_inside() -> None:
 
 
 def test_a_deadline_that_has_passed_is_no_time_at_all() -> None:
-    """R79, R80: a free turn is still taken, and none is waited for."""
+    """A free turn is still taken, and none is waited for."""
     limiter = InflationLimiter(1)
     with limiter.within(-1.5), pytest.raises(TimeoutError), limiter.within(-1.5):
         pass

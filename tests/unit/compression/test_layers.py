@@ -37,7 +37,7 @@ def chain(case: dict[str, Any]) -> ResourceChain:
 
 @pytest.mark.parametrize("case", without_plugin("chain"))
 def test_a_value_that_kubernetes_encrypted_comes_through_both_layers(case: dict[str, Any]) -> None:
-    """R17, R19, R26 to R29, R48, R57, R61: and goes back in as exactly one envelope around a frame."""
+    """And goes back in as exactly one envelope around a frame."""
     delegate = chain(case)
     subject = Transformer(SELECTED, delegate, resource=case["resource"])
     key = case["etcd_key"].encode()
@@ -57,7 +57,7 @@ def test_a_value_that_kubernetes_encrypted_comes_through_both_layers(case: dict[
 
 @pytest.mark.parametrize("case", without_plugin("chain_rejected"))
 def test_a_damaged_value_fails_in_the_layer_that_can_tell(case: dict[str, Any]) -> None:
-    """R31, R95, R96: authenticated encryption stops it, elsewhere the checksum does."""
+    """Authenticated encryption stops it, elsewhere the checksum does."""
     subject = Transformer(SELECTED, chain(case), resource=case["resource"])
     stored, key = octets(case["stored"]), case["etcd_key"].encode()
     refusal = EncryptionError if case["outcome"] == "error" else CLASSES[case["frame"]]

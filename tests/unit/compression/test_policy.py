@@ -29,7 +29,7 @@ def faults(body: str | bytes, stage: Stage = Stage.ALPHA) -> tuple[Problem, ...]
 
 
 def test_all_problems_are_told_at_once_each_with_path_and_line() -> None:
-    """R109, R125: whoever mends a file needs one round."""
+    """Whoever mends a file needs one round."""
     body = (
         "level: 6\n"
         "resources:\n"
@@ -64,7 +64,6 @@ def test_a_single_problem_is_the_errors_own_field_and_fault() -> None:
 
 
 def test_entries_keep_their_order_and_the_first_match_wins() -> None:
-    """R106, R113."""
     policy = load(
         "resources:\n"
         "  - {resources: [events], algorithm: None}\n"
@@ -88,7 +87,7 @@ def test_entries_keep_their_order_and_the_first_match_wins() -> None:
 def test_either_name_of_a_resource_excludes_what_is_stored(
     alias: str, group: str, resource: str
 ) -> None:
-    """R106, R112: Events are served under two groups and stored once."""
+    """Events are served under two groups and stored once."""
     body = (
         "resources: [{{resources: {}, algorithm: None}}, {{resources: {}, algorithm: Deflate}}]\n"
     )
@@ -123,7 +122,7 @@ def test_looking_up_does_not_take_longer_in_a_long_file() -> None:
 
 
 def test_the_hash_is_that_of_the_raw_bytes() -> None:
-    """R133, R139, A15: a comment more is another hash, the same bytes are the same."""
+    """A comment more is another hash, the same bytes are the same."""
     body = HEAD + "resources: []\n"
     one = load("resources: []\n")
     assert one.hash == "sha256:" + hashlib.sha256(body.encode()).hexdigest()
@@ -133,7 +132,7 @@ def test_the_hash_is_that_of_the_raw_bytes() -> None:
 
 
 def test_an_edited_file_has_no_effect_on_what_was_loaded(tmp_path: Path) -> None:
-    """R114: read once; there is no reload."""
+    """Read once; there is no reload."""
     path = tmp_path / "compression.yaml"
     path.write_text(HEAD + "resources: [{resources: ['*.*'], algorithm: Deflate}]\n")
     policy = Policy.read(path, stage=Stage.ALPHA, min_compatibility_version="1.38")
@@ -142,13 +141,12 @@ def test_an_edited_file_has_no_effect_on_what_was_loaded(tmp_path: Path) -> None
 
 
 def test_a_file_that_cannot_be_read_is_refused_by_its_path(tmp_path: Path) -> None:
-    """R109."""
     with pytest.raises(InvalidInput, match=r"nowhere\.yaml: cannot be read"):
         Policy.read(tmp_path / "nowhere.yaml", stage=Stage.ALPHA, min_compatibility_version="1.38")
 
 
 def test_secrets_are_warned_of_once_and_by_name(caplog: pytest.LogCaptureFixture) -> None:
-    """R120, R121, R123: the warning names the channel; excluding them, or a wildcard, warns of none."""
+    """The warning names the channel; excluding them, or a wildcard, warns of none."""
     with caplog.at_level(logging.WARNING):
         load("resources: [{resources: ['*.*'], algorithm: Deflate}]\n")
         load("resources: [{resources: [secrets], algorithm: None}]\n")
@@ -159,7 +157,7 @@ def test_secrets_are_warned_of_once_and_by_name(caplog: pytest.LogCaptureFixture
 
 
 def test_every_algorithm_that_writes_frames_has_a_first_release_that_reads_them() -> None:
-    """R116, R119: the gate is a table, and no algorithm may be missing in it."""
+    """The gate is a table, and no algorithm may be missing in it."""
     assert set(FIRST_READER) == set(CompressionAlgorithm) - {CompressionAlgorithm.NONE}
     for oldest in ("1.37", "1.9", "0.99"):
         with pytest.raises(InvalidInput, match=r"from release 1\.38 on"):
@@ -176,7 +174,7 @@ def test_a_version_that_is_none_is_refused(oldest: str) -> None:
 
 
 def test_a_process_without_a_file_frames_only_what_begins_with_a_zero_byte() -> None:
-    """R33, R43, R55, R117, R126, A17: and finds every other frame stale."""
+    """And finds every other frame stale."""
     rule = Policy.absent().rule_for("", "pods")
     assert rule.inert
     assert not rule.frames(b"k" * 5000)
@@ -187,12 +185,12 @@ def test_a_process_without_a_file_frames_only_what_begins_with_a_zero_byte() -> 
 
 
 def test_what_is_not_selected_is_not_inert() -> None:
-    """R129: with a file, what it leaves alone is counted."""
+    """With a file, what it leaves alone is counted."""
     assert not load("resources: []\n").rule_for("", "pods").inert
 
 
 def test_the_ceiling_of_a_writer_follows_etcds_request_limit_from_beta_on() -> None:
-    """R182, A6, A20: 64 KiB below the limit, never above what every reader takes."""
+    """64 KiB below the limit, never above what every reader takes."""
     body = "resources: [{{resources: [pods], algorithm: Deflate}}]\nmaxRequestBytes: {}\n"
     assert load(body.format("1Mi"), Stage.BETA).rule_for("", "pods").ceiling == 983_040
     assert load(body.format("10Mi"), Stage.BETA).rule_for("", "pods").ceiling == 1_507_328
@@ -205,7 +203,6 @@ def test_the_ceiling_of_a_writer_follows_etcds_request_limit_from_beta_on() -> N
 
 
 def test_on_write_finds_nothing_stale_in_either_direction() -> None:
-    """R59, R177, R178."""
     policy = load(
         "resources:\n"
         "  - {resources: [pods], algorithm: Deflate, rewrite: OnWrite}\n"
@@ -238,7 +235,7 @@ def test_on_write_finds_nothing_stale_in_either_direction() -> None:
     ],
 )
 def test_what_a_reader_could_take_two_ways_is_refused(body: str, field: str) -> None:
-    """R109, A11: sixties, subresources, half a wildcard, a merge."""
+    """Sixties, subresources, half a wildcard, a merge."""
     assert field in [found.field for found in faults(body + "\n")]
 
 
@@ -249,7 +246,7 @@ def test_an_alias_may_stand_for_an_entry() -> None:
 
 
 def test_a_wildcard_beside_what_it_covers_is_refused_in_either_order() -> None:
-    """A20; core secrets are covered by no wildcard (R122)."""
+    """Core secrets are covered by no wildcard."""
     for names in ("'*.apps', deployments.apps", "deployments.apps, '*.apps'", "pods, '*.*'"):
         assert len(faults(f"resources: [{{resources: [{names}], algorithm: None}}]\n")) == 1
     assert faults("resources: [{resources: [secrets, '*.*', secrets.a.b], algorithm: None}]\n")
@@ -323,7 +320,7 @@ SELECTORS = ["pods", "secrets", "secrets.", "deployments.apps", "*.apps", "*.", 
 def test_the_dictionaries_find_what_going_through_the_entries_in_order_finds(
     entries: list[tuple[list[str], str]],
 ) -> None:
-    """R106, R110, R120: constant time is an optimisation, not another rule."""
+    """Constant time is an optimisation, not another rule."""
     body = "resources: [" + ", ".join(
         f"{{resources: {names}, algorithm: {algorithm}}}" for names, algorithm in entries
     )

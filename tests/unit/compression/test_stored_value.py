@@ -22,7 +22,7 @@ VALUES = cases("storage_values")
 
 @for_each("storage_values")
 def test_an_object_of_kubernetes_tells_what_it_is(case: dict[str, Any]) -> None:
-    """R20, R61, R63, R163: no form begins with a zero byte, and each reads back as it was."""
+    """No form begins with a zero byte, and each reads back as it was."""
     value = octets(case["value"])
     found = identify(value)
 
@@ -55,7 +55,7 @@ ENCRYPTED = [
 
 
 def test_every_stored_value_of_every_provider_tells_its_provider_without_a_key() -> None:
-    """R17, R61: the prefix is all there is to see; a plain value is not taken for one."""
+    """The prefix is all there is to see; a plain value is not taken for one."""
     seen = set()
     for case in ENCRYPTED:
         stored = octets(case["stored"])
@@ -105,20 +105,20 @@ def test_every_stored_value_of_every_provider_tells_its_provider_without_a_key()
     ids=repr,
 )
 def test_each_form_is_told_by_what_its_serializer_writes(value: bytes, content: Content) -> None:
-    """A1: what nobody could have written is opaque, which is not damage by itself."""
+    """What nobody could have written is opaque, which is not damage by itself."""
     assert identify(value).content is content
 
 
 @pytest.mark.parametrize("bit", range(8))
 def test_a_frame_whose_first_byte_was_hit_is_opaque(bit: int) -> None:
-    """A1: the one damage that no checksum sees."""
+    """The one damage that no checksum sees."""
     damaged = bytearray(frame.encode(octets(VALUES[0]["value"])))
     damaged[0] ^= 1 << bit
     assert identify(bytes(damaged)).content is Content.OPAQUE
 
 
 def test_a_stored_frame_is_not_taken_for_the_protobuf_it_looks_like() -> None:
-    """R24: its bytes 1 to 4 are protobuf's magic."""
+    """Its bytes 1 to 4 are protobuf's magic."""
     value = frame.encode(b"\0")
     assert value[1:5] == b"k8s\0"
     assert identify(value).content is Content.FRAME

@@ -75,7 +75,7 @@ def text(size: int) -> bytes:
 
 
 def test_it_compresses_first_and_hands_the_frame_down() -> None:
-    """R17, R19, R26 to R30: what lies outermost is the delegate's, the key reaches it both ways."""
+    """What lies outermost is the delegate's, the key reaches it both ways."""
     below = Locked()
     plaintext = text(5000)
     stored = transformer(SELECTED, below).to_storage(plaintext, KEY)
@@ -88,7 +88,6 @@ def test_it_compresses_first_and_hands_the_frame_down() -> None:
 
 
 def test_an_error_of_the_delegate_passes_untouched_and_uncounted() -> None:
-    """R31."""
     metrics = Recorded()
     with pytest.raises(PermissionError, match=r"^another key$"):
         transformer(SELECTED, Locked(), metrics).from_storage(b"\0rubbish", KEY)
@@ -100,7 +99,7 @@ def test_an_error_of_the_delegate_passes_untouched_and_uncounted() -> None:
     [(0, False), (1023, False), (1024, True), (CEILING, True), (CEILING + 1, False)],
 )
 def test_a_selected_value_is_framed_between_floor_and_ceiling(size: int, framed: bool) -> None:
-    """R35, R41, R44, R45, A3: both ends count; outside of them the bytes are what they were."""
+    """Both ends count; outside of them the bytes are what they were."""
     plaintext = text(size)
     stored = transformer(SELECTED).to_storage(plaintext, KEY)
     assert frame.is_framed(stored) is framed
@@ -109,7 +108,7 @@ def test_a_selected_value_is_framed_between_floor_and_ceiling(size: int, framed:
 
 @pytest.mark.parametrize("rule", [SELECTED, NONE, UNSELECTED, INERT], ids=str)
 def test_what_begins_with_a_zero_byte_is_always_a_stored_frame(rule: CompressionRule) -> None:
-    """R33, R34, R53: whatever the rule, and never stale under any."""
+    """Whatever the rule, and never stale under any."""
     plaintext = b"\0" + text(100_000)
     stored = transformer(rule).to_storage(plaintext, KEY)
     assert stored[:5] == b"\0k8s\0"
@@ -120,7 +119,7 @@ def test_what_begins_with_a_zero_byte_is_always_a_stored_frame(rule: Compression
 
 @pytest.mark.parametrize("rule", [NONE, UNSELECTED, INERT], ids=str)
 def test_what_is_not_selected_is_stored_as_it_always_was(rule: CompressionRule) -> None:
-    """R36, R43, R144: the very bytes that the undecorated chain gets."""
+    """The very bytes that the undecorated chain gets."""
     below = Locked()
     plaintext = text(5000)
     assert transformer(rule, below).to_storage(plaintext, KEY) == Locked().to_storage(
@@ -151,7 +150,6 @@ plaintexts = st.one_of(
 def test_staleness_converges_in_one_rewrite_and_reading_never_depends_on_the_rule(
     plaintext: bytes, writer: CompressionRule, reader: CompressionRule, below_stale: bool
 ) -> None:
-    """R29, R47 to R50, R52, R54, R55, R57, R58, R60, R62, R124, R152, R154."""
     stored = transformer(writer, Locked()).to_storage(plaintext, KEY)
 
     # Written under a rule, never stale under it.
@@ -167,7 +165,7 @@ def test_staleness_converges_in_one_rewrite_and_reading_never_depends_on_the_rul
 
 
 def test_an_incompressible_value_is_rewritten_once_and_no_more() -> None:
-    """R37, R38, R52: the stored frame says that it was tried."""
+    """The stored frame says that it was tried."""
     import random
 
     plaintext = b"k" + random.Random(1).randbytes(4000)
@@ -183,7 +181,7 @@ def test_an_incompressible_value_is_rewritten_once_and_no_more() -> None:
 
 
 def test_two_writers_that_disagree_rewrite_each_other_for_ever_and_lose_nothing() -> None:
-    """R58, R141, R190: the counter climbs in both directions."""
+    """The counter climbs in both directions."""
     metrics = Recorded()
     one, other = transformer(SELECTED, metrics=metrics), transformer(NONE, metrics=metrics)
     plaintext = text(4000)
@@ -204,7 +202,7 @@ def never(*_: object, **__: object) -> NoReturn:
 def test_another_encoding_of_the_same_plaintext_is_not_stale(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    """R21, R51: staleness looks at no bytes, and compresses nothing."""
+    """Staleness looks at no bytes, and compresses nothing."""
     plaintext = text(4000)
     values = [frame.encode(plaintext), sealed(plaintext, b"\0k8s\0")]
     monkeypatch.setattr(frame, "_deflate", never)
@@ -218,7 +216,7 @@ def test_another_encoding_of_the_same_plaintext_is_not_stale(
 def test_without_a_file_a_bare_value_costs_a_comparison_and_nothing_else(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    """R46: nothing is framed, unframed, measured or counted; the benchmark has the nanoseconds."""
+    """Nothing is framed, unframed, measured or counted; the benchmark has the nanoseconds."""
     subject = transformer(INERT, metrics=Recorded())
     for name in ("encode", "decode", "time"):
         monkeypatch.setattr(f"etcdmaint.compression.transformer.{name}", never)
@@ -244,7 +242,7 @@ def test_without_a_file_a_bare_value_costs_a_comparison_and_nothing_else(
 def test_nothing_that_a_client_may_store_moves_a_counter_of_errors(
     plaintext: bytes, writer: CompressionRule, reader: CompressionRule
 ) -> None:
-    """R140: a damaged or newer frame, sent as an object's bytes, is wrapped like any other bytes."""
+    """A damaged or newer frame, sent as an object's bytes, is wrapped like any other bytes."""
     metrics = Recorded()
     stored = transformer(writer, metrics=metrics).to_storage(plaintext, KEY)
     assert transformer(reader, metrics=metrics).from_storage(stored, KEY)[0] == plaintext
@@ -252,7 +250,6 @@ def test_nothing_that_a_client_may_store_moves_a_counter_of_errors(
 
 
 def test_each_outcome_is_counted_under_its_own_label() -> None:
-    """R128 to R132, A12."""
     metrics = Recorded()
     selected = transformer(SELECTED, metrics=metrics)
     compressed = selected.to_storage(text(4000), KEY)
@@ -283,7 +280,7 @@ def test_each_outcome_is_counted_under_its_own_label() -> None:
 
 
 def test_a_process_without_a_file_emits_no_sample_until_it_meets_a_frame() -> None:
-    """R137, R144, A21: not zeros, nothing; errors are counted all the same."""
+    """Not zeros, nothing; errors are counted all the same."""
     metrics = Recorded()
     subject = transformer(INERT, metrics=metrics)
     for size in (0, 10, 4000, CEILING + 1):
@@ -313,7 +310,7 @@ def test_a_failure_is_counted_in_one_counter_and_carries_the_key(
     counter: Family,
     caplog: pytest.LogCaptureFixture,
 ) -> None:
-    """R99, R134 to R136, R138, A22: the key in error and log, the check nowhere but there."""
+    """The key in error and log, the check nowhere but there."""
     metrics = Recorded()
     with caplog.at_level(logging.INFO), pytest.raises(refusal, match="default/one: "):
         transformer(SELECTED, metrics=metrics).from_storage(value, KEY)
@@ -342,7 +339,7 @@ def test_a_failure_is_counted_in_one_counter_and_carries_the_key(
 def test_a_secrets_key_is_shortened_to_its_namespace_and_others_are_not(
     key: str, told: str, caplog: pytest.LogCaptureFixture
 ) -> None:
-    """A22: in errors and in logs."""
+    """In errors and in logs."""
     resource = "pods" if "pods" in key else "secrets"
     one = Transformers(Policy.absent(), lambda *_: Identity()).for_resource("", resource)
     with caplog.at_level(logging.DEBUG), pytest.raises(frame.ChecksumMismatch) as refusal:
@@ -353,7 +350,6 @@ def test_a_secrets_key_is_shortened_to_its_namespace_and_others_are_not(
 
 
 def test_the_metrics_are_the_proposals_seven_and_tell_no_size() -> None:
-    """R127, R128, R129, R133 to R135, R138, R139, A12."""
     assert [family.removeprefix("apiserver_storage_compression_") for family in Family] == [
         "operations_total",
         "duration_seconds",
@@ -371,7 +367,7 @@ def test_the_metrics_are_the_proposals_seven_and_tell_no_size() -> None:
 
 
 def test_who_waits_too_long_for_a_turn_gets_a_plain_timeout() -> None:
-    """R79, R80, R136: nothing is said of the value, nothing is counted as an error."""
+    """Nothing is said of the value, nothing is counted as an error."""
     metrics = Recorded()
     limiter = InflationLimiter(1)
     subject = Transformer(
@@ -391,7 +387,7 @@ def test_who_waits_too_long_for_a_turn_gets_a_plain_timeout() -> None:
 
 @pytest.mark.parametrize("timeout", [None, 60])
 def test_the_wait_for_a_turn_is_not_part_of_the_duration(timeout, monkeypatch) -> None:
-    """R130, R132: on a clock that only the queue and the inflation move."""
+    """On a clock that only the queue and the inflation move."""
     now = [100.0]
     seen = {}
     inflate = frame._inflate
@@ -416,7 +412,7 @@ def test_the_wait_for_a_turn_is_not_part_of_the_duration(timeout, monkeypatch) -
 
 
 def test_what_inflates_nothing_needs_no_turn() -> None:
-    """R13, R77: bare values, stored frames and damaged ones pass while every turn is taken."""
+    """Bare values, stored frames and damaged ones pass while every turn is taken."""
     limiter = InflationLimiter(1)
     subject = Transformer(SELECTED, Identity(), limiter=limiter)
     with limiter:
@@ -429,7 +425,7 @@ def test_what_inflates_nothing_needs_no_turn() -> None:
 @pytest.mark.parametrize("with_metrics", [False, True])
 @pytest.mark.parametrize("timeout", [None, 60])
 def test_never_more_than_the_cap_inflate_at_once(with_metrics, timeout, monkeypatch) -> None:
-    """R77, R81, R84: one more has to wait, and a bad stream gives its slot back too."""
+    """One more has to wait, and a bad stream gives its slot back too."""
     metrics = Recorded() if with_metrics else None
     reader = Transformer(SELECTED, Identity(), metrics=metrics, limiter=InflationLimiter(4))
     good, bad = frame.encode(text(2000)), sealed(b"\x90\x4e\xff")
@@ -472,7 +468,7 @@ POLICY = Policy.load(
 
 
 def test_the_transformer_of_a_key_has_the_rule_and_the_delegate_of_its_resource() -> None:
-    """R32, R105, R106, R120: built-ins, custom resources, Secrets, what the API server keeps."""
+    """Built-ins, custom resources, Secrets, what the API server keeps."""
     asked: list[tuple[str, str]] = []
 
     def delegate_for(group: str, resource: str) -> Delegate:
@@ -505,7 +501,7 @@ def test_a_key_that_is_no_known_resources_has_no_transformer(key: bytes) -> None
 
 
 def test_without_a_file_the_whole_chain_writes_what_it_always_wrote_and_reads_frames() -> None:
-    """R43, R60, R101, R115, R165: asserted where the chain is put together; the file is the one switch."""
+    """Asserted where the chain is put together; the file is the one switch."""
     metrics = Recorded()
     without = Transformers(Policy.absent(), lambda *_: Locked(), metrics=metrics)
     within = Transformers(POLICY, lambda *_: Locked())

@@ -180,7 +180,7 @@ class World:
     strikes: dict[str, Fault] = field(default_factory=dict)
     """What happens at the first await of that name."""
     accepted_down: frozenset[str] = frozenset()
-    """Who may be down while a member is asked (D28)."""
+    """Who may be down while a member is asked."""
     tells: bool = True
     """Whether /metrics can be read."""
     alike: bool = False

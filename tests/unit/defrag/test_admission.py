@@ -1,4 +1,4 @@
-"""The queue inside one process (D3, D60)."""
+"""The queue inside one process."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ CLUSTER = 0xC1
 
 
 def test_one_run_a_cluster_whatever_name_it_is_reached_by() -> None:
-    """D3: in one namespace, by etcd cluster ID."""
+    """In one namespace, by etcd cluster ID."""
     queue = RunQueue()
     first = queue.arrive("a/one", "2026-01-01T00:00:00Z", "EtcdConnection a/x")
     second = queue.arrive("a/two", "2026-01-01T00:00:01Z", "EtcdCluster a/y")
@@ -23,7 +23,6 @@ def test_one_run_a_cluster_whatever_name_it_is_reached_by() -> None:
 
 
 def test_the_oldest_goes_first_even_if_a_younger_one_asks_first() -> None:
-    """D3: ties by name."""
     queue = RunQueue()
     older = queue.arrive("a/the-older", "2026-01-01T00:00:00Z", "ref")
     younger = queue.arrive("a/younger", "2026-01-01T00:00:01Z", "ref")
@@ -36,7 +35,7 @@ def test_the_oldest_goes_first_even_if_a_younger_one_asks_first() -> None:
 
 
 def test_a_run_that_the_gate_defers_does_not_hold_up_the_others() -> None:
-    """D3, D9: a paused run waits alone."""
+    """A paused run waits alone."""
     queue = RunQueue()
     paused = queue.arrive("a/paused", "2026-01-01T00:00:00Z", "ref")
     other = queue.arrive("a/other", "2026-01-01T00:00:01Z", "ref")
@@ -47,7 +46,6 @@ def test_a_run_that_the_gate_defers_does_not_hold_up_the_others() -> None:
 
 
 def test_different_clusters_go_in_parallel_up_to_the_limit() -> None:
-    """D3: default 8."""
     queue = RunQueue(limit=2)
     tickets = [queue.arrive(f"a/{i}", "2026-01-01T00:00:00Z", f"ref{i}") for i in range(3)]
     queue.start(tickets[0], 1)
@@ -70,7 +68,7 @@ def test_a_run_whose_lock_is_taken_by_others_gives_its_turn_back() -> None:
 
 
 def test_a_run_that_has_begun_goes_first_until_its_cluster_is_known() -> None:
-    """D3: after a restart of the operator nobody knows yet whose members it was at."""
+    """After a restart of the operator nobody knows yet whose members it was at."""
     queue = RunQueue()
     waiting = queue.arrive("a/older", "2026-01-01T00:00:00Z", "ref1")
     begun = queue.arrive("a/begun", "", "ref2")
@@ -81,7 +79,7 @@ def test_a_run_that_has_begun_goes_first_until_its_cluster_is_known() -> None:
 
 
 def test_runs_of_two_namespaces_never_wait_for_each_other_in_the_queue() -> None:
-    """D3: the same cluster ID proves nothing there, and the lock keeps them apart if it is one etcd."""
+    """The same cluster ID proves nothing there, and the lock keeps them apart if it is one etcd."""
     queue = RunQueue()
     queue.arrive("a/begun", "", "a/ref")
     for name in ("b/now", "c/now"):
@@ -107,7 +105,7 @@ def test_a_namespace_that_has_every_place_gives_the_next_one_to_another() -> Non
 
 
 def test_runs_without_a_lock_take_turns_by_cluster_id_in_all_namespaces() -> None:
-    """D64: nothing else keeps them apart on a full etcd."""
+    """Nothing else keeps them apart on a full etcd."""
     queue = RunQueue()
     first, second, third = (queue.arrive(f"{each}/now", "2026", each) for each in "abc")
     for ticket, cluster_id in ((first, CLUSTER), (second, CLUSTER), (third, CLUSTER + 1)):

@@ -1,4 +1,4 @@
-"""D41: an EtcdDefrag that ends while NOSPACE stays armed posts one Warning, with the next step."""
+"""An EtcdDefrag that ends while NOSPACE stays armed posts one Warning, with the next step."""
 
 from dataclasses import dataclass, field, replace
 
@@ -180,7 +180,7 @@ def test_each_cause_has_a_step_and_an_etcd_cluster_gets_no_connection_flag(cause
     ("of_policy", "where"), [(True, "EtcdDefragPolicy"), (False, "EtcdDefrag")]
 )
 def test_an_unsafe_release_names_the_upgrade_and_then_the_whole_override(scene, of_policy, where):
-    """D17: the annotation replaces one that allows another member's release."""
+    """The annotation replaces one that allows another member's release."""
     scene.world.members[1].version = "3.5.4"
     scene.world.members[2].version = "3.5.5"
     told = scene.run(waits_for_room=of_policy, allow_unsafe_version="3.5.4").state.message

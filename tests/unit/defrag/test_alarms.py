@@ -1,4 +1,4 @@
-"""When NOSPACE may be disarmed (D40, D41)."""
+"""When NOSPACE may be disarmed."""
 
 from __future__ import annotations
 
@@ -13,20 +13,17 @@ QUOTAS: dict[int, int | None] = dict.fromkeys((1, 2, 3, 4), 1000 * MIB)
 
 
 def test_exactly_nine_tenths_is_enough_and_a_byte_more_is_not() -> None:
-    """D40."""
     assert not why_kept([NOSPACE], with_status(3, db_size=900 * MIB), QUOTAS)
     assert "m3" in why_kept([NOSPACE], with_status(3, db_size=900 * MIB + 1), QUOTAS)
 
 
 def test_the_reason_says_which_member_is_over_by_how_much() -> None:
-    """D41."""
     kept = why_kept([NOSPACE], with_status(3, db_size=950 * MIB), QUOTAS)
     assert "m3" in kept
     assert "50Mi" in kept
 
 
 def test_an_unreadable_voter_counts_as_over_an_unreadable_learner_does_not() -> None:
-    """D40."""
     silent = RPCTimeout("no answer")
     voter = observation(statuses={**observation().statuses, 3: silent})
     assert why_kept([NOSPACE], voter, QUOTAS)
@@ -38,7 +35,6 @@ def test_an_unreadable_voter_counts_as_over_an_unreadable_learner_does_not() -> 
 
 
 def test_a_reachable_learner_over_its_quota_keeps_the_alarm() -> None:
-    """D40."""
     seen = observation(
         members=(*observation().members, member(4, is_learner=True)),
         statuses={**observation().statuses, 4: status(4, db_size=950 * MIB, is_learner=True)},
@@ -47,23 +43,22 @@ def test_a_reachable_learner_over_its_quota_keeps_the_alarm() -> None:
 
 
 def test_nothing_is_disarmed_while_corrupt_is_armed() -> None:
-    """D40: CORRUPT is never disarmed, and NOSPACE not beside it."""
+    """CORRUPT is never disarmed, and NOSPACE not beside it."""
     assert "CORRUPT" in why_kept([NOSPACE, Alarm(3, AlarmKind.CORRUPT)], observation(), QUOTAS)
 
 
 def test_corrupt_counts_by_whoever_tells_of_it() -> None:
-    """D40: the alarm RPC, or a member's Status."""
+    """The alarm RPC, or a member's Status."""
     seen = with_status(3, errors=("memberID:3 alarm:CORRUPT ",))
     assert why_kept([NOSPACE], seen, QUOTAS)
 
 
 def test_a_member_without_a_quota_is_never_over() -> None:
-    """D21, D40."""
     quotas = {**QUOTAS, 3: None}
     assert not why_kept([NOSPACE], with_status(3, db_size=5000 * MIB), quotas)
 
 
 def test_a_quota_that_nobody_tells_keeps_the_alarm_and_says_where_to_state_it() -> None:
-    """D21, D41: 2 GiB is a guess, and a healthy cluster may have 8."""
+    """2 GiB is a guess, and a healthy cluster may have 8."""
     kept = why_kept([NOSPACE], observation(), {**QUOTAS, 2: UNKNOWN_QUOTA})
     assert "the quota of member m2 is not known: set quotaBackendBytes" in kept

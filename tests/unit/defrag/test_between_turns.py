@@ -17,7 +17,7 @@ from .pretended import MIB, Fault, World, now, timeless
 
 @pytest.mark.parametrize("accepted", [(), ("m2",)])
 def test_without_metrics_a_member_is_waited_for_until_its_backend_answers(accepted, monkeypatch):
-    """D16, D33: Status may answer during a defragmentation. A member that does so is not down."""
+    """Status may answer during a defragmentation. A member that does so is not down."""
     status = pretended.PretendedClient.status
 
     async def unblocked(self, *, timeout):
@@ -31,7 +31,6 @@ def test_without_metrics_a_member_is_waited_for_until_its_backend_answers(accept
 
 
 def test_a_member_that_is_removed_during_its_turn_ends_the_run():
-    """D39."""
     scene = Scene(World([0.1] * 3, strikes={"defragmented": Fault.ANSWER_LOST}))
     scene.before("defragmented", lambda: scene.world.members.pop(2))
     assert scene.run().state.reason == "MemberGone"
@@ -39,7 +38,7 @@ def test_a_member_that_is_removed_during_its_turn_ends_the_run():
 
 
 def test_a_member_is_judged_by_its_sizes_after_a_compaction():
-    """D23: an idle etcd counts the freed pages only at a later write."""
+    """An idle etcd counts the freed pages only at a later write."""
     scene = Scene(World([0.1]), shown={"compactions_begun": 1})
     member = scene.world.members[1]
     member.in_use = member.db_size
@@ -49,7 +48,7 @@ def test_a_member_is_judged_by_its_sizes_after_a_compaction():
 
 
 def test_a_transfer_that_prolongs_keys_is_recorded_before_it_is_asked_for(monkeypatch):
-    """D31: later runs must not prolong them again."""
+    """Later runs must not prolong them again."""
     monkeypatch.setattr(LeaseSample, "seconds_until_prolonged_expire", 3600)
     scene = Scene()
     scene.before("move leader", when=lambda: TRANSFER_KEY in scene.world.keys)
@@ -58,7 +57,6 @@ def test_a_transfer_that_prolongs_keys_is_recorded_before_it_is_asked_for(monkey
 
 
 def test_without_a_lock_another_client_is_noticed_during_the_last_turn_too():
-    """D64."""
     scene = Scene(World([0.1] * 3, nospace=True))
     other = scene.world.members[2]
     scene.before(
@@ -73,7 +71,6 @@ def test_without_a_lock_another_client_is_noticed_during_the_last_turn_too():
 def test_with_an_unknown_quota_etcd_checks_it_by_a_put_that_is_not_carried_out(
     too_large, monkeypatch
 ):
-    """D40."""
     monkeypatch.setattr(pretended, "QUOTA", 0)
     scene = Scene(World([0.1], nospace=True))
     scene.before("disarm")
@@ -84,13 +81,12 @@ def test_with_an_unknown_quota_etcd_checks_it_by_a_put_that_is_not_carried_out(
 
 
 def test_a_silent_member_that_may_be_down_still_gets_the_time_of_its_turn():
-    """D28, D33: without /metrics, nothing tells it from one that is at work."""
+    """Without /metrics, nothing tells it from one that is at work."""
     scene = Scene(World([0.1, 50.0, 0.1], tells=False, strikes={"defragment": Fault.ANSWER_LOST}))
     assert scene.run(accept_down=frozenset({"m2"})).state.defragmented == 3
 
 
 def test_a_successor_waits_for_a_silent_member_in_flight_even_if_it_may_be_down():
-    """D28, D36."""
     world = World([0.1, 200.0, 0.1], tells=False, strikes={"defragment": Fault.DIES_AFTER})
 
     async def main():
@@ -102,7 +98,6 @@ def test_a_successor_waits_for_a_silent_member_in_flight_even_if_it_may_be_down(
 
 @pytest.mark.parametrize("obstacle", ["snapshot", "lag"])
 def test_after_a_pause_the_lock_is_not_taken_again_before_the_cluster_is_healthy(obstacle):
-    """D9, D14."""
     scene = Scene()
     target, paused = scene.target, replace(scene.target, paused="by an annotation")
 

@@ -79,7 +79,6 @@ async def test_a_voter_that_cannot_be_reached_is_not_asked() -> None:
 
 
 async def test_the_same_way_is_not_gone_twice_and_another_one_closes_the_first() -> None:
-    """D51."""
     first, second = Cluster(), Cluster()
     async with connection_to(first, second) as connection:
         assert await connection.connect(target("a")) is await connection.connect(target("a"))
@@ -89,7 +88,6 @@ async def test_the_same_way_is_not_gone_twice_and_another_one_closes_the_first()
 
 
 async def test_a_way_to_another_cluster_is_refused_and_closed() -> None:
-    """D12."""
     first, second = Cluster(), Cluster(cluster_id=2)
     connection = connection_to(first, second)
     await connection.connect(target("a"))

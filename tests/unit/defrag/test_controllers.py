@@ -45,7 +45,6 @@ def run(seconds, probes=STACKED, controllers=None, *, nospace=False, kept=(), ke
 def test_a_stacked_control_plane_is_warned_from_the_deadline_on(
     seconds, probes, controllers, warned, dry_run
 ):
-    """D25."""
     state, events = run(seconds, probes, controllers, dry_run=dry_run)
     assert state.reason == "Complete"
     assert ("leader election" in state.message) == (warned and dry_run)
@@ -65,14 +64,12 @@ def test_a_stacked_control_plane_is_warned_from_the_deadline_on(
     ],
 )
 def test_an_external_etcd_of_kubernetes_is_warned_of_and_defragmented(keys, warned):
-    """D25."""
     state, events = run(30, Probes(), keys=keys)
     assert (state.defragmented, "ControllersMayRestart" in events) == (1, warned)
     assert "ControllersMayRestart" not in run(9, Probes(), keys=keys)[1]
 
 
 def test_an_enforced_deadline_is_a_limit_unless_etcd_is_full_or_max_turn_is_set():
-    """D25."""
     assert run(6, controllers=K3S)[0].defragmented
     state, _ = run(7, controllers=K3S)
     assert (state.reason, state.defragmented) == ("TurnTooLong", 0)
@@ -84,22 +81,18 @@ def test_an_enforced_deadline_is_a_limit_unless_etcd_is_full_or_max_turn_is_set(
 
 @pytest.mark.parametrize(("nospace", "tried"), [(True, 1), (False, 0)])
 def test_a_restart_at_the_deadline_does_not_block_a_rescue(nospace, tried):
-    """D25, D34."""
     restart = Turn(member_id=1, size=10**9, seconds=12, finished_at=BEGINNING, restarted=True)
     assert run(20, Probes(), K3S, nospace=nospace, kept=[restart])[0].defragmented == tried
 
 
 @pytest.mark.parametrize("tells", [True, False])
 def test_a_leader_that_may_be_streaming_a_snapshot_hands_over(tells):
-    """D31."""
     process = Process(World([0.1, 0.1], tells=tells), "1")
     timeless(process.sweep(leader_transfer=LeaderTransfer.AUTO).run())
     assert ("LeadershipTransferred" in process.events) != tells
 
 
 def test_a_dry_run_says_when_only_the_assumed_rate_keeps_the_deadline():
-    """D27."""
-
     def noted(seconds=3, probes=STACKED, dry_run=True, **more):
         return "disk is not measured" in run(seconds, probes, dry_run=dry_run, **more)[0].message
 

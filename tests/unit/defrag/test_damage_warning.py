@@ -1,4 +1,4 @@
-"""D41: a run that leaves NOSPACE armed beside a sign of damage says not to defragment, however it ends."""
+"""A run that leaves NOSPACE armed beside a sign of damage says not to defragment, however it ends."""
 
 from dataclasses import replace
 

@@ -1,4 +1,4 @@
-"""What is said of an --active-deadline below the minimum (D4)."""
+"""What is said of an --active-deadline below the minimum."""
 
 import subprocess
 import sys

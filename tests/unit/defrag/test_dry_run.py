@@ -1,4 +1,4 @@
-"""D8: a dry run names what stops the real run, and still succeeds. etcd is a fake."""
+"""A dry run names what stops the real run, and still succeeds. etcd is a fake."""
 
 from dataclasses import replace
 from unittest.mock import AsyncMock

@@ -51,25 +51,23 @@ def test_etcds_own_count_goes_before_the_size_of_the_file(
     sizes: MemberSizes,
     resolution: Resolution,
 ) -> None:
-    """D36."""
     assert weigh(ROW, before, metrics, sizes, Rule(), marked=True).resolution is resolution
 
 
 def test_a_file_that_has_shrunk_refutes_a_lock_that_names_nobody() -> None:
-    """D36: NOSPACE may have kept the lock from being marked, and be gone by now."""
+    """NOSPACE may have kept the lock from being marked, and be gone by now."""
     found = weigh(ROW, UNMARKED, counting(5), SHRUNK, Rule(all=True), marked=True)
     assert found.resolution is Resolution.INFERRED
 
 
 def test_a_file_that_has_shrunk_counts_although_pages_are_free_again() -> None:
-    """D36: a member that was defragmented is not asked again, nor called failed."""
+    """A member that was defragmented is not asked again, nor called failed."""
     again = MemberSizes(300 * MIB, 100 * MIB, None)
     found = weigh(ROW, MARKED, None, again, Rule(all=True), marked=True)
     assert found.resolution is Resolution.INFERRED
 
 
 def test_a_lock_that_could_not_be_marked_proves_nothing() -> None:
-    """D36: under NOSPACE."""
     metrics = counting(0, restarted=True)
     assert (
         weigh(ROW, UNMARKED, metrics, FULL, Rule(), marked=False).resolution is Resolution.RESTARTED
@@ -77,13 +75,11 @@ def test_a_lock_that_could_not_be_marked_proves_nothing() -> None:
 
 
 def test_the_restart_is_dated() -> None:
-    """D34."""
     found = weigh(ROW, MARKED, counting(0, restarted=True), FULL, Rule(), marked=True)
     assert found.restarted_at == ASKED_AT.timestamp() + 60
 
 
 def test_without_metrics_a_smaller_file_shows_another_clients_defragmentation() -> None:
-    """D64."""
     world = World([1.0, 1.0], nospace=True, tells=False)
     process = Process(world, "1", on_turn=lambda _: setattr(world.members[1], "db_size", 500 * MIB))
     assert timeless(process.sweep().run()).state.reason == "ForeignDefragmentation"

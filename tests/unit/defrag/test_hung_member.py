@@ -1,4 +1,4 @@
-"""D16: another client's defragmentation blocks a member, perhaps behind a backup. etcd is a fake."""
+"""Another client's defragmentation blocks a member, perhaps behind a backup. etcd is a fake."""
 
 import asyncio
 from dataclasses import replace

@@ -15,7 +15,6 @@ from .pretended import Fault, World, now
 
 
 def test_a_follower_that_has_become_leader_hands_over_before_it_is_blocked():
-    """D30, D31."""
     scene = Scene()
     scene.world.members[2].db_size *= 2
     scene.before("intent", lambda: setattr(scene.world, "leader", 2), takes=SLOW)
@@ -25,7 +24,6 @@ def test_a_follower_that_has_become_leader_hands_over_before_it_is_blocked():
 
 
 def test_health_is_checked_again_after_a_slow_comparison_of_the_members():
-    """D10."""
     scene = Scene()
     scene.before("status", when=lambda: scene.state.begun)
     scene.before("range", scene.turn_unhealthy, takes=3.0)
@@ -34,7 +32,6 @@ def test_health_is_checked_again_after_a_slow_comparison_of_the_members():
 
 
 def test_leadership_is_not_moved_by_a_health_check_that_has_grown_old():
-    """D31."""
     scene = Scene()
     scene.before(
         "probes", scene.turn_unhealthy, when=lambda: scene.state.defragmented == 2, takes=SLOW
@@ -45,7 +42,6 @@ def test_leadership_is_not_moved_by_a_health_check_that_has_grown_old():
 
 @pytest.mark.parametrize("tickets", [False, True])
 def test_a_former_holder_of_the_lock_does_not_disarm(tickets):
-    """D37, D40."""
     scene = Scene()
     if tickets:
         scene.fill()
@@ -58,7 +54,7 @@ def test_a_former_holder_of_the_lock_does_not_disarm(tickets):
 @pytest.mark.parametrize("full", [False, True])
 @pytest.mark.parametrize("metrics", [False, True])
 def test_a_dry_run_only_reads(metrics, full):
-    """D8: even a compaction that etcd refuses holds up writes."""
+    """Even a compaction that etcd refuses holds up writes."""
     scene = Scene()
     scene.world.tells = metrics
     if full:
@@ -68,7 +64,6 @@ def test_a_dry_run_only_reads(metrics, full):
 
 
 def test_a_pause_holds_from_the_next_member_on():
-    """D9."""
     scene = Scene()
     paused = replace(scene.target, paused="by an annotation")
     scene.before("defragmented", lambda: setattr(scene, "target", paused))
@@ -79,7 +74,7 @@ def test_a_pause_holds_from_the_next_member_on():
 @pytest.mark.parametrize("change", ["turn_unhealthy", "ask_to_stop", "lose_lock", "lose_lease"])
 @pytest.mark.parametrize("holds", ["the lock", "a ticket", "nothing"])
 def test_what_changes_while_the_intent_is_written_stops_the_defragmentation(holds, change):
-    """D32, D37, D64: without the lock, not even a fresh health check is relied on."""
+    """Without the lock, not even a fresh health check is relied on."""
     scene = Scene()
     if holds == "a ticket":
         scene.fill()
@@ -91,7 +86,7 @@ def test_what_changes_while_the_intent_is_written_stops_the_defragmentation(hold
 
 
 def test_a_member_that_is_elected_while_the_lock_is_marked_is_not_blocked():
-    """D30: the process stands still after what was to be its last check."""
+    """The process stands still after what was to be its last check."""
     scene = Scene()
     scene.world.members[2].db_size *= 2
     scene.before("intent")
@@ -102,7 +97,6 @@ def test_a_member_that_is_elected_while_the_lock_is_marked_is_not_blocked():
 
 
 def test_a_member_that_goes_down_after_the_intent_is_left_out_where_that_is_accepted():
-    """D28."""
     scene = Scene(World([0.1] * 3, accepted_down=frozenset({"m2"})))
     scene.before("intent", lambda: setattr(scene.world.members[2], "down", True), takes=SLOW)
     assert scene.run(accept_down=scene.world.accepted_down).state.row(2).reason == "MemberDown"
@@ -114,7 +108,6 @@ def test_a_member_that_goes_down_after_the_intent_is_left_out_where_that_is_acce
     [("probes", "ask_to_stop"), ("probes", "lose_lock"), ("confirm", "lose_lease")],
 )
 def test_leadership_is_moved_only_by_a_run_that_may_still_act(call, change):
-    """D7, D37."""
     scene = Scene()
     scene.before(call, getattr(scene, change), when=lambda: scene.state.defragmented == 2)
     with suppress(LeadershipLost):
@@ -123,7 +116,6 @@ def test_leadership_is_moved_only_by_a_run_that_may_still_act(call, change):
 
 
 def test_leadership_that_has_moved_by_itself_is_not_moved_again():
-    """D31."""
     scene = Scene()
     scene.before("status", when=lambda: scene.state.defragmented == 2)
     scene.before("probes", lambda: setattr(scene.world, "leader", 2), takes=SLOW)
@@ -132,7 +124,6 @@ def test_leadership_that_has_moved_by_itself_is_not_moved_again():
 
 
 def test_leadership_stays_where_a_transfer_is_forbidden():
-    """D31."""
     scene = Scene()
     assert scene.run(leader_transfer=LeaderTransfer.NEVER).state.defragmented == 3
     assert "move leader" not in scene.writes
@@ -140,7 +131,6 @@ def test_leadership_stays_where_a_transfer_is_forbidden():
 
 @pytest.mark.parametrize("done", [0, 2], ids=["defragment", "move leader"])
 def test_nothing_is_sent_on_a_ticket_that_was_taken_over_while_the_process_stood_still(done):
-    """D64."""
     scene = Scene()
     scene.fill()
     scene.before(
@@ -152,7 +142,7 @@ def test_nothing_is_sent_on_a_ticket_that_was_taken_over_while_the_process_stood
 
 @pytest.mark.parametrize("call", ["alarms", "txn"])
 def test_a_replica_that_has_lost_its_lease_does_not_disarm(call):
-    """D37: before it renews its ticket, or meanwhile."""
+    """Before it renews its ticket, or meanwhile."""
     scene = Scene()
     scene.fill()
     scene.before(call, scene.lose_lease, when=lambda: scene.state.defragmented == 3)
@@ -162,7 +152,6 @@ def test_a_replica_that_has_lost_its_lease_does_not_disarm(call):
 
 
 def test_a_run_does_not_begin_if_the_cluster_has_turned_unhealthy_as_it_took_the_lock():
-    """D1."""
     scene = Scene()
     scene.before("txn", scene.turn_unhealthy)
     result = scene.run()
@@ -170,7 +159,6 @@ def test_a_run_does_not_begin_if_the_cluster_has_turned_unhealthy_as_it_took_the
 
 
 def test_nothing_is_written_while_a_desired_member_is_missing():
-    """D11."""
     scene = Scene()
     scene.target = replace(
         scene.target, desired=tuple(DesiredMember(name=f"m{i}") for i in range(1, 5))
@@ -180,14 +168,12 @@ def test_nothing_is_written_while_a_desired_member_is_missing():
 
 
 def test_a_run_that_cannot_end_before_its_deadline_writes_nothing():
-    """D4."""
     scene = Scene()
     assert scene.run(age=Timing().deadline_floor - 200).state.reason == "DeadlineExceeded"
     assert scene.writes == []
 
 
 def test_a_member_that_has_caught_up_only_for_a_moment_is_waited_for():
-    """D14."""
     scene = Scene()
     first = scene.world.members[2]
     scene.before("refresh", when=lambda: first.count and now() > first.lags_until)
@@ -198,7 +184,7 @@ def test_a_member_that_has_caught_up_only_for_a_moment_is_waited_for():
 
 
 def test_a_member_whose_answer_was_lost_must_be_idle_more_than_once():
-    """D33: it may not have begun yet."""
+    """It may not have begun yet."""
     scene = Scene(World([1.5] * 3, strikes={"defragment": Fault.ANSWER_LOST}))
     scene.before("defragment", lambda: scene.shown.update(defrag_inflight=0))
     scene.before("metrics")
@@ -213,7 +199,6 @@ def test_without_metrics_each_member_is_probed_for_a_compaction_only_once():
 
 
 def test_a_run_that_has_ended_asks_nothing():
-    """D2."""
     scene = Scene()
     scene.run(rule=Rule(members=frozenset({"m2"})))
     scene.world.awaited.clear()

@@ -71,7 +71,7 @@ def test_a_page_that_is_late_only_between_two_members_is_awaited_too():
 
 
 def test_a_page_that_is_late_only_at_the_last_moment_is_awaited_too():
-    """D37: a slow write of the intent outdates the health check, and a backup has begun meanwhile."""
+    """A slow write of the intent outdates the health check, and a backup has begun meanwhile."""
 
     async def slow_record(state):
         if state.in_flight and not scene.takes:

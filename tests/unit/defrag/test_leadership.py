@@ -1,4 +1,4 @@
-"""D31: a transfer of leadership that meets a fault is tried again."""
+"""A transfer of leadership that meets a fault is tried again."""
 
 from dataclasses import replace
 

@@ -16,7 +16,6 @@ from etcdmaint.defrag._locking.lock import LockValue, is_dead, process_holder, s
 
 
 def test_the_value_survives_a_round_trip() -> None:
-    """D60."""
     value = LockValue(
         holder="etcdmaint-system/etcdmaint 1f",
         epoch="3-ab",
@@ -33,7 +32,7 @@ def test_the_value_survives_a_round_trip() -> None:
 
 @given(data=st.binary(max_size=200))
 def test_rubbish_in_the_lock_is_held_by_an_unknown_client(data: bytes) -> None:
-    """D60: it is respected, and never taken for ours."""
+    """It is respected, and never taken for ours."""
     value = LockValue.decode(data)
     assert value.holder
     assert not is_dead(value.holder)
@@ -56,7 +55,6 @@ def test_json_that_is_no_lock_is_held_by_an_unknown_client(data: bytes) -> None:
 
 
 def test_this_process_is_not_dead() -> None:
-    """D63."""
     holder = process_holder()
     assert not is_dead(holder)
     assert f"process {os.getpid()}" in shown(holder)
@@ -64,7 +62,7 @@ def test_this_process_is_not_dead() -> None:
 
 
 def test_a_process_of_this_machine_that_is_gone_is_dead() -> None:
-    """D63: same boot, same PID namespace, no such process."""
+    """Same boot, same PID namespace, no such process."""
     code = "from etcdmaint.defrag.lock import process_holder; print(process_holder())"
     holder = subprocess.run(
         [sys.executable, "-c", code], check=True, capture_output=True, text=True
@@ -73,13 +71,11 @@ def test_a_process_of_this_machine_that_is_gone_is_dead() -> None:
 
 
 def test_a_reused_process_number_is_told_by_its_start() -> None:
-    """D63."""
     holder = re.sub(r"start=\d+", "start=1", process_holder())
     assert is_dead(holder)
 
 
 def test_a_lock_blocks_others_only_while_its_holder_lives() -> None:
-    """D63."""
     alive = LockValue(holder=process_holder(), epoch="1")
     dead = LockValue(holder=re.sub(r"start=\d+", "start=1", alive.holder), epoch="1")
     assert lock.blocked_by(lock.HeldLock(alive, 1, 1), "ann@far", "uid") == alive
@@ -88,14 +84,14 @@ def test_a_lock_blocks_others_only_while_its_holder_lives() -> None:
 
 @pytest.mark.parametrize(("field", "other"), [("boot", "00000000"), ("pidns", "1")])
 def test_of_another_boot_or_namespace_nothing_is_known(field: str, other: str) -> None:
-    """D63: not known is not dead."""
+    """Not known is not dead."""
     holder = re.sub(rf"{field}=\S+", f"{field}={other}", process_holder())
     holder = re.sub(r"pid=\d+", "pid=999999999", holder)
     assert not is_dead(holder)
 
 
 def test_a_process_that_proc_hides_is_not_dead(monkeypatch: pytest.MonkeyPatch) -> None:
-    """D63: with hidepid, /proc lacks what belongs to other users."""
+    """With hidepid, /proc lacks what belongs to other users."""
     monkeypatch.setattr(lock, "_start_time", lambda pid: None)
     assert not is_dead(re.sub(r"start=\d+", "start=7", process_holder()))
     gone = re.sub(r"pid=\d+ start=\d+", "pid=999999999 start=7", process_holder())
@@ -103,5 +99,5 @@ def test_a_process_that_proc_hides_is_not_dead(monkeypatch: pytest.MonkeyPatch) 
 
 
 def test_a_process_that_did_not_know_its_own_start_is_not_dead() -> None:
-    """D63: not known is not dead."""
+    """Not known is not dead."""
     assert not is_dead(re.sub(r"start=\d+", "start=0", process_holder()))

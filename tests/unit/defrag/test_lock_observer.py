@@ -54,5 +54,5 @@ def cluster(*answers: bytes | EtcdError | None) -> Any:
 async def test_whoever_may_be_at_work_is_told(
     answers: list[bytes | EtcdError | None], holder: str
 ) -> None:
-    """D63: only who is proven dead is nobody."""
+    """Only who is proven dead is nobody."""
     assert await ClusterLockObserver(cluster(*answers)).holder() == holder

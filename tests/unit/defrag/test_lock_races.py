@@ -25,7 +25,6 @@ def holder(scene):
 
 
 def test_a_lock_that_another_client_has_just_taken_is_not_overwritten():
-    """D61."""
     scene = Scene()
     scene.before("txn", scene.lose_lock)
     assert scene.run().ending is Ending.HELD
@@ -34,7 +33,6 @@ def test_a_lock_that_another_client_has_just_taken_is_not_overwritten():
 
 
 def test_no_ticket_is_taken_beside_a_lock_that_another_client_has_just_taken():
-    """D64."""
     scene = Scene()
     scene.fill()
     tickets = {*scene.world.keys}
@@ -44,7 +42,6 @@ def test_no_ticket_is_taken_beside_a_lock_that_another_client_has_just_taken():
 
 
 def test_no_lock_is_taken_beside_a_ticket_that_another_client_has_just_taken():
-    """D64."""
     scene = Scene()
     scene.fill()
     scene.world.nospace = False
@@ -54,7 +51,6 @@ def test_no_lock_is_taken_beside_a_ticket_that_another_client_has_just_taken():
 
 
 def test_only_the_lock_that_was_read_is_broken_however_long_the_run_waits():
-    """D63."""
     scene = Scene()
 
     async def main():
@@ -68,7 +64,6 @@ def test_only_the_lock_that_was_read_is_broken_however_long_the_run_waits():
 
 @pytest.mark.parametrize("after", ["intent", "defragmented"], ids=["the mark", "the turns"])
 def test_a_lock_that_is_lost_just_before_a_write_is_left_to_its_new_holder(after):
-    """D37."""
     scene = Scene()
     for member in scene.world.members.values():
         member.db_size, member.in_use = 1800 * MIB, 600 * MIB
@@ -80,7 +75,7 @@ def test_a_lock_that_is_lost_just_before_a_write_is_left_to_its_new_holder(after
 
 
 def test_a_process_gives_way_to_its_successor_in_the_lock():
-    """D62: it has not noticed yet that it has lost the Lease."""
+    """It has not noticed yet that it has lost the Lease."""
     scene = Scene()
 
     def succeed():
@@ -95,7 +90,6 @@ def test_a_process_gives_way_to_its_successor_in_the_lock():
 
 @pytest.mark.parametrize("marks", [False, True])
 def test_a_replica_that_has_lost_its_lease_does_not_write_the_lock(marks):
-    """D37."""
     scene = Scene()
     if marks:
         scene.before("intent", takes=10.0)
@@ -107,7 +101,7 @@ def test_a_replica_that_has_lost_its_lease_does_not_write_the_lock(marks):
 
 @pytest.mark.parametrize("full", [False, True])
 def test_runs_of_one_operator_from_two_namespaces_take_turns(full):
-    """D3, D64: they have the same holder, and under NOSPACE without tickets no lock at all."""
+    """They have the same holder, and under NOSPACE without tickets no lock at all."""
     world, queue = World([0.1] * 3, nospace=full), RunQueue()
 
     async def run(name, after):
@@ -124,7 +118,7 @@ def test_runs_of_one_operator_from_two_namespaces_take_turns(full):
 
 @pytest.mark.parametrize("tickets", [False, True])
 def test_the_cluster_stays_held_while_a_member_may_be_at_work(tickets):
-    """D33: also if the caller of the run gives its ticket back."""
+    """Also if the caller of the run gives its ticket back."""
     scene = Scene(World([9000.0] * 3))
     if tickets:
         scene.fill()
@@ -146,7 +140,6 @@ def client(process):
 
 @pytest.mark.parametrize("call", ["range", "txn"])
 def test_a_ticket_that_was_taken_over_is_neither_renewed_nor_given_back(call):
-    """D64."""
     scene = Scene()
     scene.fill()
     supply, lock, member = len(scene.tickets), TicketLock(scene, Timing()), client(scene)
@@ -214,7 +207,6 @@ async def test_an_old_etcd_that_refuses_the_txn_is_asked_for_its_condition(
 
 
 def test_a_lock_can_be_broken_on_such_an_etcd(monkeypatch):
-    """D63."""
     scene = Scene(World([0.1], nospace=True))
 
     async def delete(self, key, *_, timeout):
@@ -227,7 +219,7 @@ def test_a_lock_can_be_broken_on_such_an_etcd(monkeypatch):
 
 
 def test_no_member_is_asked_whose_mark_was_not_written():
-    """D36: an earlier write of the lock arrives late."""
+    """An earlier write of the lock arrives late."""
     scene = Scene()
 
     def rewrite():
@@ -242,7 +234,6 @@ def test_no_member_is_asked_whose_mark_was_not_written():
 
 @pytest.mark.parametrize("lost", [1, 12])
 def test_the_mark_of_a_predecessor_survives_lost_answers_of_the_takeover(lost):
-    """D36, D62."""
     world = World([0.1, 100.0, 0.1], strikes={"defragment": Fault.DIES_AFTER})
     successor = Scene(world, "two")
 
@@ -259,7 +250,6 @@ def test_the_mark_of_a_predecessor_survives_lost_answers_of_the_takeover(lost):
 
 
 def test_no_lock_is_taken_beside_tickets_that_were_written_and_taken_meanwhile():
-    """D64."""
     scene, other = Scene(), Scene()
     other.fill()
     other.move_tickets(1)

@@ -34,7 +34,7 @@ async def command(faults, *, full, broken):
 @pytest.mark.parametrize("full", [False, True])
 @pytest.mark.parametrize("broken", ["", "lock", "ticket"])
 def test_a_command_that_does_not_wait_completes_and_leaves_no_lock(fault, full, broken):
-    """D61, D63, D64: only the take of a ticket is in doubt without its answer."""
+    """Only the take of a ticket is in doubt without its answer."""
     whole = timeless(command({}, full=full, broken=broken))
     assert len(writes(whole)) >= 7
     states = (
@@ -70,7 +70,6 @@ def test_a_write_of_the_lock_that_arrives_after_its_timeout_does_not_lose_the_lo
 
 
 def test_a_repeated_break_leaves_the_lock_of_whoever_came_later(monkeypatch):
-    """D63."""
     world, txn = World([1.0]), PretendedClient.txn
 
     async def overtaken(*_, **__):

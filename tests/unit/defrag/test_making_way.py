@@ -1,4 +1,4 @@
-"""A paused run gives its lock to anyone, and one that waits for something else only to a rescue (D3, D9)."""
+"""A paused run gives its lock to anyone, and one that waits for something else only to a rescue."""
 
 import asyncio
 from dataclasses import replace
@@ -164,7 +164,7 @@ def test_another_wait_keeps_the_lock_until_etcd_is_full_and_its_place_throughout
 
 
 def test_after_a_restart_a_resumed_run_does_not_ask_the_member_that_another_run_has_in_flight():
-    """That member has restarted and the lock has expired, so only the other run knows of it (D34)."""
+    """That member has restarted and the lock has expired, so only the other run knows of it."""
 
     async def main():
         world, queue = World([3.0] * 3, tells=False), RunQueue()

@@ -33,7 +33,7 @@ def judged(target: Target, seen: Observation | None = None) -> MemberRow:
 
 
 def test_a_due_member_keeps_its_numbers_in_the_row() -> None:
-    """D21, D22, D23: its own sizes, from this observation, and the quota that was used."""
+    """Its own sizes, from this observation, and the quota that was used."""
     seen = with_status(2, db_size=500 * MIB, db_size_in_use=120 * MIB, db_size_quota=0)
     row = judged(Target(seeds=(), quota_bytes=700 * MIB), seen)
     assert row.outcome is Outcome.PENDING
@@ -43,7 +43,6 @@ def test_a_due_member_keeps_its_numbers_in_the_row() -> None:
 
 
 def test_the_members_own_option_goes_before_the_clusters_quota() -> None:
-    """D21."""
     seen = with_status(2, db_size_quota=0)
     desired = (DesiredMember(name="m2", quota_bytes=900 * MIB),)
     row = judged(Target(seeds=(), quota_bytes=700 * MIB, desired=desired), seen)
@@ -54,7 +53,7 @@ def test_the_members_own_option_goes_before_the_clusters_quota() -> None:
 def test_only_members_that_are_named_are_touched_where_some_are(
     names: set[str], reason: str
 ) -> None:
-    """D20: worth it or not."""
+    """Worth it or not."""
     rule = Rule(all=True, members=frozenset(names))
     now = datetime(2026, 1, 1, tzinfo=UTC)
     assert judge_member(rule, Target(seeds=()), observation(), ROW, now).reason == reason
@@ -64,7 +63,7 @@ def test_only_members_that_are_named_are_touched_where_some_are(
 def test_a_member_whose_container_restarts_often_is_left_alone(
     restarts: int, skipped: bool
 ) -> None:
-    """D18: the operator of that cluster would delete it while it is not ready."""
+    """The operator of that cluster would delete it while it is not ready."""
     desired = (DesiredMember(name="pod-x", member_id=2, restarts=restarts),)
     row = judged(Target(seeds=(), desired=desired))
     assert (row.reason == "RestartCountTooHigh") is skipped
@@ -72,7 +71,6 @@ def test_a_member_whose_container_restarts_often_is_left_alone(
 
 
 def test_a_learner_is_never_due() -> None:
-    """D30."""
     members = (member(1), member(2, is_learner=True), member(3))
     seen = replace(
         observation(members=members),
@@ -83,7 +81,6 @@ def test_a_learner_is_never_due() -> None:
 
 
 def test_a_volume_of_unknown_size_stops_nobody() -> None:
-    """D24."""
     assert judged(Target(seeds=())).outcome is Outcome.PENDING
     assert judged(Target(seeds=(), volume_size=300 * MIB)).reason == "NoDiskSpace"
 
@@ -92,7 +89,6 @@ def test_a_volume_of_unknown_size_stops_nobody() -> None:
 
 
 def test_followers_come_before_the_leader_and_the_fullest_first() -> None:
-    """D30."""
     seen = observation(
         statuses={
             1: status(1, db_size=900 * MIB),
@@ -111,14 +107,13 @@ def test_followers_come_before_the_leader_and_the_fullest_first() -> None:
 
 
 def test_a_leader_that_has_moved_is_last_whoever_it_is_now() -> None:
-    """D30: the order is made anew before every step."""
+    """The order is made anew before every step."""
     moved = observation(statuses={i: status(i, leader=2) for i in (1, 2, 3)})
     assert next_member({1, 2}, moved) == 1
 
 
 @given(waiting=st.sets(st.sampled_from([1, 2, 3])))
 def test_the_leader_is_never_chosen_while_a_follower_waits(waiting: set[int]) -> None:
-    """D30."""
     chosen = next_member(waiting, observation())
     assert (chosen is None) == (not waiting)
     if waiting - {1}:
@@ -126,27 +121,24 @@ def test_the_leader_is_never_chosen_while_a_follower_waits(waiting: set[int]) ->
 
 
 def test_leadership_prefers_a_member_that_is_done_already() -> None:
-    """D31."""
     seen = with_status(2, raft_applied_index=990)
     assert transferee(seen, defragmented={2}) == 2
     assert transferee(seen, defragmented=set()) == 3
 
 
 def test_leadership_never_goes_to_a_learner_or_to_the_leader_itself() -> None:
-    """D31."""
     members = (member(1), member(2, is_learner=True))
     seen = observation(members=members, statuses={i: status(i) for i in (1, 2)})
     assert transferee(seen, defragmented={2}) is None
 
 
 def test_a_member_that_is_not_listed_any_more_is_gone() -> None:
-    """D39."""
     seen = replace(observation(), members=(member(1), member(2), member(7)))
     assert gone({1, 2, 3}, seen) == (3,)
 
 
 @pytest.mark.parametrize(("unseen", "stays"), [(None, True), (2, True), (1, False)])
 def test_a_leader_without_metrics_is_moved_also_for_a_short_turn(unseen, stays):
-    """D31: a client may be reading its snapshot."""
+    """A client may be reading its snapshot."""
     seen = observation(metrics={n: None if n == unseen else MemberMetrics() for n in (1, 2, 3)})
     assert bool(why_leadership_stays(LeaderTransfer.AUTO, seen, 0.1)) is stays

@@ -1,4 +1,4 @@
-"""A run that waits for an absent member has no place under the limit, and still excludes others (D3).
+"""A run that waits for an absent member has no place under the limit, and still excludes others.
 
 The limit is one run. Each etcd is a fake.
 """

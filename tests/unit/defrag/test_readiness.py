@@ -1,4 +1,4 @@
-"""D31: for how long leases are watched before leadership moves. The run and its leases are fakes."""
+"""For how long leases are watched before leadership moves. The run and its leases are fakes."""
 
 import math
 from dataclasses import replace

@@ -58,7 +58,7 @@ def begun(told: Any) -> RecordWriter:
 
 
 async def test_an_outcome_is_told_and_counted_once_when_it_is_written() -> None:
-    """D19, D32: however late that is."""
+    """However late that is."""
     told = Told()
     record = begun(told)
     told.refusals = 1
@@ -73,7 +73,7 @@ async def test_an_outcome_is_told_and_counted_once_when_it_is_written() -> None:
 
 
 async def test_a_reason_to_wait_is_told_when_it_is_another() -> None:
-    """D19: not at every check."""
+    """Not at every check."""
     told = Told()
     record = begun(told)
     for reason, message in (("RaftLag", "m1"), ("RaftLag", "m2"), ("NoLeader", "none")):

@@ -1,4 +1,4 @@
-"""What a member's restart in its turn means for later runs, on a pretended etcd (D34)."""
+"""What a member's restart in its turn means for later runs, on a pretended etcd."""
 
 import asyncio
 import json
@@ -181,8 +181,6 @@ def test_a_record_of_an_earlier_release_includes_the_time_away(seconds, outcomes
 
 @pytest.mark.parametrize(("version", "first"), [("3.7.3", "NoDiskSpace"), ("3.6.16", ALL[0])])
 def test_the_copy_that_a_restart_has_left_counts_on_the_disk(version, first):
-    """D24."""
-
     async def main():
         world = cluster()
         world.members[1].version = version
@@ -193,8 +191,6 @@ def test_the_copy_that_a_restart_has_left_counts_on_the_disk(version, first):
 
 
 def test_the_time_that_this_process_stood_still_is_no_rate_of_the_disk():
-    """D26."""
-
     async def main():
         world = cluster()
         world.strikes["defragment"] = Fault.STANDS_STILL_A_WHILE

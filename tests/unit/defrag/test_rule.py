@@ -56,13 +56,12 @@ sizes = st.integers(min_value=0, max_value=64 * GIB)
 def test_a_member_is_due_exactly_by_the_table(
     rule: Rule, db: int, used: int, quota: int | None, due: bool
 ) -> None:
-    """D20: strict over freeSpaceAbove and the share, at least minReclaim under pressure."""
+    """Strict over freeSpaceAbove and the share, at least minReclaim under pressure."""
     member = MemberSizes(db * MIB, used * MIB, quota * MIB if quota else None)
     assert evaluate(rule, member)[0] is due
 
 
 def test_a_skipped_member_is_told_with_its_numbers() -> None:
-    """D22."""
     due, message = evaluate(Rule(), MemberSizes(150 * MIB, 100 * MIB, 2 * GIB))
     assert not due
     assert "50Mi reclaimable" in message
@@ -71,7 +70,7 @@ def test_a_skipped_member_is_told_with_its_numbers() -> None:
 
 @given(db=sizes, used=sizes, quota=sizes)
 def test_the_quota_arm_never_takes_less_than_min_reclaim(db: int, used: int, quota: int) -> None:
-    """D20: under pressure smaller wins are taken, but never a no-op."""
+    """Under pressure smaller wins are taken, but never a no-op."""
     rule = Rule(quota_usage_above=Fraction(1, 100))
     if evaluate(rule, MemberSizes(db, used, quota or None))[0]:
         assert db - used >= rule.min_reclaim
@@ -79,7 +78,7 @@ def test_the_quota_arm_never_takes_less_than_min_reclaim(db: int, used: int, quo
 
 @given(db=sizes, used=sizes)
 def test_after_an_interruption_all_means_a_tenth_of_the_file(db: int, used: int) -> None:
-    """D36: `all` alone would defragment a member again that has just been done."""
+    """`all` alone would defragment a member again that has just been done."""
     due = still_due(Rule(all=True), MemberSizes(db, used, None))
     assert due is (max(0, db - used) * 10 > db)
 
@@ -98,12 +97,11 @@ def test_after_an_interruption_all_means_a_tenth_of_the_file(db: int, used: int)
 def test_the_quota_is_taken_from_the_first_who_knows(
     status: int, fallbacks: tuple[int | None, ...], quota: int | None
 ) -> None:
-    """D21."""
     assert effective_quota(status, *fallbacks) == quota
 
 
 def test_room_on_the_disk_counts_the_copy_and_a_reserve() -> None:
-    """D24: dbSize + 1.1 x inUse + min(512 MiB, 10 %) must fit."""
+    """dbSize + 1.1 x inUse + min(512 MiB, 10 %) must fit."""
     member = MemberSizes(4 * GIB, 4 * GIB, None)
     needed = 4 * GIB + 4 * GIB * 11 // 10 + 512 * MIB
     assert lacking_room(member, needed) is None
@@ -119,13 +117,13 @@ def test_room_on_the_disk_counts_the_copy_and_a_reserve() -> None:
 def test_the_members_timeout_follows_its_live_bytes_and_the_expected_time(
     in_use: int, expected: float, seconds: float
 ) -> None:
-    """D33: max(60 s, 30 s + inUse / 10 MB/s, 3 times the expected time)."""
+    """max(60 s, 30 s + inUse / 10 MB/s, 3 times the expected time)."""
     assert Timing().member_timeout(in_use, expected) == seconds
 
 
 @given(in_use=st.lists(st.integers(0, 16 * GIB), min_size=1, max_size=9))
 def test_a_sweep_of_a_healthy_cluster_always_fits_its_deadline(in_use: list[int]) -> None:
-    """D4: for 1 to 9 members of up to 16 GiB, with the waiting budget to spare."""
+    """For 1 to 9 members of up to 16 GiB, with the waiting budget to spare."""
     timing = Timing()
     timeouts = [timing.member_timeout(size) for size in in_use]
     assert timing.deadline(timeouts) >= 3600
@@ -134,7 +132,7 @@ def test_a_sweep_of_a_healthy_cluster_always_fits_its_deadline(in_use: list[int]
 
 
 def test_a_quota_that_nobody_tells_is_not_guessed() -> None:
-    """D21: the quota arm does not fire, and the message says where to state it."""
+    """The quota arm does not fire, and the message says where to state it."""
     nearly_full = MemberSizes(6 * GIB, 6 * GIB - 100 * MIB, UNKNOWN_QUOTA)
     due, message = evaluate(Rule(quota_usage_above=Fraction(8, 10)), nearly_full)
     assert not due
@@ -146,7 +144,7 @@ def test_a_quota_that_nobody_tells_is_not_guessed() -> None:
     [(1000, 550, False), (1000, 549, True), (100, 1, True), (60, 29, False), (60, 28, True)],
 )
 def test_a_member_is_due_when_too_much_of_its_file_is_free(db: int, used: int, due: bool) -> None:
-    """P40: strictly over the share, and at least minReclaim, whatever freeSpaceAbove says."""
+    """Strictly over the share, and at least minReclaim, whatever freeSpaceAbove says."""
     rule = Rule(free_space_above=1 << 60, fragmentation_above=Fraction(45, 100))
     found, message = evaluate(rule, MemberSizes(db * MIB, used * MIB, None))
     assert found is due
@@ -155,14 +153,13 @@ def test_a_member_is_due_when_too_much_of_its_file_is_free(db: int, used: int, d
 
 @given(db=sizes, used=sizes)
 def test_whoever_the_usual_alert_is_about_is_due_by_the_examples(db: int, used: int) -> None:
-    """P41: it fires where more than 100 MiB are in use and less than half of the file."""
+    """It fires where more than 100 MiB are in use and less than half of the file."""
     alert = used > 100 * MIB and used * 2 < db
     rule = Rule(fragmentation_above=Fraction(45, 100), min_reclaim=100 * MIB)
     assert evaluate(rule, MemberSizes(db, used, None))[0] or not alert
 
 
 def test_a_member_that_is_skipped_with_half_its_file_free_names_the_field() -> None:
-    """P41."""
     due, message = evaluate(Rule(), MemberSizes(300 * MIB, 110 * MIB, None))
     assert not due
     assert message.endswith("63% of the file is free: see --fragmentation-above")

@@ -1,4 +1,4 @@
-"""D3: past its turn's timeout, a silent member keeps its place only where nothing shows whether it works.
+"""Past its turn's timeout, a silent member keeps its place only where nothing shows whether it works.
 
 The limit is one run. Each etcd is a fake. tests/etcd/test_sweep_places.py pauses a real member.
 """

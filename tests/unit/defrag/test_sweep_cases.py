@@ -63,7 +63,7 @@ def in_flight(state: RunState) -> bool:
 
 class TestTheLock:
     def test_it_outlives_a_member_that_blocks_for_longer_than_its_ttl(self) -> None:
-        """D33: the member in doubt is not the one by which the lease is kept alive."""
+        """The member in doubt is not the one by which the lease is kept alive."""
         world = World([400.0, 0.5, 0.5], leader=2)
         world.members[1].db_size *= 2
 
@@ -75,7 +75,7 @@ class TestTheLock:
         timeless(main())
 
     def test_its_ttl_covers_the_members_that_a_successor_has_yet_to_do(self) -> None:
-        """D61: the sizes of all are in the record from the beginning."""
+        """The sizes of all are in the record from the beginning."""
         world = World([1.0, 1.0, 1.0])
         world.members[3].db_size = world.members[3].in_use = 9000 * MIB
         first = Process(world, "1")
@@ -91,7 +91,7 @@ class TestTheLock:
         assert world.longest_ttl >= Timing().member_timeout(9000 * MIB) + 60
 
     def test_its_lease_is_fresh_when_a_member_is_asked(self) -> None:
-        """D61: no beat may come through while the leader blocks, up to the member's timeout."""
+        """No beat may come through while the leader blocks, up to the member's timeout."""
         world = World([1.0])
         world.members[1].in_use = 15000 * MIB
         world.members[1].db_size = 16000 * MIB
@@ -111,7 +111,7 @@ class TestTheLock:
         assert lasts[0] > Timing().member_timeout(15000 * MIB)
 
     def test_it_moves_to_a_longer_lease_before_a_turn_that_is_expected_to_take_longer(self) -> None:
-        """D33, D61: the disk is known to be slow, and a leader that blocks renews no lease."""
+        """The disk is known to be slow, and a leader that blocks renews no lease."""
         world = World([300.0])
         slow = Turn(member_id=9, size=200 * MIB, seconds=200.0, finished_at=BEGINNING)
         world.keys[TURNS_KEY] = KeyValue(TURNS_KEY, encode([slow]), 1, 1, 1, 0)
@@ -127,7 +127,7 @@ class TestTheLock:
         assert world.longest_ttl >= 3 * 100 + 60
 
     def test_a_fault_in_keeping_it_alive_ends_the_run_and_is_told(self) -> None:
-        """D61: not hours later, by a lock that has expired."""
+        """Not hours later, by a lock that has expired."""
 
         class Broken(PretendedClient):
             async def lease_keep_alive(self, lease: int, *, timeout: float) -> int:
@@ -144,7 +144,7 @@ class TestTheLock:
         assert world.members[2].asked == 0
 
     def test_it_is_given_back_when_the_object_has_gone_and_nobody_is_at_it(self) -> None:
-        """D61: a force-deleted EtcdDefrag keeps no other run waiting."""
+        """A force-deleted EtcdDefrag keeps no other run waiting."""
         world = World([1.0, 1.0])
         process = Process(world, "1")
 
@@ -164,7 +164,7 @@ class TestTheLock:
         assert [member.asked for member in world.members.values()] == [0, 0]
 
     def test_it_stays_when_the_object_has_gone_while_a_member_may_be_at_it(self) -> None:
-        """D33: others keep off until it expires."""
+        """Others keep off until it expires."""
         world = World([400.0, 400.0])
         process = Process(world, "1")
 
@@ -183,7 +183,7 @@ class TestTheLock:
         timeless(main())
 
     def test_a_member_in_doubt_is_waited_for_though_the_object_has_gone(self) -> None:
-        """D7, D33: and then the lock is free at once."""
+        """And then the lock is free at once."""
         world = World([400.0, 400.0], leader=1)
         process = Process(world, "1")
 
@@ -201,7 +201,7 @@ class TestTheLock:
         timeless(main())
 
     def test_it_stays_at_the_deadline_while_a_member_may_be_at_it(self) -> None:
-        """D33, D4: and the record says so."""
+        """And the record says so."""
         world = World([9000.0, 1.0])
 
         async def main() -> None:
@@ -213,7 +213,7 @@ class TestTheLock:
         timeless(main())
 
     def test_it_stays_while_a_member_that_is_asked_again_may_be_at_it(self) -> None:
-        """D33, D36: that it was idle before counts for nothing."""
+        """That it was idle before counts for nothing."""
         world = World([9000.0, 1.0], leader=2)
         before = rows(world, reason=IN_FLIGHT, db_size_in_use_before=100 * MIB)
 
@@ -227,7 +227,7 @@ class TestTheLock:
         timeless(main())
 
     def test_lost_before_the_run_has_begun_it_is_waited_for_again(self) -> None:
-        """D3, D37: nothing was touched, so nothing is over."""
+        """Nothing was touched, so nothing is over."""
         world = World([1.0, 1.0])
         process = Process(world, "1")
 
@@ -250,7 +250,7 @@ class TestTheLock:
         assert "DefragDeferred" in process.events
 
     def test_the_lock_of_whoever_came_meanwhile_is_not_broken(self) -> None:
-        """D63: another one than was looked at, however often it is tried."""
+        """Another one than was looked at, however often it is tried."""
         world = World([1.0, 1.0])
         process = Process(world, "1")
         at = process.at
@@ -271,7 +271,7 @@ class TestTheLock:
         timeless(main())
 
     def test_a_lock_that_could_not_be_looked_at_is_still_broken(self) -> None:
-        """D63: it is the one that its owner means."""
+        """It is the one that its owner means."""
         world = World([1.0], strikes={"range": Fault.REQUEST_LOST})
 
         async def main() -> None:
@@ -282,7 +282,7 @@ class TestTheLock:
         timeless(main())
 
     def test_another_clients_lease_is_never_revoked(self) -> None:
-        """D63: what else hangs on it is not known."""
+        """What else hangs on it is not known."""
         world = World([1.0])
 
         async def main() -> None:
@@ -294,7 +294,7 @@ class TestTheLock:
         timeless(main())
 
     def test_what_the_lock_knows_of_another_run_s_member_is_left_to_that_run(self) -> None:
-        """D3, D36: it has the same holder, and lost sight of its cluster for a while."""
+        """It has the same holder, and lost sight of its cluster for a while."""
         world = World([1.0, 1.0])
         marked = LockValue(holder="ns/etcdmaint/uid", epoch="0", uid="another run", member=2)
 
@@ -309,7 +309,7 @@ class TestTheLock:
         assert [member.asked for member in world.members.values()] == [0, 0]
 
     def test_a_lock_is_broken_under_nospace_too_and_only_the_one_that_was_seen(self) -> None:
-        """D63, D64: who takes it afterwards has it."""
+        """Who takes it afterwards has it."""
         world = World([1.0, 1.0], nospace=True)
         process = Process(world, "1")
 
@@ -333,7 +333,7 @@ class TestTheLock:
         assert [member.asked for member in world.members.values()] == [0, 0]
 
     def test_a_lost_answer_to_its_taking_does_not_lose_the_mark_of_a_predecessor(self) -> None:
-        """D36, D61: the evidence is in the lock and nowhere else."""
+        """The evidence is in the lock and nowhere else."""
         world = World([1.0, 1.0], strikes={"txn": Fault.ANSWER_LOST})
         before = rows(world, reason=IN_FLIGHT, db_size_in_use_before=100 * MIB)
         marked = LockValue(
@@ -368,7 +368,7 @@ class TestTheLock:
     def test_one_that_is_taken_anew_proves_nothing_about_a_member_in_flight(
         self, strikes: dict[str, Fault]
     ) -> None:
-        """D36: the mark of who had asked it has expired; that there is none now is our own doing."""
+        """The mark of who had asked it has expired; that there is none now is our own doing."""
         world = World([1.0, 1.0], strikes=strikes)
         world.state = rows(world, reason=IN_FLIGHT, db_size_before=600 * MIB)
         world.members[1].db_size, world.members[1].count = 100 * MIB, 1
@@ -385,7 +385,7 @@ class TestTheLock:
         assert (world.state.rows[0].reason, world.members[1].asked) == ("InferredFromSize", 0)
 
     def test_without_it_no_alarm_is_disarmed(self) -> None:
-        """D37: a run that was never admitted has nothing to tidy up."""
+        """A run that was never admitted has nothing to tidy up."""
         world = World([1.0], nospace=True)
 
         async def main() -> None:
@@ -400,7 +400,7 @@ class TestTheLock:
 
 class TestTheLastChecks:
     def test_the_gate_is_judged_again_when_marking_the_lock_takes_long(self) -> None:
-        """D10: a member may have gone down meanwhile."""
+        """A member may have gone down meanwhile."""
         world = World([1.0, 1.0, 1.0])
         process = Process(world, "1")
 
@@ -421,7 +421,7 @@ class TestTheLastChecks:
         timeless(main())
 
     def test_a_member_that_is_removed_before_it_is_asked_is_gone(self) -> None:
-        """D39: the run does not wait for it until the deadline."""
+        """The run does not wait for it until the deadline."""
         world = World([1.0, 1.0, 1.0], strikes={"keepalive": Fault.REQUEST_LOST}, leader=1)
         process = Process(world, "1")
 
@@ -440,7 +440,7 @@ class TestTheLastChecks:
         timeless(main())
 
     def test_a_follower_that_has_become_leader_meanwhile_waits_for_its_turn(self) -> None:
-        """D30, D31: it is decided anew, with a transfer."""
+        """It is decided anew, with a transfer."""
         world = World([1.0, 1.0, 1.0], strikes={"keepalive": Fault.REQUEST_LOST})
         process = Process(world, "1")
         asked: list[int] = []
@@ -459,7 +459,7 @@ class TestTheLastChecks:
         assert order[-1] == asked[0]
 
     def test_a_terminal_that_stands_still_lets_nothing_be_sent_without_the_lock(self) -> None:
-        """D37: the lock is read after everything that may take time."""
+        """The lock is read after everything that may take time."""
         world = World([1.0, 1.0])
         process = Process(world, "1")
 
@@ -476,7 +476,7 @@ class TestTheLastChecks:
     def test_a_process_that_stood_still_while_it_asked_who_the_member_is_sends_nothing(
         self,
     ) -> None:
-        """D37, D62: the Lease is looked at after everything that takes time."""
+        """The Lease is looked at after everything that takes time."""
         world = World([1.0], strikes={"confirm": Fault.STANDS_STILL_FOR_LONG})
 
         async def main() -> None:
@@ -488,14 +488,14 @@ class TestTheLastChecks:
         assert world.state.rows[0].in_flight, "whoever leads next finds out"
 
     def test_a_member_that_does_not_say_who_it_is_in_time_is_due_again(self) -> None:
-        """D34: nothing was sent, so nothing has failed."""
+        """Nothing was sent, so nothing has failed."""
         world = World([1.0, 1.0], strikes={"confirm": Fault.REQUEST_LOST})
         result = timeless(Process(world, "1").sweep(leader_transfer=LeaderTransfer.NEVER).run())
         assert result.ending is Ending.DONE, result.state.message
         assert [member.asked for member in world.members.values()] == [1, 1]
 
     def test_an_etcd_that_was_downgraded_in_mid_sweep_is_refused(self) -> None:
-        """D17: judged before every member."""
+        """Judged before every member."""
         world = World([1.0, 1.0])
         process = Process(world, "1")
 
@@ -509,7 +509,7 @@ class TestTheLastChecks:
         assert sum(member.asked for member in world.members.values()) == 1
 
     def test_endpoints_that_lead_to_another_cluster_in_mid_sweep_are_not_followed(self) -> None:
-        """D12, D37: the lock is held in the first one."""
+        """The lock is held in the first one."""
         world = World([1.0, 1.0])
         process = Process(world, "1")
 
@@ -531,7 +531,7 @@ class TestTheLastChecks:
         timeless(main())
 
     def test_leadership_that_has_moved_all_the_same_is_recorded_as_moved(self) -> None:
-        """D31: what the members say counts, not what became of the RPC."""
+        """What the members say counts, not what became of the RPC."""
         world = World([1.0, 1.0], strikes={"move leader": Fault.ANSWER_LOST})
         process = Process(world, "1")
         result = timeless(process.sweep().run())
@@ -543,7 +543,7 @@ class TestTheLastChecks:
 
 class TestTheWayThere:
     def test_credentials_that_change_between_two_members_are_read_again(self) -> None:
-        """D51: also while the cluster settles."""
+        """Also while the cluster settles."""
         world = World([1.0, 1.0])
         process = Process(world, "1")
         refused: list[int] = []
@@ -576,14 +576,14 @@ class TestTheWayThere:
 
 class TestTheDeadline:
     def test_a_run_resumed_after_it_touches_nobody(self) -> None:
-        """D4: it bounds waiting and running together."""
+        """It bounds waiting and running together."""
         world = World([1.0, 1.0])
         result = timeless(Process(world, "1").sweep(age=5000.0).run(rows(world)))
         assert (result.ending, result.state.reason) == (Ending.FAILED, "DeadlineExceeded")
         assert [member.asked for member in world.members.values()] == [0, 0]
 
     def test_a_member_whose_turn_may_outlast_it_is_not_begun(self) -> None:
-        """D4: after a long pause, say."""
+        """After a long pause, say."""
         world = World([1.0, 1.0])
         result = timeless(Process(world, "1").sweep(age=3550.0).run(rows(world)))
         assert result.state.reason == "DeadlineExceeded"
@@ -592,7 +592,7 @@ class TestTheDeadline:
 
 class TestNospace:
     def test_the_gate_is_judged_again_under_a_lock_that_is_taken_at_last(self) -> None:
-        """D61, D64: who goes without one may have asked a member while it was taken."""
+        """Who goes without one may have asked a member while it was taken."""
         world = World([1.0, 1.0, 20.0], nospace=True, leader=2)
         process = Process(world, "1")
         at = process.at
@@ -617,7 +617,7 @@ class TestNospace:
         assert world.members[1].asked == 1
 
     def test_a_gate_that_refuses_under_that_lock_is_judged_until_it_does_not(self) -> None:
-        """D61: that it was passed a moment before says nothing any more."""
+        """That it was passed a moment before says nothing any more."""
         world = World([1.0, 1.0], nospace=True, leader=2)
         process = Process(world, "1")
         at = process.at
@@ -644,7 +644,7 @@ class TestNospace:
         assert turns[0] >= healthy[0]
 
     def test_coming_up_in_mid_sweep_it_does_not_hold_the_sweep_up(self) -> None:
-        """D64: the lock is ours already, though it cannot be written."""
+        """The lock is ours already, though it cannot be written."""
         world = World([1.0, 1.0, 1.0])
         process = Process(world, "1")
         process.on_record = lambda state: world.set_nospace(state.defragmented == 1)
@@ -658,7 +658,7 @@ class TestNospace:
         assert [member.asked for member in world.members.values()] == [1, 1, 1]
 
     def test_gone_in_mid_sweep_the_lock_is_taken(self) -> None:
-        """D37, D64: others can take it now."""
+        """Others can take it now."""
         world = World([1.0, 1.0], nospace=True)
         process = Process(world, "1")
         locks: list[LockValue | None] = []
@@ -674,13 +674,12 @@ class TestNospace:
         assert locks[1] is not None
 
     def test_a_turn_of_ours_that_ran_into_its_timeout_is_not_called_another_clients(self) -> None:
-        """D64."""
         world = World([90.0, 90.0], nospace=True)
         result = timeless(Process(world, "1").sweep().run())
         assert result.ending is Ending.DONE, result.state.message
 
     def test_it_makes_no_proof_of_a_mark_that_could_not_be_written(self) -> None:
-        """D36: nobody is asked twice for it."""
+        """Nobody is asked twice for it."""
         world = World([1.0, 1.0], nospace=True)
         before = rows(world, reason=IN_FLIGHT)
         marked = LockValue(holder="ns/etcdmaint/uid", epoch="0", uid="uid", member=2)
@@ -700,7 +699,7 @@ class TestWaiting:
     def test_the_record_names_who_is_waited_for_now_and_the_event_tells_each_reason_once(
         self,
     ) -> None:
-        """D19: the same reason may be about another member a minute later."""
+        """The same reason may be about another member a minute later."""
         world = World([1.0, 1.0, 1.0])
         world.members[2].down = True
         process = Process(world, "1")
@@ -723,7 +722,7 @@ class TestWaiting:
         assert process.events[1] == "Running"
 
     def test_a_run_that_waits_looks_each_second_at_most_and_ever_less_often(self) -> None:
-        """D19: each look costs the Kubernetes API several requests."""
+        """Each look costs the Kubernetes API several requests."""
         world = World([1.0, 1.0])
         world.members[2].down = True
         process = Process(world, "1")
@@ -747,7 +746,7 @@ class TestWaiting:
         assert sum(200 < look < 300 for look in looks) <= 8
 
     def test_asked_to_stop_while_it_is_admitted_it_does_not_begin(self) -> None:
-        """D1, D3: a process that ends leaves no second run Running beside the one that it left."""
+        """A process that ends leaves no second run Running beside the one that it left."""
         world = World([1.0, 1.0])
         process = Process(world, "1")
 
@@ -765,7 +764,7 @@ class TestWaiting:
 
 class TestTheEnd:
     def test_it_is_recorded_though_the_endpoints_lead_to_two_clusters_by_then(self) -> None:
-        """D12, D40: no alarm is disarmed, and the run is over all the same."""
+        """No alarm is disarmed, and the run is over all the same."""
         world = World([1.0], nospace=True)
         process = Process(world, "1")
 
@@ -799,7 +798,7 @@ class Refused(Process):
 
 class TestARecordThatMayNotBeWritten:
     def test_for_a_moment_it_costs_nothing_but_time(self) -> None:
-        """D32, D38: no other member is asked meanwhile, and nothing is told before it is written."""
+        """No other member is asked meanwhile, and nothing is told before it is written."""
         world = World([1.0, 1.0])
         process = Refused(world, lambda state: state.defragmented == 1, 60.0)
         process.on_record = lambda state: process.events.append(
@@ -811,7 +810,7 @@ class TestARecordThatMayNotBeWritten:
         assert [member.asked for member in world.members.values()] == [1, 1]
 
     def test_for_long_it_holds_no_cluster_and_loses_nothing(self) -> None:
-        """D2, D4: others may have the cluster; what was done is found out again."""
+        """Others may have the cluster; what was done is found out again."""
         world = World([1.0, 1.0])
 
         async def main() -> None:
@@ -826,13 +825,13 @@ class TestARecordThatMayNotBeWritten:
         assert [member.asked for member in world.members.values()] == [1, 1]
 
     def test_the_cluster_is_kept_for_a_member_that_may_be_at_it(self) -> None:
-        """D33: however long the record may not be written."""
+        """However long the record may not be written."""
         world = World([900.0, 1.0], leader=2)
         process = Refused(world, lambda state: state.reason == "WaitingForMember", 800.0)
         assert timeless(process.sweep().run()).ending is Ending.DONE
 
     def test_an_end_that_is_not_written_is_none(self) -> None:
-        """D1, D2: a process that stops leaves it to its successor, which tells it as well."""
+        """A process that stops leaves it to its successor, which tells it as well."""
         world = World([1.0])
 
         def over(state: RunState) -> bool:
@@ -847,7 +846,7 @@ class TestARecordThatMayNotBeWritten:
 
 class TestOnResume:
     def test_a_run_that_has_begun_is_none_the_less_for_being_called_a_dry_run(self) -> None:
-        """D8, D36: the annotation came too late, and a member may be defragmenting."""
+        """The annotation came too late, and a member may be defragmenting."""
         world = World([1.0, 1.0])
         before = rows(world, reason=IN_FLIGHT, db_size_before=600 * MIB)
         result = timeless(Process(world, "1").sweep(dry_run=True).run(before))
@@ -855,7 +854,7 @@ class TestOnResume:
         assert {row.outcome for row in result.state.rows} == {Outcome.DEFRAGMENTED}
 
     def test_a_paused_run_still_looks_after_its_member_in_flight(self) -> None:
-        """D9, D36: no further member is touched."""
+        """No further member is touched."""
         world = World([1.0, 1.0])
         process = Process(world, "1")
         process.target = replace(process.target, paused="somebody says so")
@@ -866,7 +865,7 @@ class TestOnResume:
 
     @pytest.mark.parametrize("after", [0.0, 0.01])
     def test_asked_to_stop_it_still_waits_for_its_member_in_flight(self, after: float) -> None:
-        """D7: however long it takes; also if it was deleted before this process began."""
+        """However long it takes; also if it was deleted before this process began."""
         world = World([1.0, 1.0])
         world.stopping = not after
         process = Process(world, "2")
@@ -885,7 +884,6 @@ class TestOnResume:
         timeless(main())
 
     def test_a_member_in_doubt_that_is_removed_is_waited_for_no_more(self) -> None:
-        """D33, D39."""
         world = World([1.0, 1.0])
         before = rows(world, outcome=Outcome.FAILED, reason="RPCTimeout")
         world.members.pop(1)
@@ -898,7 +896,7 @@ class TestOnResume:
         timeless(main())
 
     def test_it_goes_before_an_older_run_that_has_not_begun(self) -> None:
-        """D3: else each would wait for the other, one for the lock and one for its turn."""
+        """Else each would wait for the other, one for the lock and one for its turn."""
         world = World([1.0, 1.0])
         queue = RunQueue()
         older, resumed = Process(world, "1"), Process(world, "1")
@@ -923,7 +921,7 @@ class TestOnResume:
 
 
 class TestAMemberThatRestartsInItsTurn:
-    """D34: it is asked once, whoever comes next."""
+    """It is asked once, whoever comes next."""
 
     LIVENESS = Probes(found=(Probe(owner="Pod kube-system/etcd-m1"),))
 
@@ -944,7 +942,7 @@ class TestAMemberThatRestartsInItsTurn:
     # An answer is waited for for 60 s.
     @pytest.mark.parametrize("after", [30.0, 90.0])
     def test_the_run_says_so_and_touches_nobody_else(self, after: float) -> None:
-        """D33, D34: also where it was killed long after the answer was given up on."""
+        """Also where it was killed long after the answer was given up on."""
         world = World([120.0, 1.0], leader=2)
         row = timeless(self.killed(world, after)).state.rows[0]
         assert "db.tmp.* of up to 98Mi" in row.message
@@ -956,7 +954,7 @@ class TestAMemberThatRestartsInItsTurn:
         assert "delete" not in row.message.lower()
 
     def test_it_is_kept_though_the_api_server_is_away(self) -> None:
-        """D34: as it is with stacked etcd just then, and it knows the time that the turn had."""
+        """As it is with stacked etcd just then, and it knows the time that the turn had."""
 
         class Away(Process):
             async def probes(self, *_: object) -> Probes:
@@ -969,7 +967,7 @@ class TestAMemberThatRestartsInItsTurn:
         assert restart_of(1, decode(world.keys[TURNS_KEY].value)) is not None
 
     def test_no_later_run_asks_it_again_until_something_has_changed(self) -> None:
-        """D34: here, by more time that is allowed."""
+        """Here, by more time that is allowed."""
         world = World([60.0, 1.0], leader=2)
 
         async def run(epoch: str, **changes: Any) -> RunResult:
@@ -1008,7 +1006,7 @@ class TestTheTimeThatATurnMayTake:
         return timeless(process.sweep(**changes).run()), process
 
     def test_no_turn_is_begun_that_is_expected_to_outlast_a_liveness_probe(self) -> None:
-        """D25, D26: 500Mi at an assumed 50 MB/s, and 11 s until the kubelet restarts it."""
+        """500Mi at an assumed 50 MB/s, and 11 s until the kubelet restarts it."""
         result, process = self.run(self.LIVENESS)
         assert (result.ending, result.state.reason) == (Ending.FAILED, "TurnTooLong")
         for row in result.state.rows:
@@ -1018,12 +1016,10 @@ class TestTheTimeThatATurnMayTake:
         assert not any(member.asked for member in process.world.members.values())
 
     def test_a_dry_run_says_so_too(self) -> None:
-        """D8, D25."""
         result, _ = self.run(self.LIVENESS, dry_run=True)
         assert {row.reason for row in result.state.rows} == {"TurnTooLong"}
 
     def test_max_turn_wins_and_is_warned_of_above_the_probe(self) -> None:
-        """D25."""
         result, _ = self.run(self.LIVENESS, max_turn=60.0)
         assert result.ending is Ending.DONE
         assert (
@@ -1031,7 +1027,7 @@ class TestTheTimeThatATurnMayTake:
         )
 
     def test_the_second_member_is_predicted_by_the_first_one(self) -> None:
-        """D26: the rate is assumed for the first turn only."""
+        """The rate is assumed for the first turn only."""
         process = Process(World([0.5, 0.5], leader=2), "1")
         turns = []
         process.on_turn = turns.append
@@ -1040,7 +1036,7 @@ class TestTheTimeThatATurnMayTake:
         assert told == [True, False]
 
     def test_an_api_server_that_stands_still_for_long_is_told_of(self) -> None:
-        """D25: its nodes may become NotReady."""
+        """Its nodes may become NotReady."""
         kubeadm = Probe(owner="Pod kube-system/etcd-m1", failures=80)
         world = World([1.0])
         world.members[1].in_use, world.members[1].db_size = 3000 * MIB, 4000 * MIB
@@ -1050,7 +1046,7 @@ class TestTheTimeThatATurnMayTake:
         assert "NotReady" not in result.state.message, "the turn took a second"
 
     def test_what_could_not_be_checked_is_said_with_the_field_that_would_tell(self) -> None:
-        """D27: each once, and nothing is stopped by it."""
+        """Each once, and nothing is stopped by it."""
         world = World([1.0, 1.0], tells=False)
         result = timeless(Process(world, "1", liveness=Probes()).sweep().run())
         assert result.ending is Ending.DONE
@@ -1058,7 +1054,6 @@ class TestTheTimeThatATurnMayTake:
             assert sum(field in note for note in result.state.notes) == 1
 
     def test_where_all_is_known_nothing_is_said(self) -> None:
-        """D27."""
         world = World([1.0, 1.0])
         process = Process(world, "1")
         process.target = replace(process.target, volume_size=10000 * MIB)
@@ -1066,7 +1061,7 @@ class TestTheTimeThatATurnMayTake:
 
 
 def test_a_member_that_a_person_accepts_as_down_is_left_out() -> None:
-    """D28, D40: the others are defragmented and NOSPACE is disarmed; who was left out is told."""
+    """The others are defragmented and NOSPACE is disarmed; who was left out is told."""
     world = World([0.1, 0.1, 0.1], nospace=True, accepted_down=frozenset({"m3"}))
     world.members[3].down = True
 
@@ -1083,7 +1078,7 @@ def test_a_member_that_a_person_accepts_as_down_is_left_out() -> None:
 
 
 def test_a_command_line_does_not_wait_where_no_waiting_mends_the_login() -> None:
-    """D50: flags stay as they are; an operator's Secret may be mended."""
+    """Flags stay as they are; an operator's Secret may be mended."""
 
     class Refusing(PretendedCluster):
         async def refresh(self) -> None:
@@ -1101,7 +1096,7 @@ def test_a_command_line_does_not_wait_where_no_waiting_mends_the_login() -> None
 def test_an_alarm_that_stays_for_an_unknown_quota_names_the_option_that_states_it(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    """D21, D41: a person at a terminal has no field quotaBackendBytes."""
+    """A person at a terminal has no field quotaBackendBytes."""
     monkeypatch.setattr("tests.unit.defrag.pretended.QUOTA", 0)
     world = World([1.0], nospace=True)
     world.members[1].in_use = 301 * MIB  # more than half of the full file
@@ -1111,7 +1106,6 @@ def test_an_alarm_that_stays_for_an_unknown_quota_names_the_option_that_states_i
 
 
 def test_with_an_unknown_quota_the_alarm_of_a_removed_member_is_disarmed_too(monkeypatch):
-    """D21, D40: as after --force-new-cluster."""
     monkeypatch.setattr("tests.unit.defrag.pretended.QUOTA", 0)
     monkeypatch.setattr("etcdmaint.defrag.alarms._send_test_write", lambda *_: asyncio.sleep(0))
     world = World([1.0, 1.0], nospace=True, leader=2)

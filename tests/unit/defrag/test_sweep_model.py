@@ -85,7 +85,7 @@ LETHAL = (Fault.DIES_BEFORE, Fault.DIES_AFTER, Fault.STANDS_STILL_FOR_LONG, Faul
 def test_left_at_any_await_the_run_is_completed_by_the_next_process(
     fault: Fault, tells: bool
 ) -> None:
-    """D2, D7, D36, D37, D62: `kill -9`, SIGSTOP and SIGTERM at every point; nobody is done twice."""
+    """`kill -9`, SIGSTOP and SIGTERM at every point; nobody is done twice."""
     takes = [3.0, 40.0]
     whole = World(takes, tells=tells)
     play(whole)
@@ -114,7 +114,6 @@ def test_left_at_any_await_the_run_is_completed_by_the_next_process(
 def test_whatever_goes_wrong_nothing_happens_that_must_not(
     takes: list[float], faults: dict[int, Fault], tells: bool, nospace: bool
 ) -> None:
-    """D1, D2, D12, D32, D33, D36, D37, D61, D64."""
     world = World(takes, faults=faults, tells=tells, nospace=nospace)
     play(world)
     check(world)
@@ -132,7 +131,7 @@ OF_ETCD = (Fault.REQUEST_LOST, Fault.ANSWER_LOST, Fault.LEADER_CHANGES, Fault.ST
 def test_two_that_know_nothing_of_each_other_never_touch_two_members(
     takes: list[float], faults: dict[int, Fault], late: float
 ) -> None:
-    """D3, D60, D61: answers of the lock's transactions may be lost, of both."""
+    """Answers of the lock's transactions may be lost, of both."""
     world = World(takes, faults=faults)
     one, two = Process(world, "one"), Rival(world, "two", holder="ann@far")
 

@@ -47,7 +47,7 @@ def turn(size: int, seconds: float, **changes: object) -> Turn:
     ],
 )
 def test_a_probe_allows_silence_until_its_last_failure(probe: Probe, seconds: float) -> None:
-    """D25: (failureThreshold - 1) x periodSeconds + 1; a tcpSocket probe sets no limit."""
+    """(failureThreshold - 1) x periodSeconds + 1; a tcpSocket probe sets no limit."""
     assert probe.budget == seconds
 
 
@@ -73,7 +73,6 @@ def test_a_probe_allows_silence_until_its_last_failure(probe: Probe, seconds: fl
 def test_the_shortest_probe_counts_and_max_turn_before_it(
     probes: Probes, max_turn: float | None, budget: Budget
 ) -> None:
-    """D25."""
     assert budget_of(probes, max_turn, "spec.maxTurn") == budget
 
 
@@ -105,18 +104,16 @@ SLOW = turn(400 * MB, 100.0)
 def test_a_turn_is_predicted_from_the_turns_before_it(
     run: list[Turn], kept: list[Turn], seconds: float, assumed: bool
 ) -> None:
-    """D26: 500 MB in use on member 1."""
+    """500 MB in use on member 1."""
     assert predict(1, 500 * MB, run, kept) == Prediction(pytest.approx(seconds), assumed)
 
 
 def test_a_rate_that_is_assumed_is_called_so() -> None:
-    """D26, D27."""
     assert "assumed 50 MB/s" in str(predict(1, 500 * MB, [], []))
     assert "assumed" not in str(predict(1, 500 * MB, [], [SLOW]))
 
 
 def test_a_turn_tells_nothing_after_thirty_days() -> None:
-    """D26."""
     old = turn(1, 1.0, finished_at=NOW - timedelta(days=30))
     wrong = turn(1, 1.0, finished_at=NOW + timedelta(days=365))
     assert still_valid([old, SLOW, wrong], NOW) == (SLOW,)
@@ -151,7 +148,7 @@ UNKNOWN = replace(RESTART, budget=None)
 def test_a_turn_that_is_expected_to_be_too_long_is_refused(
     seconds: float, budget: float | None, restart: Turn | None, reason: str
 ) -> None:
-    """D25, D34: 1.5 times the expected time must fit."""
+    """1.5 times the expected time must fit."""
     refused = refusal(Prediction(seconds), Budget(budget, "the probe"), restart, "spec.maxTurn")
     assert (refused[0] if refused else "") == reason
     if refused:
@@ -161,7 +158,6 @@ def test_a_turn_that_is_expected_to_be_too_long_is_refused(
 
 class TestWhatIsKept:
     def test_the_last_five_that_tell_the_rate_and_one_restart_a_member(self) -> None:
-        """D26: small and bounded."""
         kept: tuple[Turn, ...] = ()
         for day in range(40):
             when = NOW + timedelta(days=day)
@@ -174,12 +170,11 @@ class TestWhatIsKept:
         assert len(encode(kept)) < 3000
 
     def test_a_member_that_was_defragmented_since_has_no_restart_any_more(self) -> None:
-        """D34."""
         kept = with_turn(with_turn((), RESTART), turn(MB, 1.0))
         assert restart_of(1, kept) is None
 
     def test_it_is_read_as_it_was_written(self) -> None:
-        """D26: a protocol between the operator and the command line."""
+        """A protocol between the operator and the command line."""
         kept = (SLOW, RESTART, UNKNOWN, replace(RESTART, budget=math.inf))
         kept += (replace(RESTART, doubtful=True, repeated=True),)
         assert decode(encode(kept)) == kept
@@ -239,5 +234,4 @@ RKE2 = Probes(found=(Probe(owner="Pod etcd", period=10, failures=8),), api_serve
 def test_only_a_restart_that_a_probe_has_caused_keeps_a_full_etcd_read_only(
     doubtful, probes, controllers, counts
 ):
-    """D34."""
     assert counts_when_full(replace(RESTART, doubtful=doubtful), probes, controllers) == counts

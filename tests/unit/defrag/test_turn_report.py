@@ -31,7 +31,6 @@ def run(*takes, expected=1, probes=STACKED, controllers=None, key=None, nospace=
 
 
 def test_a_turn_that_was_quicker_than_expected_leaves_only_its_time():
-    """D25."""
     state, events = run(2, expected=50)
     assert {"ControllersMayRestart", "LongTurn"} <= set(events)
     assert state.notes == ("Every client had to wait: m1 did not answer for 2s",)
@@ -49,7 +48,6 @@ def test_a_turn_that_was_quicker_than_expected_leaves_only_its_time():
     ],
 )
 def test_a_slow_turn_warns_where_its_forecast_would_have(scene, warned):
-    """D25."""
     state, events = run(18, **scene)
     assert (EXITED in state.message, events.count("ControllersMayRestart")) == (warned, warned)
     assert state.message.count("did not answer for 18s") == 1

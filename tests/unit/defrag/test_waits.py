@@ -35,7 +35,7 @@ def test_a_queued_run_that_has_begun_asks_once_a_second():
 
 @pytest.mark.parametrize("stops", [False, True])
 def test_a_run_that_is_asked_to_stop_writes_nothing_while_it_waits_for_its_member(stops):
-    """D7: its object may be gone, and a write that finds this would end the wait."""
+    """Its object may be gone, and a write that finds this would end the wait."""
 
     async def main():
         world = World([900.0] * 3, strikes={"defragment": Fault.ANSWER_LOST})

@@ -18,7 +18,7 @@ OTHER = AUTHORITY.issue("other")
 
 
 def test_no_repr_shows_a_secret() -> None:
-    """D51: a password or a key is in no repr, whatever holds it."""
+    """A password or a key is in no repr, whatever holds it."""
     access = Access(
         tls=Tls(AUTHORITY.certificate, b"CERT", b"PRIVATE"), login=Login("root", "hunter2")
     )
@@ -29,7 +29,7 @@ def test_no_repr_shows_a_secret() -> None:
 
 
 def test_a_password_is_not_taken_where_it_would_go_in_the_clear() -> None:
-    """D51: a login without TLS is refused before anything is dialled."""
+    """A login without TLS is refused before anything is dialled."""
     with pytest.raises(InvalidInput, match="only sent over TLS"):
         Access(login=Login("root", "hunter2"))
 
@@ -84,7 +84,7 @@ def test_a_certificate_and_its_key_come_together(given) -> None:
 @pytest.mark.parametrize("system", ["Linux", "another"])
 @pytest.mark.skipif(sys.platform != "linux", reason="only Linux has /proc")
 def test_key_material_reaches_pythons_ssl_without_a_file(monkeypatch, system) -> None:
-    """D51: what ssl is given as a path lies in memory only, and nothing is left open."""
+    """What ssl is given as a path lies in memory only, and nothing is left open."""
     loaded: list[str] = []
     really = ssl.SSLContext.load_cert_chain
 

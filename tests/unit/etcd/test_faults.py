@@ -87,7 +87,7 @@ KNOWN = [
 
 
 def test_a_code_and_a_text_become_the_one_class_that_says_what_to_do() -> None:
-    """D50, D15, D64, D34: on each release, whatever code it uses for the same text."""
+    """On each release, whatever code it uses for the same text."""
     for code, details, kind in KNOWN:
         assert classify(code, details, proven=False) is kind, (code, details)
 
@@ -97,7 +97,7 @@ def test_a_code_and_a_text_become_the_one_class_that_says_what_to_do() -> None:
     ["Received http2 header with status: 504", "Method not found!"],
 )
 def test_a_proxy_in_front_of_a_known_member_leaves_the_outcome_unknown(details) -> None:
-    """D33: a gateway's 504 under a Defragment does not mean that nothing runs."""
+    """A gateway's 504 under a Defragment does not mean that nothing runs."""
     assert classify("UNIMPLEMENTED", details, proven=True) is errors.ConnectionLost
 
 
@@ -109,12 +109,12 @@ def test_a_proxy_in_front_of_a_known_member_leaves_the_outcome_unknown(details) 
 def test_no_answer_to_a_call_that_was_sent_is_ever_read_as_nothing_was_carried_out(
     code, details, proven
 ) -> None:
-    """D33: MemberUnreachable is decided before a call is sent, and only there."""
+    """MemberUnreachable is decided before a call is sent, and only there."""
     assert not issubclass(classify(code, details, proven=proven), errors.MemberUnreachable)
 
 
 def test_the_words_of_a_peer_that_is_not_known_to_be_etcd_are_not_repeated() -> None:
-    """D51: whoever points us at a web server does not get to read its pages in a condition."""
+    """Whoever points us at a web server does not get to read its pages in a condition."""
     told = fault(
         "INTERNAL",
         "secret page",

@@ -28,7 +28,6 @@ process_start_time_seconds 1.79599758349e+09
 
 
 def test_a_members_page_is_read_whole() -> None:
-    """D16, D21, D36."""
     assert parse_metrics(PAGE) == MemberMetrics(
         defrag_count=3,
         defrag_inflight=1,
@@ -42,7 +41,7 @@ def test_a_members_page_is_read_whole() -> None:
 
 
 def test_what_an_old_release_does_not_have_is_none_and_not_zero() -> None:
-    """D16: only the raft snapshots are 0 while their rows are absent."""
+    """Only the raft snapshots are 0 while their rows are absent."""
     assert parse_metrics("etcd_server_has_leader 1\n") == MemberMetrics(
         raft_snapshots_in_flight=0, has_leader=True
     )
@@ -68,7 +67,7 @@ grpc_server_handled_total{grpc_code="OK",grpc_method="MoveLeader"} %d
     ],
 )
 def test_where_one_listener_is_counted_no_call_is_not_known(version, misses, calls) -> None:
-    """D16: a call that is counted is there all the same."""
+    """A call that is counted is there all the same."""
     found = parse_metrics(CALLS % (version, calls, 3 + calls, calls))
     expected = None if misses and not calls else calls
     assert (found.snapshot_streams, found.hashes, found.leader_transfers) == (expected,) * 3
@@ -77,7 +76,6 @@ def test_where_one_listener_is_counted_no_call_is_not_known(version, misses, cal
 
 
 def test_no_quota_at_all_is_negative() -> None:
-    """D21."""
     found = parse_metrics("etcd_server_quota_backend_bytes -1\n")
     assert found is not None
     assert found.quota == -1

@@ -58,7 +58,7 @@ def test_the_generated_module_is_what_the_proto_file_says() -> None:
 
 
 def test_the_messages_of_a_status_are_not_short_of_a_field_that_etcd_has() -> None:
-    """D21, D16: quota, downgrade and sizes are all there."""
+    """Quota, downgrade and sizes are all there."""
     fields = {name for name in ETCD if name.startswith(("statusresponse.", "downgradeinfo."))}
     assert fields <= read(PROTO).keys()
 

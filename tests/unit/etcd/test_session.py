@@ -31,7 +31,7 @@ def soon() -> float:
 
 
 async def test_fifty_calls_at_once_log_in_once_and_once_more_when_the_token_expires() -> None:
-    """D50: single flight, also of the refresh."""
+    """Single flight, also of the refresh."""
     etcd = Etcd()
     session = Session(etcd)
     first = await asyncio.gather(*(session.token(soon()) for _ in range(50)))
@@ -43,7 +43,6 @@ async def test_fifty_calls_at_once_log_in_once_and_once_more_when_the_token_expi
 
 
 async def test_a_wrong_password_is_tried_once_for_all_who_wait_and_again_by_the_next() -> None:
-    """D50: no hot loop."""
     etcd = Etcd()
     etcd.failures = [AuthenticationFailed("no")]
     session = Session(etcd)
@@ -77,7 +76,7 @@ async def test_a_log_in_that_hangs_ends_with_each_callers_deadline() -> None:
 
 
 async def test_who_is_cancelled_in_a_log_in_leaves_it_to_the_next_in_line() -> None:
-    """D50: single flight, whoever goes away in mid-flight."""
+    """Single flight, whoever goes away in mid-flight."""
     etcd = Etcd()
     etcd.hangs = True
     session = Session(etcd)

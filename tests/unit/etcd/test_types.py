@@ -28,7 +28,7 @@ def test_an_id_is_printed_as_etcd_prints_it_with_its_leading_zeros() -> None:
 
 
 def test_no_repr_shows_a_stored_value() -> None:
-    """A value may be a Secret: D51."""
+    """A value may be a Secret."""
     for shown in (
         KeyValue(b"k", b"hunter2", 1, 1, 1),
         PutOp(b"k", b"hunter2"),
@@ -38,7 +38,6 @@ def test_no_repr_shows_a_stored_value() -> None:
 
 
 def test_a_member_that_never_started_has_neither_name_nor_urls() -> None:
-    """D11."""
     assert not Member(5, "").started
     assert str(Member(5, "")) == "0000000000000005"
     assert Member(5, "a", (), ("http://a",)).started
@@ -81,7 +80,6 @@ def test_the_operations_of_a_txn_reach_the_wire_in_their_order() -> None:
 
 
 def test_a_negative_quota_arrives_negative_and_an_unknown_alarm_is_left_out() -> None:
-    """D21."""
     wire = pb.StatusResponse(db_size_quota=-1).SerializeToString()
     assert messages.status(pb.StatusResponse.FromString(wire)).db_size_quota == -1
     rows = pb.AlarmResponse()

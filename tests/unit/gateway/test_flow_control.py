@@ -1,4 +1,4 @@
-"""Windows, budgets and turns, whatever the order in which two peers send and take: G2, G27, G28."""
+"""Windows, budgets and turns, whatever the order in which two peers send and take."""
 
 from __future__ import annotations
 
@@ -122,7 +122,7 @@ async def test_everything_arrives_and_nothing_stays_held(
 
 
 async def test_every_stream_gets_its_part_of_a_narrow_connection() -> None:
-    """G28: etcd's clients begin with 64 KiB for all streams together."""
+    """etcd's clients begin with 64 KiB for all streams together."""
     wire = await Wire().start()
     wire.client.h2.update_settings({h2.settings.SettingCodes.INITIAL_WINDOW_SIZE: 1 << 30})
     await wire.settle()
@@ -154,7 +154,7 @@ async def test_a_client_that_is_gone_takes_the_members_connection_with_it() -> N
 
 
 async def test_a_member_that_closes_after_its_answers_cuts_none_off() -> None:
-    """G27: as grpc-go does at the end of its graceful stop."""
+    """As grpc-go does at the end of its graceful stop."""
     wire = await Wire().start()
     wire.client.auto_window = False
     body = pb.RangeResponse(kvs=[pb.KeyValue(key=KEY, value=bytes(100_000))] * 3)
@@ -182,7 +182,6 @@ def test_no_message_waits_for_ever_while_smaller_ones_overtake() -> None:
 
 
 async def test_an_unread_stream_holds_up_no_other_and_takes_no_more(monkeypatch):
-    """G27, G28."""
     monkeypatch.setattr(buffering, "HELD", 100_000)
     monkeypatch.setattr(buffering, "STALLED_SECONDS", 0)
     wire, large = await Wire().start(), event(500_000)
@@ -202,7 +201,6 @@ async def test_an_unread_stream_holds_up_no_other_and_takes_no_more(monkeypatch)
 
 
 async def test_the_bandwidth_ping_of_grpc_go_is_answered_after_a_keepalive():
-    """G2."""
     wire, pings = await Wire().start(), [bytes((2, 4, 16, 16, 9, 14, 7, 7)), bytes(8)]
     for ping in pings:
         wire.client.h2.ping(ping)
@@ -213,7 +211,7 @@ async def test_the_bandwidth_ping_of_grpc_go_is_answered_after_a_keepalive():
 
 
 async def test_a_large_answer_keeps_others_waiting_for_as_long_as_it_moves(monkeypatch):
-    """G28: otherwise slow lists would add one whole answer to the memory each second."""
+    """Otherwise slow lists would add one whole answer to the memory each second."""
     monkeypatch.setattr(buffering, "HELD", 100_000)
     loop = asyncio.get_running_loop()
     now = loop.time()

@@ -1,4 +1,4 @@
-"""Header blocks are read and written as the library hpack does it: G2, G6."""
+"""Header blocks are read and written as the library hpack does it."""
 
 import random
 

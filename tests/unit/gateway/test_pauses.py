@@ -137,7 +137,7 @@ async def test_a_call_is_freed_when_it_is_answered_repeated_or_refused() -> None
 @pytest.mark.parametrize("arrived", [0.5, 1])
 @pytest.mark.usefixtures("no_collections")
 async def test_an_abandoned_list_is_freed_at_once(end: str, arrived: float, monkeypatch) -> None:
-    """G27: it may hold hundreds of MiB, in too few objects to set off a collection."""
+    """It may hold hundreds of MiB, in too few objects to set off a collection."""
     monkeypatch.setattr(buffering, "STALLED_SECONDS", 0)
     wire = await Wire().start()
     wire.client.auto_window = False

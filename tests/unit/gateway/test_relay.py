@@ -21,7 +21,6 @@ from tests.unit.gateway.wire import ANSWERED, Wire, message
 
 @pytest.mark.parametrize("cut", [1, 3, 1 << 20])
 async def test_a_client_reads_what_was_stored_whatever_way_the_bytes_arrive(cut: int) -> None:
-    """G14, G30."""
     wire = await Wire(cut=cut).start()
     stream = await wire.ask("KV/Range", pb.RangeRequest(key=KEY).SerializeToString())
     await wire.answer(1, ranged(encode(TEXT), b"bare", encode(b"x" * 99)))
@@ -34,7 +33,7 @@ async def test_a_client_reads_what_was_stored_whatever_way_the_bytes_arrive(cut:
 
 
 async def test_what_etcd_will_only_learn_survives() -> None:
-    """G10: unknown fields, in the message and in the key-value around a frame."""
+    """Unknown fields, in the message and in the key-value around a frame."""
     unknown = b"\xfa\x07\x03new"
     plain, stored = kv(TEXT).SerializeToString(), kv(encode(TEXT)).SerializeToString()
 
@@ -88,7 +87,6 @@ async def test_what_etcd_will_only_learn_survives() -> None:
     ],
 )
 async def test_every_answer_that_may_hold_values_is_looked_into(method: str, make: object) -> None:
-    """G1."""
     wire = await Wire().start()
     stream = await wire.ask(method)
     assert callable(make)
@@ -97,7 +95,7 @@ async def test_every_answer_that_may_hold_values_is_looked_into(method: str, mak
 
 
 async def test_parts_of_a_streamed_range_stay_small() -> None:
-    """G8: the header, `more` and `count` are in the last one, also what etcd will only learn."""
+    """The header, `more` and `count` are in the last one, also what etcd will only learn."""
     value = TEXT * 300
     entries = [kv(value, KEY + b"%d" % number) for number in range(10)]
     stored = [kv(encode(value), KEY + b"%d" % number) for number in range(10)]
@@ -123,7 +121,7 @@ async def test_parts_of_a_streamed_range_stay_small() -> None:
 
 
 async def test_messages_larger_than_a_window_pass_both_ways() -> None:
-    """G2, G27: a client that takes one byte at a time gets all of it."""
+    """A client that takes one byte at a time gets all of it."""
     large = random.randbytes(200_000)
     txn = pb.TxnRequest(success=[pb.RequestOp(request_put=pb.PutRequest(key=KEY, value=large))])
     wire = await Wire().start()
@@ -144,7 +142,7 @@ async def test_messages_larger_than_a_window_pass_both_ways() -> None:
 
 
 async def test_what_a_slow_client_does_not_take_is_not_taken_from_etcd(monkeypatch) -> None:
-    """G27: one large message at a time; small ones go past it."""
+    """One large message at a time; small ones go past it."""
     monkeypatch.setattr("etcdmaint.gateway.buffering.STALLED_SECONDS", 3600)
     wire = await Wire().start()
     wire.client.auto_window = False
@@ -199,7 +197,6 @@ async def test_an_answer_leaves_before_the_event_that_arrived_with_it():
 
 
 async def test_a_watch_that_fails_holds_nothing_of_what_came_after() -> None:
-    """G27."""
     wire = await Wire().start()
     wire.client.auto_window = False
     stream = await wire.ask("Watch/Watch", b"", end=False)
@@ -215,7 +212,7 @@ async def test_a_watch_that_fails_holds_nothing_of_what_came_after() -> None:
 
 
 async def test_a_window_stays_as_wide_as_it_was() -> None:
-    """G2, G27: also where a message is whole before there was room for it."""
+    """Also where a message is whole before there was room for it."""
     wire = await Wire().start()
     wire.relay.member.budget.reserve(HELD, lambda _: None)
     await wire.ask("Watch/Watch", b"", end=False)
@@ -226,7 +223,7 @@ async def test_a_window_stays_as_wide_as_it_was() -> None:
 
 
 async def test_metadata_passes_and_tells_the_scheme_of_the_members_connection() -> None:
-    """G6. A compressed answer could not be looked into, so none is asked for."""
+    """A compressed answer could not be looked into, so none is asked for."""
     wire = await Wire().start()
     extra = [(b"hasleader", b"true"), (b"grpc-timeout", b"4999u"), (b"token", b"s" * 40_000)]
     await wire.ask("KV/Range", b"\x0a\x01a", more=[*extra, (b"grpc-accept-encoding", b"gzip")])
@@ -260,7 +257,7 @@ async def test_an_answer_before_the_end_of_the_request_ends_the_call() -> None:
 
 
 async def test_pings_are_answered_and_not_passed_on() -> None:
-    """G2: passed on, they are more than etcd takes."""
+    """Passed on, they are more than etcd takes."""
     wire = await Wire().start()
     wire.client.h2.ping(b"12345678")
     await wire.settle()
@@ -277,7 +274,7 @@ async def test_an_encrypted_value_beside_a_frame_is_handed_over_as_it_is() -> No
 
 
 async def test_a_damaged_value_is_handed_over_as_it_is() -> None:
-    """G14: the API server calls that one object corrupt, as it would without a gateway."""
+    """The API server calls that one object corrupt, as it would without a gateway."""
     broken = bytearray(encode(TEXT))
     broken[20] ^= 1
     wire = await Wire().start()
@@ -291,7 +288,7 @@ async def test_a_damaged_value_is_handed_over_as_it_is() -> None:
 async def test_a_healthy_value_that_cannot_be_read_is_never_handed_over(
     frame: bytes, count: int
 ) -> None:
-    """G14: an API server that gets its bytes lets an administrator delete the object."""
+    """An API server that gets its bytes lets an administrator delete the object."""
     wire = await Wire().start()
     stream = await wire.ask("KV/Range", b"\x0a\x01a")
     await wire.answer(1, ranged(*[encode(TEXT)] * count, frame))
@@ -318,7 +315,7 @@ async def test_a_healthy_value_that_cannot_be_read_is_never_handed_over(
 async def test_etcd_is_not_asked_about_values_that_it_stores_otherwise(
     request_: pb.RangeRequest | pb.TxnRequest, refused: bool
 ) -> None:
-    """G15: of the API servers' keys."""
+    """Of the API servers' keys."""
     wire = await Wire().start()
     method = "KV/Range" if isinstance(request_, pb.RangeRequest) else "KV/Txn"
     stream = await wire.ask(method, request_.SerializeToString())
@@ -328,7 +325,6 @@ async def test_etcd_is_not_asked_about_values_that_it_stores_otherwise(
 
 
 async def test_compressed_messages_are_refused() -> None:
-    """G10."""
     wire = await Wire().start()
     stream = await wire.ask("KV/Txn", end=False)
     await wire.upload(wire.client, stream, b"\1\0\0\0\1a", end=True)
@@ -340,7 +336,7 @@ async def test_compressed_messages_are_refused() -> None:
 
 
 async def test_half_a_message_does_not_become_a_whole_one() -> None:
-    """G8: a stream cut short ends as an error; the client counts its bytes."""
+    """A stream cut short ends as an error; the client counts its bytes."""
     wire = await Wire().start()
     stream = await wire.ask("KV/Range", b"\x0a\x01a")
     wire.member.h2.send_headers(1, [(b":status", b"200")])
@@ -351,7 +347,6 @@ async def test_half_a_message_does_not_become_a_whole_one() -> None:
 
 
 async def test_verifying_changes_nothing_and_counts_what_survives() -> None:
-    """G13, G18."""
     request = pb.TxnRequest(
         compare=[pb.Compare(key=KEY, target=2, mod_revision=3)],
         success=[
@@ -373,7 +368,7 @@ async def test_verifying_changes_nothing_and_counts_what_survives() -> None:
 
 
 async def test_a_gateway_that_leaves_ends_what_it_has_begun() -> None:
-    """G5: the client repeats what the last number does not cover, and nothing else."""
+    """The client repeats what the last number does not cover, and nothing else."""
     wire = await Wire().start()
     stream = await wire.ask("KV/Range", b"\x0a\x01a")
     assert wire.relay.busy
@@ -390,7 +385,7 @@ async def test_a_gateway_that_leaves_ends_what_it_has_begun() -> None:
 async def test_a_call_that_begins_before_the_client_knows_that_the_gateway_leaves_is_answered() -> (
     None
 ):
-    """G5: most clients do not repeat a write."""
+    """Most clients do not repeat a write."""
     wire = await Wire().start()
     received, acknowledged = wire.relay.client.data_received, b"\0\0\x08\6\1\0\0\0\0etcdmain"
     leaving = asyncio.create_task(wire.relay.leave())
@@ -412,7 +407,6 @@ async def test_a_call_that_begins_before_the_client_knows_that_the_gateway_leave
 
 
 async def test_calls_that_a_member_has_not_begun_are_refused_so_that_clients_repeat_them() -> None:
-    """G5."""
     wire = await Wire().start()
     streams = [await wire.ask("KV/Range", b"\x0a\x01a") for _ in range(2)]
     wire.member.h2.close_connection(last_stream_id=1)
@@ -423,7 +417,6 @@ async def test_calls_that_a_member_has_not_begun_are_refused_so_that_clients_rep
 
 @pytest.mark.parametrize("side", ["client", "member"])
 async def test_both_connections_end_together(side: str) -> None:
-    """G3, G27."""
     wire = await Wire().start()
     await wire.ask("Watch/Watch", b"", end=False)
     getattr(wire.relay, side).connection_lost(None)
@@ -451,7 +444,7 @@ async def test_who_breaks_the_protocol_is_disconnected(rubbish: bytes) -> None:
 
 
 async def test_etcd_itself_compares_the_policy_with_each_write_that_rests_on_it() -> None:
-    """G11, G12: the client sees its own request answered."""
+    """The client sees its own request answered."""
     wire = await Wire(policy=policy("configmaps")).start()
     stream = await wire.ask("KV/Txn", PUT.SerializeToString())
     sent = pb.TxnRequest.FromString(wire.member.data(1)[5:])
@@ -478,7 +471,7 @@ async def test_etcd_itself_compares_the_policy_with_each_write_that_rests_on_it(
 
 
 async def test_a_write_under_a_policy_that_is_no_more_is_made_as_it_was() -> None:
-    """G12: so no gateway that was paused or cut off ever writes a frame."""
+    """So no gateway that was paused or cut off ever writes a frame."""
     wire = await Wire(policy=policy("configmaps")).start()
     stream = await wire.ask("KV/Txn", PUT.SerializeToString())
     await wire.answer(1, unwritten(9, policy_holds=False))
@@ -496,7 +489,7 @@ async def test_a_write_under_a_policy_that_is_no_more_is_made_as_it_was() -> Non
 
 
 async def test_a_repeated_write_ends_once() -> None:
-    """G12: also where etcd refuses the first before the client has said that nothing follows."""
+    """Also where etcd refuses the first before the client has said that nothing follows."""
     wire = await Wire(policy=policy("configmaps")).start()
     stream = await wire.ask("KV/Txn", PUT.SerializeToString(), end=False)
     await wire.answer(1, unwritten(9, policy_holds=False))
@@ -508,7 +501,7 @@ async def test_a_repeated_write_ends_once() -> None:
 
 @pytest.mark.parametrize("compress", [(), ("configmaps",)], ids=["as it was", "under the policy"])
 async def test_codes_and_texts_pass_byte_for_byte(compress: tuple[str, ...]) -> None:
-    """G5: with and without headers before them."""
+    """With and without headers before them."""
     refusal = [(b"grpc-status", b"11"), (b"grpc-message", b"etcdserver: mvcc: 100%25 \xc3\xa9")]
     wire = await Wire(policy=policy(*compress)).start()
     stream = await wire.ask("KV/Txn", PUT.SerializeToString())
@@ -522,7 +515,7 @@ async def test_codes_and_texts_pass_byte_for_byte(compress: tuple[str, ...]) -> 
 
 
 async def test_the_question_of_the_operator_is_noted() -> None:
-    """G20: a gateway sees the key go by; a user who asks for very long ones does not fill etcd with records."""
+    """A gateway sees the key go by; a user who asks for very long ones does not fill etcd with records."""
     wire = await Wire().start()
     probe = b"/registry/configmaps/default/etcdmaint-probe"
     for key in (probe, KEY, probe, probe.replace(b"default", b"n" * 1000)):

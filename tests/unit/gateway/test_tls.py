@@ -1,4 +1,4 @@
-"""The TLS transport on loopback sockets, against asyncio's own: G26, G27."""
+"""The TLS transport on loopback sockets, against asyncio's own."""
 
 import asyncio
 import random
@@ -94,6 +94,6 @@ async def test_a_member_with_another_name_is_refused(connect):
 
 
 async def test_the_kernel_gives_up_a_silent_member_after_ten_seconds(connect):
-    """G2: the keepalive timeout of kube-apiserver's client."""
+    """The keepalive timeout of kube-apiserver's client."""
     sock = (await connect())[0].get_extra_info("socket")
     assert sock.getsockopt(socket.IPPROTO_TCP, socket.TCP_USER_TIMEOUT) == 10_000

@@ -24,7 +24,7 @@ def _sweep(monkeypatch: pytest.MonkeyPatch) -> None:
 
 
 async def test_a_run_has_the_finalizer_only_while_it_is_carried_out() -> None:
-    """D7: another client's finalizer is left alone."""
+    """Another client's finalizer is left alone."""
     house = House()
     house.put("now", "Pending", finalizers=["example.com/other"])
     async with house.running():
@@ -64,7 +64,7 @@ async def test_every_run_is_unattended_and_only_that_of_a_policy_waits_for_room(
 
 
 async def test_a_process_that_has_lost_its_lease_adds_no_finalizer() -> None:
-    """D37: the next leader may have finished the run, or may be uninstalled by now."""
+    """The next leader may have finished the run, or may be uninstalled by now."""
     house = House(leads_until=0.0)
     house.put("now", "Pending")
     async with house.running():
@@ -83,7 +83,6 @@ async def test_a_finished_run_loses_the_finalizer_that_an_earlier_operator_left(
 async def test_a_deleted_run_is_asked_to_stop_and_goes_at_once_where_no_member_is_at_stake() -> (
     None
 ):
-    """D7."""
     house = House()
     house.put("now", "Pending")
     async with house.running():
@@ -104,7 +103,6 @@ async def test_a_deleted_run_is_asked_to_stop_and_goes_at_once_where_no_member_i
 async def test_a_run_deleted_while_no_operator_ran_stays_only_while_a_member_is_at_stake(
     row: Json, at_stake: bool
 ) -> None:
-    """D7."""
     house = House()
     deleted = {"deletionTimestamp": "2026-01-01T00:00:00Z", "finalizers": [FINALIZER]}
     house.put("now", "Running", members=[row], **deleted)
@@ -117,7 +115,7 @@ async def test_a_run_deleted_while_no_operator_ran_stays_only_while_a_member_is_
 
 
 async def test_a_deleted_run_that_a_process_leaves_behind_is_another_one_to_let_go() -> None:
-    """D7, D37: this one ends, and a member may be in flight."""
+    """This one ends, and a member may be in flight."""
     house = House()
     deleted = {"deletionTimestamp": "2026-01-01T00:00:00Z", "finalizers": [FINALIZER]}
     house.put("now", "Running", members=[IN_FLIGHT], **deleted)
@@ -131,7 +129,6 @@ async def test_a_deleted_run_that_a_process_leaves_behind_is_another_one_to_let_
 
 
 async def test_nothing_is_begun_once_the_process_ends() -> None:
-    """D3, D7."""
     house = House()
     async with house.running():
         assert await house.controller.drain(0.0)
@@ -153,7 +150,6 @@ async def test_a_run_that_meets_a_fault_of_ours_is_tried_again(
 
 
 async def test_a_spec_that_cannot_be_read_ends_the_run_and_names_the_field() -> None:
-    """D52."""
     house = House()
     house.put("now", "Pending", spec={"clusterRef": {"name": "etcd"}, "rule": 7})
     async with house.running():
@@ -162,7 +158,7 @@ async def test_a_spec_that_cannot_be_read_ends_the_run_and_names_the_field() -> 
 
 
 async def test_a_run_whose_object_is_gone_by_force_is_not_cut_off() -> None:
-    """D33: a member may be in flight; the run is asked to stop, and ends after it."""
+    """A member may be in flight; the run is asked to stop, and ends after it."""
     house = House()
     house.put("now", "Running")
     async with house.running():
@@ -174,7 +170,7 @@ async def test_a_run_whose_object_is_gone_by_force_is_not_cut_off() -> None:
 
 
 async def test_a_finished_run_goes_when_its_time_to_live_is_over() -> None:
-    """D5: by what it says, not by having seen it finish. Nothing else ever goes."""
+    """By what it says, not by having seen it finish. Nothing else ever goes."""
     house = House()
     house.put("now", "Complete", ttl=0)
     house.put("soon", "Failed", ttl=30)
@@ -192,7 +188,6 @@ async def test_a_finished_run_goes_when_its_time_to_live_is_over() -> None:
 
 
 async def test_one_run_that_may_not_be_deleted_keeps_no_other_from_it() -> None:
-    """D5."""
     house = House()
     for name in ("a", "b", "c"):
         house.put(name, "Complete", ttl=0)
@@ -209,7 +204,6 @@ async def test_one_run_that_may_not_be_deleted_keeps_no_other_from_it() -> None:
 
 
 async def test_who_may_not_act_deletes_nothing() -> None:
-    """D37."""
     house = House(leads_until=0.0)
     house.put("old", "Complete", ttl=0)
     async with house.running():

@@ -82,7 +82,6 @@ def test_without_an_annotation_every_member_is_defragmented(operator):
 
 @pytest.mark.parametrize("by", ["annotation", "spec"])
 def test_a_dry_run_only_reads(operator, by):
-    """D8."""
     if by == "spec":
         operator.stored(ETCD_DEFRAGS)["spec"]["dryRun"] = True
     else:
@@ -93,7 +92,6 @@ def test_a_dry_run_only_reads(operator, by):
 
 
 def test_a_run_that_waits_can_still_be_made_a_dry_run(operator):
-    """D8."""
     operator.turn_unhealthy()
 
     def change():
@@ -109,7 +107,6 @@ def test_a_run_that_waits_can_still_be_made_a_dry_run(operator):
 
 @pytest.mark.parametrize("resource", [ETCD_CONNECTIONS, ETCD_DEFRAGS], ids=lambda r: r.kind)
 def test_a_pause_on_either_object_keeps_the_run_from_etcd(operator, resource):
-    """D9."""
     operator.annotate(resource, PAUSED)
     operator.reconcile()
     assert operator.writes == []

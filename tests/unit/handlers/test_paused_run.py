@@ -1,4 +1,4 @@
-"""P23: which runs a policy makes beside a paused one. The API server is a fake."""
+"""Which runs a policy makes beside a paused one. The API server is a fake."""
 
 import copy
 from dataclasses import replace

@@ -34,7 +34,6 @@ class Connections(Defrags):
 
 
 async def test_a_run_costs_two_reads_a_create_and_two_writes_and_nothing_in_between() -> None:
-    """P10, P35."""
     world = World()
     world.put()
     async with world.running():
@@ -59,7 +58,7 @@ async def test_a_run_costs_two_reads_a_create_and_two_writes_and_nothing_in_betw
 
 
 async def test_a_dry_run_that_a_watch_of_the_older_crd_leaves_out_makes_no_real_run() -> None:
-    """P33: an API server serves an open watch by the CRD of its beginning, also when that is replaced."""
+    """An API server serves an open watch by the CRD of its beginning, also when that is replaced."""
     world = World()
     world.put(dryRun=True)
     async with world.running():
@@ -75,7 +74,6 @@ async def test_a_dry_run_that_a_watch_of_the_older_crd_leaves_out_makes_no_real_
 async def test_an_annotation_that_the_watch_has_not_told_yet_counts_for_the_next_run(
     annotation: str, runs: list[bool]
 ) -> None:
-    """P14."""
     world = World()
     world.put()
     async with world.running():
@@ -86,7 +84,7 @@ async def test_an_annotation_that_the_watch_has_not_told_yet_counts_for_the_next
 
 
 async def test_the_time_is_the_api_servers_and_a_clock_that_is_set_right_is_noticed() -> None:
-    """P7: by every replica alike, within a minute."""
+    """By every replica alike, within a minute."""
     world = World()
     world.put()
     async with world.running():
@@ -99,7 +97,6 @@ async def test_the_time_is_the_api_servers_and_a_clock_that_is_set_right_is_noti
 
 
 async def test_a_create_that_was_not_answered_is_repeated_under_the_same_name() -> None:
-    """P11."""
     world = World()
     world.put(schedule={"cron": "* * * * *"})
     world.api.lost = 1
@@ -113,7 +110,7 @@ async def test_a_create_that_was_not_answered_is_repeated_under_the_same_name() 
 
 
 async def test_a_create_that_fails_until_its_deadline_is_over_is_given_up_and_told() -> None:
-    """P5, P11: a night's run does not start at noon."""
+    """A night's run does not start at noon."""
     world = World()
     world.put(schedule={"cron": "0 1 * * *"}, startingDeadlineSeconds=600)
     world.api.refusal = Unavailable("a webhook is away")
@@ -126,7 +123,7 @@ async def test_a_create_that_fails_until_its_deadline_is_over_is_given_up_and_to
 
 
 async def test_nothing_is_made_before_the_policy_could_say_so() -> None:
-    """P11: who may not write the status would repeat itself for ever."""
+    """Who may not write the status would repeat itself for ever."""
     world = World()
     world.put(schedule={"cron": "* * * * *"})
 
@@ -143,7 +140,7 @@ async def test_nothing_is_made_before_the_policy_could_say_so() -> None:
 
 
 async def test_a_run_that_only_has_the_label_of_a_policy_is_none_of_its_runs() -> None:
-    """P12: whoever copies a run copies its labels too."""
+    """Whoever copies a run copies its labels too."""
     world = World()
     world.put()
     labels = {"etcd-operator.cozystack.io/defrag-policy": "hourly"}
@@ -156,7 +153,6 @@ async def test_a_run_that_only_has_the_label_of_a_policy_is_none_of_its_runs() -
 
 
 async def test_a_run_of_that_name_that_is_not_ours_ends_the_tick() -> None:
-    """P11."""
     world = World()
     world.put()
     minutes = int(world.clock.now().timestamp()) // 60 + 60
@@ -169,7 +165,7 @@ async def test_a_run_of_that_name_that_is_not_ours_ends_the_tick() -> None:
 
 
 async def test_a_refusal_is_told_and_not_repeated() -> None:
-    """P11, P33: by an older CRD, for one."""
+    """By an older CRD, for one."""
     world = World()
     world.put(dryRun=True)
     world.api.refusal = Rejected("unknown field spec.dryRun")
@@ -181,7 +177,7 @@ async def test_a_refusal_is_told_and_not_repeated() -> None:
 
 
 async def test_nothing_is_made_while_this_operator_must_not_act() -> None:
-    """P33: and nothing is made up for when it may."""
+    """And nothing is made up for when it may."""
     world = World()
     world.refused = ClusterNotReady("OlderCRD", "it lacks fields")
     world.put()
@@ -197,7 +193,6 @@ async def test_nothing_is_made_while_this_operator_must_not_act() -> None:
 
 @pytest.mark.parametrize("gone", ["cluster", "paused"])
 async def test_the_cluster_is_looked_up_before_each_run(gone: str) -> None:
-    """P30."""
     world = World()
     world.put()
     if gone == "cluster":
@@ -212,7 +207,7 @@ async def test_the_cluster_is_looked_up_before_each_run(gone: str) -> None:
 
 
 async def test_a_cluster_that_is_missing_is_told_at_once_and_until_it_is_there() -> None:
-    """P30: its object may come later, by GitOps; and a policy with `when` alone has no tick."""
+    """Its object may come later, by GitOps; and a policy with `when` alone has no tick."""
     world = World()
     clusters = Connections(world.deps)
     world.policies.know_clusters(clusters)
@@ -255,7 +250,6 @@ async def test_a_policy_gets_no_status_until_the_first_list_of_clusters_ends(mon
 
 
 async def test_no_more_runs_are_made_than_can_begin_and_the_oldest_tick_goes_first() -> None:
-    """P13."""
     world = World(limit=2)
     for number in range(5):
         world.put(f"p{number}", schedule={"cron": f"{5 - number} * * * *"})
@@ -288,7 +282,7 @@ async def test_a_policy_that_waits_for_a_place_gets_it_as_soon_as_a_run_ends() -
 
 
 async def test_two_policies_may_name_one_cluster() -> None:
-    """P31: all members each week, and each night those that are worth it; the runs take turns (D3)."""
+    """All members each week, and each night those that are worth it; the runs take turns."""
     world = World()
     world.put("weekly", rule={"all": True})
     world.put("nightly")
@@ -298,7 +292,6 @@ async def test_two_policies_may_name_one_cluster() -> None:
 
 
 async def test_a_result_counts_although_the_run_is_deleted_at_once() -> None:
-    """P15: ttlSecondsAfterFinished: 0."""
     world = World()
     world.put(ttlSecondsAfterFinished=0)
     async with world.running():
@@ -316,7 +309,6 @@ async def test_a_result_counts_although_the_run_is_deleted_at_once() -> None:
 
 
 async def test_finished_runs_beyond_the_limit_are_deleted() -> None:
-    """P15."""
     world = World()
     world.put(historyLimit=1)
     async with world.running():
@@ -329,7 +321,7 @@ async def test_finished_runs_beyond_the_limit_are_deleted() -> None:
 
 
 async def test_an_armed_alarm_makes_one_run_whoever_names_the_cluster() -> None:
-    """P20, P21, P23: two names for one etcd are one cluster."""
+    """Two names for one etcd are one cluster."""
     world = World()
     world.put("one", schedule=None, when={})
     world.put("two", schedule=None, when={}, clusterRef={"name": "alias", "kind": "EtcdConnection"})
@@ -351,7 +343,6 @@ async def test_an_armed_alarm_makes_one_run_whoever_names_the_cluster() -> None:
 async def test_another_namespace_with_the_same_cluster_id_and_many_runs_holds_up_no_policy() -> (
     None
 ):
-    """P13, P23."""
     world = World()
     world.put(schedule=None, when={})
     async with world.running():
@@ -366,7 +357,7 @@ async def test_another_namespace_with_the_same_cluster_id_and_many_runs_holds_up
 
 
 async def test_a_policy_of_another_controller_gets_one_event_and_no_status() -> None:
-    """P34: the metric of the alert does not need the status."""
+    """The metric of the alert does not need the status."""
     world = World()
     world.deferral = Deferral("another controller has it")
     world.put()
@@ -379,7 +370,7 @@ async def test_a_policy_of_another_controller_gets_one_event_and_no_status() -> 
 
 @pytest.mark.parametrize("own", [True, False], ids=["its own", "another"])
 async def test_a_run_that_another_controller_has_abandoned_holds_up_no_policy(own: bool) -> None:
-    """P23, P34: and it is no orphan of this operator."""
+    """And it is no orphan of this operator."""
     world = World()
     authority = Authority(world.api, world.clock, accept_older_crd=True)
     deps = replace(world.deps, authority=authority)
@@ -405,7 +396,7 @@ async def test_a_run_that_another_controller_has_abandoned_holds_up_no_policy(ow
 
 
 async def test_two_policies_that_one_measurement_wakes_make_one_run() -> None:
-    """P23: the second decides before the API server has answered the first."""
+    """The second decides before the API server has answered the first."""
     world = World()
     for name in ("one", "two"):
         world.put(name, schedule=None, when={})
@@ -416,7 +407,7 @@ async def test_two_policies_that_one_measurement_wakes_make_one_run() -> None:
 
 
 async def test_a_cluster_that_is_measured_no_more_makes_no_run() -> None:
-    """P20: its object was deleted while the alarm was armed."""
+    """Its object was deleted while the alarm was armed."""
     world = World()
     world.put(schedule=None, when={})
     del world.api.objects["etcdconnections", "ns", "etcd"]
@@ -433,7 +424,7 @@ async def test_a_cluster_that_is_measured_no_more_makes_no_run() -> None:
 async def test_a_run_that_cannot_be_deleted_keeps_no_other_from_being_made(
     error: KubeError,
 ) -> None:
-    """P15: a webhook may refuse it, or be away; what is refused is asked for once."""
+    """A webhook may refuse it, or be away; what is refused is asked for once."""
     world = World()
     world.put(historyLimit=0)
     asked = []
@@ -453,7 +444,7 @@ async def test_a_run_that_cannot_be_deleted_keeps_no_other_from_being_made(
 
 
 async def test_a_create_that_is_answered_after_its_run_is_gone_makes_no_second_run() -> None:
-    """P11: ttlSecondsAfterFinished: 0, and the API server was slow."""
+    """ttlSecondsAfterFinished: 0, and the API server was slow."""
     world = World()
     world.put(ttlSecondsAfterFinished=0)
     create = world.api.create
@@ -474,7 +465,6 @@ async def test_a_create_that_is_answered_after_its_run_is_gone_makes_no_second_r
 
 
 async def test_a_status_that_was_written_without_an_answer_counts_a_failure_once() -> None:
-    """P25, P36."""
     world = World()
     world.put()
     world.api.refusal = Rejected("no")
@@ -495,7 +485,7 @@ async def test_a_status_that_was_written_without_an_answer_counts_a_failure_once
 
 
 async def test_a_deleted_run_that_another_client_holds_blocks_nobody() -> None:
-    """P13, P23: it is not carried on."""
+    """It is not carried on."""
     world = World(limit=1)
     world.put(schedule=None, when={})
     metadata = {
@@ -512,7 +502,7 @@ async def test_a_deleted_run_that_another_client_holds_blocks_nobody() -> None:
 
 
 async def test_a_run_that_is_no_longer_the_policys_own_does_not_hold_up_the_next() -> None:
-    """P12: a person took the ownerReference away."""
+    """A person took the ownerReference away."""
     world = World()
     world.put()
     async with world.running():
@@ -526,7 +516,7 @@ async def test_a_run_that_is_no_longer_the_policys_own_does_not_hold_up_the_next
 
 
 async def test_measurements_of_the_etcd_before_do_not_count_for_the_one_after() -> None:
-    """P21: an EtcdConnection may be changed to lead elsewhere."""
+    """An EtcdConnection may be changed to lead elsewhere."""
     world = World()
     clusters = Connections(world.deps)
     world.policies.know_clusters(clusters)
@@ -556,7 +546,7 @@ def test_a_condition_that_is_no_object_disturbs_no_measurement() -> None:
 
 
 async def test_a_run_that_is_over_before_the_policy_could_say_so_is_not_made_again() -> None:
-    """P11, P15: nor does its result get lost."""
+    """Nor does its result get lost."""
     world = World()
     world.put(historyLimit=0)
     async with world.running():
@@ -581,7 +571,7 @@ async def test_a_run_that_is_over_before_the_policy_could_say_so_is_not_made_aga
 
 
 async def test_after_an_outage_the_newest_tick_has_its_run() -> None:
-    """P5: the create of an older one was not answered."""
+    """The create of an older one was not answered."""
     world = World()
     world.put()
     world.api.refusal = Unavailable("away")
@@ -594,7 +584,7 @@ async def test_after_an_outage_the_newest_tick_has_its_run() -> None:
 
 
 async def test_a_policy_that_is_being_deleted_leaves_its_place_to_the_next() -> None:
-    """P13: another client's finalizer may keep it for long."""
+    """Another client's finalizer may keep it for long."""
     world = World(limit=1)
     for number in range(3):
         world.put(f"p{number}", schedule={"cron": f"{number + 1} * * * *"})
@@ -622,7 +612,7 @@ async def test_a_spec_that_cannot_be_read_is_told() -> None:
 async def test_an_etcdcluster_that_a_policy_acts_on_is_measured_and_nothing_is_written_to_it() -> (
     None
 ):
-    """P20: through a connection that is kept."""
+    """Through a connection that is kept."""
     async with working() as world:
         world.policies.all_watched = True
         obj = {"metadata": {"name": "etcd", "uid": "c"}, "spec": {}}

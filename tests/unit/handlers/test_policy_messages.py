@@ -21,7 +21,7 @@ def annotate(world, policy, annotations):
 
 @pytest.mark.parametrize("own", [OVERRIDE, {}])
 async def test_a_run_gets_the_override_of_its_policy_and_no_other_annotation(own):
-    """P10: the author of a connection may have no right to ask for a run."""
+    """The author of a connection may have no right to ask for a run."""
     world = World()
     world.api.put(ETCD_CONNECTIONS, {"metadata": {"name": "etcd", "annotations": OVERRIDE}})
     annotate(world, world.put(), {"argocd.argoproj.io/tracking-id": "a", **own})
@@ -32,7 +32,7 @@ async def test_a_run_gets_the_override_of_its_policy_and_no_other_annotation(own
 
 
 async def test_an_override_that_was_just_removed_is_not_passed_on():
-    """P10: the watch has not told of the removal yet."""
+    """The watch has not told of the removal yet."""
     world = World()
     annotate(world, world.put(), OVERRIDE)
     async with world.running():

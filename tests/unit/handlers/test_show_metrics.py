@@ -132,7 +132,6 @@ def test_runs_are_counted_by_phase_and_phases_without_any_are_zero() -> None:
 
 @pytest.mark.parametrize("status", [{}, {"phase": []}, {"phase": "Odd", "members": 3}])
 def test_whatever_a_status_has_is_read_without_an_error(status: dict[str, Any]) -> None:
-    """D52."""
     with shown(runs(status).show_metrics) as value:
         assert value("runs", operation="defragment", phase="") == 1
 
@@ -168,7 +167,7 @@ def test_only_a_running_run_has_a_start() -> None:
 
 
 def test_the_last_success_of_a_cluster_is_its_newest() -> None:
-    """D8: a dry run is no success of a defragmentation, however it was asked for."""
+    """A dry run is no success of a defragmentation, however it was asked for."""
     days = [f"2026-01-0{day}T00:00:00Z" for day in range(1, 6)]
     known_runs = runs(
         {"phase": "Complete", "completedAt": days[1]},
@@ -197,7 +196,7 @@ def test_a_success_that_a_clock_put_into_the_future_hides_no_later_failure() -> 
 
 
 def test_a_success_that_is_deleted_still_ends_an_earlier_failure() -> None:
-    """P15: with historyLimit: 0 it is gone before a scrape."""
+    """With historyLimit: 0 it is gone before a scrape."""
     known_runs = runs(
         {"phase": "Failed", "completedAt": "2026-01-01T00:00:00Z"},
         {"phase": "Complete", "completedAt": "2026-01-02T00:00:00Z"},
@@ -317,7 +316,7 @@ def test_an_object_shows_whether_its_compaction_stalls_and_whether_its_interval_
 
 
 def test_configurations_are_counted_by_condition_and_their_values_by_form() -> None:
-    """R138: nothing by resource; a sum of bytes that may not be told has no series."""
+    """Nothing by resource; a sum of bytes that may not be told has no series."""
     completed = "2026-01-01T00:00:00Z"
     counted = {
         "conditions": [
@@ -349,7 +348,7 @@ def test_configurations_are_counted_by_condition_and_their_values_by_form() -> N
 
 
 def test_a_policy_shows_its_next_run_its_last_success_and_the_ticks_since() -> None:
-    """P36: a time that is not known has no series."""
+    """A time that is not known has no series."""
     deps: Any = SimpleNamespace(resolver=ClusterResolver(), events=None)
     controller = PolicyController(deps, DefragController(deps))
     status = {

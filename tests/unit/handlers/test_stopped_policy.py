@@ -1,4 +1,4 @@
-"""P14: no real run of a policy begins while that is suspended, or makes dry runs."""
+"""No real run of a policy begins while that is suspended, or makes dry runs."""
 
 import copy
 from contextlib import nullcontext

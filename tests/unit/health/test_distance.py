@@ -47,7 +47,7 @@ def page(trips):
     ],
 )
 def test_a_distant_successor_is_passed_over(trips, failed, successor):
-    """D31: also where only the distant one is defragmented."""
+    """Also where only the distant one is defragmented."""
     assert transferee(observation(metrics={1: page(trips)}), {2}, failed=failed) == successor
 
 

@@ -27,7 +27,6 @@ async def objection(statuses, **options):
 
 @pytest.mark.parametrize(("voters", "majority"), [(2, 2), (3, 2), (4, 3), (5, 3), (6, 4)])
 async def test_a_majority_is_more_than_half_of_the_voters(voters, majority):
-    """D28."""
     ids = range(1, voters + 1)
     for answering, reason in (majority, None), (majority - 1, "NoQuorum"):
         statuses = {i: status(i) if i <= answering else MemberUnreachable("down") for i in ids}
@@ -36,7 +35,7 @@ async def test_a_majority_is_more_than_half_of_the_voters(voters, majority):
 
 @pytest.mark.parametrize(("behind", "reason"), [(START_LAG, None), (START_LAG + 1, "RaftLag")])
 async def test_a_follower_that_receives_no_entries_lags(behind, reason):
-    """D14: it has applied all that it knows to be committed."""
+    """It has applied all that it knows to be committed."""
     indexes = {1: 5000, 2: 5000, 3: 5000 - behind}
     statuses = {i: status(i, raft_index=n, raft_applied_index=n) for i, n in indexes.items()}
     assert await objection(statuses) == reason

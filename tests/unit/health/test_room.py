@@ -73,7 +73,6 @@ def test_the_wal_holds_the_writes_since_the_last_raft_snapshot(log, more, segmen
 
 
 def test_the_wal_counts_unless_the_volume_cannot_be_holding_it():
-    """D24."""
     member = MemberSizes(120 * MIB, 60 * MIB, None)
     assert lacking_room(member, 350 * MIB) is None
     assert "write-ahead log" in lacking_room(member, 350 * MIB, wal=192_000_000)

@@ -1,4 +1,4 @@
-"""Which etcd releases are refused, and which are warned of (D17)."""
+"""Which etcd releases are refused, and which are warned of."""
 
 from __future__ import annotations
 
@@ -13,7 +13,6 @@ def actions(version: str) -> set[Action]:
 
 @pytest.mark.parametrize("version", ["3.5.0", "3.5.5", "3.4.3", "3.3.27", "v3.5.2"])
 def test_releases_that_lose_data_are_refused(version: str) -> None:
-    """D17: action refuse."""
     assert Action.REFUSE in actions(version)
 
 
@@ -21,7 +20,6 @@ def test_releases_that_lose_data_are_refused(version: str) -> None:
     "version", ["3.4.4", "3.4.37", "3.5.6", "3.5.21", "3.5.22", "3.6.0", "3.6.4"]
 )
 def test_releases_with_a_guarded_defect_are_warned_of(version: str) -> None:
-    """D17: action warn."""
     assert actions(version) == {Action.WARN}
 
 

@@ -97,18 +97,17 @@ def _gateways_report_at_once(monkeypatch: pytest.MonkeyPatch) -> None:
 async def test_every_api_server_is_known_to_read_through_a_gateway_or_is_named(
     through: Mapping[str, Iterator[bool]], published: str, leased: str, expected: Routes
 ) -> None:
-    """G20."""
     assert await ApiServers(through, published, leased).check() == expected
 
 
 @pytest.mark.parametrize(("group", "plural"), [("", "nodes"), ("example.com", "widgets")])
 async def test_each_kind_of_resource_can_be_asked_for(group: str, plural: str) -> None:
-    """G20: also what is not in a namespace, and what only an older version has."""
+    """Also what is not in a namespace, and what only an older version has."""
     assert await ApiServers({"a": ALWAYS}).check(plural, group) == Routes(1, 1)
 
 
 async def test_nobody_else_can_answer_for_an_api_server() -> None:
-    """G20: who sees the key of one check cannot ask another API server for that of the next."""
+    """Who sees the key of one check cannot ask another API server for that of the next."""
     servers = ApiServers({"a": ALWAYS})
     for _ in range(2):
         assert await servers.check() == Routes(1, 1)
@@ -136,7 +135,7 @@ def test_a_host_that_publishes_another_text_than_its_flag_is_not_taken_for_down(
 
 
 async def test_the_lease_of_a_host_that_is_long_gone_is_not_counted() -> None:
-    """G20: nothing deletes it where the last API server of an older release wrote it."""
+    """Nothing deletes it where the last API server of an older release wrote it."""
     servers = ApiServers({"a": ALWAYS})
     servers.lease("b", age=timedelta(hours=2))
     assert await servers.check() == Routes(1, 1)
@@ -154,7 +153,7 @@ async def test_the_lease_of_a_host_that_is_long_gone_is_not_counted() -> None:
 async def test_a_resource_that_the_api_does_not_serve_is_told(
     group: str, plural: str, name: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """G20: nobody could be asked for an object of it."""
+    """Nobody could be asked for an object of it."""
     monkeypatch.setattr(Keyspace, "prefix", lambda *_: b"/registry/of/no/matter/")
     servers = ApiServers({"a": ALWAYS})
     assert await servers.check(plural, group) == Routes(
@@ -163,7 +162,7 @@ async def test_a_resource_that_the_api_does_not_serve_is_told(
 
 
 async def test_an_operator_that_may_not_ask_says_so() -> None:
-    """G20: an answer that says no proves nothing."""
+    """An answer that says no proves nothing."""
     servers = ApiServers({"a": ALWAYS, "b": ALWAYS}, "ab", "ab")
     servers.may_get = False
     fault = "the right to get and list configmaps named etcdmaint-probe is missing"
@@ -270,7 +269,7 @@ EXTERNAL = "etcd: {external: {endpoints: ['https://e1:2379', 'https://e2:2379']}
 async def test_flags_that_the_next_upgrade_would_remove_are_named(
     configuration: str | None, servers: str, told: str
 ) -> None:
-    """G20: kubeadm keeps what its own ConfigMap has, and writes the addresses of etcd itself."""
+    """kubeadm keeps what its own ConfigMap has, and writes the addresses of etcd itself."""
     api = FakeApi()
     if configuration is not None:
         metadata = {"name": "kubeadm-config", "namespace": "kube-system"}

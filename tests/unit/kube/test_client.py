@@ -204,7 +204,7 @@ async def test_only_a_cached_list_accepts_any_version(server, api, cached):
 async def test_an_answer_that_says_yes_but_is_no_object_is_no_answer(
     server: ApiServer, api: KubeApi, body: Any
 ) -> None:
-    """D38: a gateway's page, taken for an empty list, would say that every object is gone."""
+    """A gateway's page, taken for an empty list, would say that every object is gone."""
     server.bodies = [body, body]
     with pytest.raises(Unavailable, match="the answer is no JSON object"):
         await api.list(ETCD_DEFRAGS, "ns")
@@ -247,7 +247,7 @@ async def test_nobody_there_is_unavailable_and_counted(tmp_path: Path) -> None:
 async def test_an_age_is_the_api_servers_time_less_the_creation(
     server: ApiServer, api: KubeApi, ahead: int, age: int
 ) -> None:
-    """D4: clocks differ; ours says 2026, whatever the server's says is right."""
+    """Clocks differ; ours says 2026, whatever the server's says is right."""
     now = datetime(2026, 1, 1, tzinfo=UTC) + timedelta(seconds=ahead)
     server.headers = {"Date": format_datetime(now, usegmt=True)}
     await api.get(ETCD_DEFRAGS, "ns", "now")

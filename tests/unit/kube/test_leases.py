@@ -181,7 +181,7 @@ async def test_an_unavailable_api_server_is_a_warning_once_a_whole_renewal_is_mi
 
 
 async def test_leadership_is_lost_before_another_replica_may_take_it() -> None:
-    """D37: refused some time before the others' count is over, and for good."""
+    """Refused some time before the others' count is over, and for good."""
     store, clock, changes = Store(), FakeClock(), list[bool]()
     first = elector(store, clock, changes=changes)
     await first.acquire()
@@ -204,7 +204,7 @@ async def test_a_process_that_slept_refuses_to_act_when_it_wakes() -> None:
 
 
 async def test_a_holder_that_slept_too_long_is_lost_though_nobody_else_came() -> None:
-    """D2, D37: who asked meanwhile was refused and has left its run: only a new process takes it up."""
+    """Who asked meanwhile was refused and has left its run: only a new process takes it up."""
     store, clock, changes = Store(), FakeClock(), list[bool]()
     sleeper = elector(store, clock, changes=changes)
     await sleeper.acquire()
@@ -374,7 +374,7 @@ async def test_two_that_see_a_free_lease_do_not_both_get_it() -> None:
 
 
 async def test_a_restarted_container_is_the_same_holder_with_another_epoch() -> None:
-    """D62: it goes on at once, and its predecessor's writes are told apart."""
+    """It goes on at once, and its predecessor's writes are told apart."""
     store, clock = Store(), FakeClock()
     before = elector(store, clock, "pod-0")
     await before.acquire()

@@ -58,7 +58,7 @@ def test_text_is_one_line_too(written: io.StringIO) -> None:
 def test_an_exception_is_its_class_its_message_and_its_places(
     written: io.StringIO, log_format: LogFormat
 ) -> None:
-    """D51: no traceback, and with it no source line and no value, reaches a log."""
+    """No traceback, and with it no source line and no value, reaches a log."""
     configure(log_format, stream=written)
 
     def log_in(password: str) -> None:
@@ -84,7 +84,7 @@ def test_the_members_of_a_group_are_told_and_not_just_their_number(written: io.S
 
 
 def test_bytes_and_exceptions_in_extras_are_not_spelled_out(written: io.StringIO) -> None:
-    """D51: a stored value or a key would be bytes."""
+    """A stored value or a key would be bytes."""
     configure(LogFormat.JSON, stream=written)
     extra = {"value": b"secret", "seen": {"k": [b"secret", None]}, "cause": OSError("away")}
     logging.getLogger("x").info("Read", extra=extra)
@@ -135,7 +135,7 @@ def test_kopf_is_silent_about_what_went_well_and_loud_about_what_did_not(
 
 
 def test_an_attempt_that_kopf_makes_again_is_no_error(written: io.StringIO) -> None:
-    """D38: whoever is alerted by errors is not woken by each restart of an API server."""
+    """Whoever is alerted by errors is not woken by each restart of an API server."""
     configure(LogFormat.JSON, stream=written)
     log = logging.getLogger("kopf._cogs.clients.watching")
     log.error("Request attempt #1 failed; will retry: GET /apis -> TimeoutError()")
@@ -155,7 +155,7 @@ def test_kinds_that_are_not_installed_are_not_told_by_kopf_as_well(written: io.S
 
 
 def test_the_kubernetes_client_never_prints_bodies(written: io.StringIO) -> None:
-    """D51: at DEBUG it would print every Secret that it reads."""
+    """At DEBUG it would print every Secret that it reads."""
     configure(LogFormat.JSON, level=logging.DEBUG, stream=written)
     logging.getLogger("kubernetes.aio.client.rest").debug("response body: hunter2")
     logging.getLogger("etcdmaint").debug("seen")

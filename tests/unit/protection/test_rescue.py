@@ -27,7 +27,7 @@ def holder(world: World) -> str:
 
 class TestTheLock:
     def test_a_look_breaks_none(self) -> None:
-        """D61, D64: nobody has said yes yet; who holds it is told."""
+        """Nobody has said yes yet; who holds it is told."""
 
         async def main() -> None:
             world = full()
@@ -42,7 +42,7 @@ class TestTheLock:
         timeless(main())
 
     def test_where_nothing_is_to_be_rescued_none_is_looked_at(self) -> None:
-        """D61: nor is one taken: a look writes nothing."""
+        """Nor is one taken: a look writes nothing."""
 
         async def main() -> None:
             world = World([0.1, 0.1, 0.1])
@@ -57,7 +57,7 @@ class TestTheLock:
         timeless(main())
 
     def test_the_one_that_was_shown_is_broken_and_no_later_one(self) -> None:
-        """D61, D63: another client begins while history is being cut."""
+        """Another client begins while history is being cut."""
 
         async def main() -> None:
             world = full(live=True)
@@ -74,8 +74,6 @@ class TestTheLock:
 
 class TestTheSteps:
     def test_history_is_cut_only_where_giving_back_is_not_enough(self) -> None:
-        """D40."""
-
         async def main(live: bool, cut: int, waited: list[float]) -> None:
             world = full(live=live)
             seen = FakeHistory(world, volume_size=8192 * MIB)
@@ -88,7 +86,7 @@ class TestTheSteps:
         timeless(main(True, HEAD, [5.0]))
 
     def test_whoever_asks_to_stop_before_history_is_cut_keeps_it(self) -> None:
-        """D7: at the last moment as well."""
+        """At the last moment as well."""
 
         async def main() -> None:
             world = full(live=True)
@@ -99,7 +97,7 @@ class TestTheSteps:
         timeless(main())
 
     def test_history_that_need_not_go_any_more_is_kept(self) -> None:
-        """D40: five minutes are long enough for another client to heal it."""
+        """Five minutes are long enough for another client to heal it."""
 
         async def main() -> None:
             world = full(live=True)
@@ -111,7 +109,7 @@ class TestTheSteps:
         timeless(main())
 
     def test_the_last_is_made_up_for_where_it_was_killed_before_it(self) -> None:
-        """D2: NOSPACE is disarmed, but API servers believe in history that is gone."""
+        """NOSPACE is disarmed, but API servers believe in history that is gone."""
 
         async def main() -> None:
             world = World([0.1, 0.1, 0.1])
@@ -125,8 +123,6 @@ class TestTheSteps:
         timeless(main())
 
     def test_the_alarm_stays_where_live_data_fills_the_quota(self) -> None:
-        """D41."""
-
         async def main() -> None:
             world = full(live=True)
             done = await heal(world, FakeHistory(world, frees=0))
@@ -141,7 +137,7 @@ def asked(world):
 
 @pytest.mark.parametrize("volume_size", [None, 2500 * MIB, 2340 * MIB])
 def test_history_goes_first_unless_the_copy_is_known_to_fit(volume_size):
-    """D24: half of each file is free, which would have been enough."""
+    """Half of each file is free, which would have been enough."""
     world = full(live=True)
     for member in world.members.values():
         member.in_use = 1000 * MIB
@@ -177,8 +173,6 @@ def test_an_alarm_that_is_left_over_is_only_disarmed_on_any_release():
 
 
 def test_a_defect_of_defragmentation_blocks_only_that_until_each_release_is_allowed():
-    """D17."""
-
     async def main():
         world = full(live=True)
         world.members[1].version, world.members[2].version = "3.5.5", "3.5.4"

@@ -1,4 +1,4 @@
-"""A rescue while members come and go, on a pretended etcd (D28). tests/etcd/test_rescue.py has real ones."""
+"""A rescue while members come and go, on a pretended etcd. tests/etcd/test_rescue.py has real ones."""
 
 import asyncio
 import math
@@ -137,8 +137,6 @@ def test_an_etcddefrag_goes_on_without_no_member():
 
 @pytest.mark.parametrize(("times", "reason"), [(1, "Rescued"), (5, "MemberRestarted")])
 def test_a_member_that_restarts_in_its_turn_gets_one_more(prepared, times, reason):
-    """D34."""
-
     async def main():
         world = await prepared()
         async with beside(in_its_turn(world, world.members[2], 1, 30, times)):
@@ -149,8 +147,6 @@ def test_a_member_that_restarts_in_its_turn_gets_one_more(prepared, times, reaso
 
 
 def test_a_member_that_its_probe_has_killed_gets_no_other_turn():
-    """D34."""
-
     async def main():
         world = full(live=True)
         world.members[2].takes = 100.0
@@ -163,7 +159,7 @@ def test_a_member_that_its_probe_has_killed_gets_no_other_turn():
 
 
 def test_a_member_that_its_probe_kills_is_not_killed_again_when_it_returns_full(prepared):
-    """D34: it is away for so long that the rescue ends without it."""
+    """It is away for so long that the rescue ends without it."""
 
     async def main():
         world = await prepared()
@@ -360,7 +356,7 @@ async def restart_in_anothers_turn(world, away):
 
 
 def test_the_next_outage_waits_for_a_member_too(prepared):
-    """D28: an earlier rescue that has reached every member has not used up the minute."""
+    """An earlier rescue that has reached every member has not used up the minute."""
 
     async def main():
         world = await prepared()
@@ -374,7 +370,7 @@ def test_the_next_outage_waits_for_a_member_too(prepared):
 
 
 def test_a_member_that_flaps_holds_up_the_turns_for_one_minute_of_an_outage(prepared):
-    """D28: neither its return nor writes during its absence begin the minute anew."""
+    """Neither its return nor writes during its absence begin the minute anew."""
 
     async def main():
         world = await prepared()

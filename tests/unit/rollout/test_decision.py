@@ -108,13 +108,11 @@ GATEWAY_ROWS = {
 
 @pytest.mark.parametrize(("facts", "expected"), FILE_ROWS.values(), ids=FILE_ROWS)
 def test_the_file_is_published_only_where_every_api_server_would_start_with_it(facts, expected):
-    """R116 to R119, R127."""
     assert outcome(facts, "Published") == expected
 
 
 @pytest.mark.parametrize(("facts", "expected"), GATEWAY_ROWS.values(), ids=GATEWAY_ROWS)
 def test_gateways_get_a_policy_only_from_the_object_of_their_own_cluster(facts, expected):
-    """G17."""
     assert outcome(facts, "Converged") == expected
 
 

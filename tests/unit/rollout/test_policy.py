@@ -55,7 +55,7 @@ compressionResources:
 
 
 def test_the_keps_sample_is_these_bytes_for_ever() -> None:
-    """A15, R113, R127: whoever changes them makes every API server load another file."""
+    """Whoever changes them makes every API server load another file."""
     file = file_of(KEP_SAMPLE)
     assert file.data == GOLDEN
     assert file.hash == f"sha256:{hashlib.sha256(GOLDEN).hexdigest()}"
@@ -66,13 +66,13 @@ def test_the_keps_sample_is_these_bytes_for_ever() -> None:
     ("written", "size"), [("1Ki", 1024), ("1.5Ki", 1536), ("1e3", 1000), (64, 64)]
 )
 def test_a_size_is_a_whole_number_in_the_file(written: Any, size: int) -> None:
-    """A11: which the field takes, whether it is a quantity there or an integer."""
+    """Which the field takes, whether it is a quantity there or an integer."""
     (only,) = yaml.safe_load(file_of(entry(minSize=written)).data)["compressionResources"]
     assert only["minSize"] == size
 
 
 def test_only_what_was_written_is_in_the_file() -> None:
-    """A20: a strict loader refuses what its release does not know."""
+    """A strict loader refuses what its release does not know."""
     (only,) = yaml.safe_load(file_of(entry()).data)["compressionResources"]
     assert set(only) == {"resources", "algorithm"}
     spec = entry(rewrite="Eager") | {"stage": "beta", "clusterRef": {"name": "etcd"}}
@@ -83,7 +83,6 @@ def test_only_what_was_written_is_in_the_file() -> None:
     "case", [case for case in ADMITTED if case.models_field is None], ids=lambda case: case.name
 )
 def test_what_is_valid_loads_and_means_what_was_written(case: Case) -> None:
-    """R106, R107: entry for entry."""
     spec = case.spec
     stage = Stage(spec.get("stage") or "alpha")
     file = file_of(spec)
@@ -111,7 +110,6 @@ def test_no_text_gets_out_of_its_quotes(names: list[str], algorithm: str, size: 
 
 
 def test_every_fault_is_told_with_its_path_at_once() -> None:
-    """R109, R125."""
     spec = policy(
         {"resources": ["*.*"], "algorithm": "Gzip"},
         {"resources": ["pods", "Pods"], "algorithm": "Deflate", "minSize": 63},
@@ -131,7 +129,6 @@ def test_every_fault_is_told_with_its_path_at_once() -> None:
 def test_secrets_by_name_are_warned_of_once_and_by_wildcard_not_at_all(
     caplog: pytest.LogCaptureFixture,
 ) -> None:
-    """R121 to R123, R120."""
     with caplog.at_level(logging.WARNING):
         warned = read_policy(stored(entry(resources=["secrets"]))).valid
     assert (warned.status, warned.reason) == (True, "SecretsSelected")
@@ -167,7 +164,7 @@ def server(release: int, oldest: int | None, emulation: int | None = None) -> Ap
     ],
 )
 def test_what_an_api_server_says_of_itself_is_read(answer: Any, found: Any) -> None:
-    """R118: the real answer of 1.37, whose default is the release before the emulated one."""
+    """The real answer of 1.37, whose default is the release before the emulated one."""
     told = read_version(answer)
     assert (told and told.to_wire()) == found
 
@@ -196,7 +193,7 @@ def test_what_an_api_server_says_of_itself_is_read(answer: Any, found: Any) -> N
 def test_a_file_waits_for_a_release_that_starts_with_it(
     spec: Any, version: ApiServerStatus | Condition, reason: str | None
 ) -> None:
-    """R116 to R119, R176, A20: one that compresses nothing starts at any; what is not known is no yes."""
+    """One that compresses nothing starts at any; what is not known is no yes."""
     parsed = file_of(spec).spec
     assert parsed is not None
     refusal = load_refusal(parsed, version)
@@ -208,7 +205,7 @@ def test_a_file_waits_for_a_release_that_starts_with_it(
 
 @pytest.mark.parametrize("oldest", range(34, 42))
 def test_the_gate_agrees_with_the_reader_of_the_file(oldest: int) -> None:
-    """R116: what is let through is what a process of that minimum compatibility version loads."""
+    """What is let through is what a process of that minimum compatibility version loads."""
     file = file_of(KEP_SAMPLE)
     assert file.spec is not None
     faults = problems(file.data, stage=Stage.ALPHA, min_compatibility_version=f"1.{oldest}")
@@ -240,7 +237,7 @@ def test_the_refusal_says_what_is_there_what_is_needed_and_where() -> None:
     ],
 )
 def test_a_published_file_is_told_with_who_can_load_it(version: Any, words: str) -> None:
-    """R101, R116: a release without the proposal does not start with the flag."""
+    """A release without the proposal does not start with the flag."""
     found = published("x", version)
     assert found.status is True
     assert words in found.message

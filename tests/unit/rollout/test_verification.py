@@ -33,7 +33,7 @@ def faults(findings: tuple[DowngradeFinding, ...]) -> dict[str, tuple[str, ...]]
 
 
 def test_what_was_seen_and_counted_alike_is_verified() -> None:
-    """R141, R148, R150: by reading, never by counters; the API server's own stores are not listed."""
+    """By reading, never by counters; the API server's own stores are not listed."""
     findings = judge(counted_with(), LISTED)
     assert faults(findings) == {}
     assert {finding.resource for finding in findings} == {
@@ -56,14 +56,14 @@ def test_what_was_seen_and_counted_alike_is_verified() -> None:
     ],
 )
 def test_one_value_that_is_no_plain_object_is_enough(value: bytes, fault: str) -> None:
-    """R150: frames; anything undecryptable, unsupported or malformed."""
+    """Frames; anything undecryptable, unsupported or malformed."""
     found = judge(counted_with(entry(b"/registry/configmaps/a/3", value)), {"configmaps": 3})
     assert faults(found) == {"configmaps": (fault,)}
 
 
 @pytest.mark.parametrize("listed", [0, 1, 3])
 def test_unequal_counts_are_not_verified(listed: int) -> None:
-    """R150: the scanned count is the created count, in either direction."""
+    """The scanned count is the created count, in either direction."""
     assert faults(judge(counted_with(), {"configmaps": listed})) == {
         "configmaps": (f"the API server lists {listed}",)
     }
@@ -80,7 +80,7 @@ def test_a_resource_that_cannot_be_listed_is_not_verified() -> None:
 
 
 def test_an_empty_scan_proves_nothing() -> None:
-    """R150: empty never passes, neither as a whole nor for a resource that was asked for."""
+    """Empty never passes, neither as a whole nor for a resource that was asked for."""
     assert faults(judge(StorageStatistics(Keyspace()), {})) == {
         "all": ("nothing was found at all",)
     }
@@ -94,7 +94,7 @@ def test_a_frame_under_a_key_of_nobody_is_told() -> None:
 
 
 def test_what_is_encrypted_under_a_key_of_nobody_is_no_proof() -> None:
-    """R150: a resource of a later release, say, which `*.*` encrypts: a frame may be inside."""
+    """A resource of a later release, say, which `*.*` encrypts: a frame may be inside."""
     value = b"k8s:enc:aesgcm:v1:k:x"
     found = judge(counted_with(entry(b"/registry/strange/other", value)), LISTED)
     assert faults(found) == {"/registry/strange/": ("1 is encrypted and was not looked into",)}
@@ -156,7 +156,7 @@ def test_nobody_may_be_writing_frames(
     resources: list[tuple[str, str]],
     fault: str,
 ) -> None:
-    """R139, R148, R149: refused while an API server selects the resource, or is not known."""
+    """Refused while an API server selects the resource, or is not known."""
     found = fleet_faults(servers, known, policies, resources)
     assert bool(found) is bool(fault)
     assert fault in " ".join(found)

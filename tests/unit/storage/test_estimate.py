@@ -50,7 +50,7 @@ def policy(min_size: int) -> Policy:
 
 @pytest.mark.parametrize("min_size", MIN_SIZES)
 def test_at_each_min_size_it_is_what_a_writer_would_have_stored(min_size: int) -> None:
-    """R35 to R37: the transformer itself is the truth."""
+    """The transformer itself is the truth."""
     writer = Transformer(policy(min_size).rule_for("", "pods"), Identity())
     stored = [len(writer.to_storage(each.value, each.key)) for each in PODS]
     at = estimated(PODS).savings[min_size]
@@ -59,7 +59,6 @@ def test_at_each_min_size_it_is_what_a_writer_would_have_stored(min_size: int) -
 
 
 def test_what_does_not_compress_grows_by_nine_bytes() -> None:
-    """R39, R160."""
     # Not whole as an object: as JSON, whose inside is not looked at.
     value = b'{"' + random.randbytes(5000) + b"}"
     at = estimated([entry(b"/registry/a.b/c/d/e", value)]).savings[1024]
@@ -83,7 +82,7 @@ def test_frames_damage_and_giants_are_told_and_not_compressed() -> None:
 
 
 def test_an_encrypted_value_keeps_its_envelope() -> None:
-    """R19: what is compressed is the plaintext, what counts is what is stored."""
+    """What is compressed is the plaintext, what counts is what is stored."""
     plaintext = objects.protobuf(size=5000)
     stored = b"k8s:enc:secretbox:v1:k:" + bytes(40) + plaintext
 
@@ -96,7 +95,6 @@ def test_an_encrypted_value_keeps_its_envelope() -> None:
 
 
 def test_secrets_are_left_out_unless_they_are_asked_for() -> None:
-    """R120, R138."""
     secrets = [entry(b"/registry/secrets/a/s", objects.protobuf(size=5000))]
     without = estimated(secrets)
     assert without.rows == {}

@@ -79,7 +79,7 @@ async def test_everything_is_read_once_at_one_revision(etcd: MemoryEtcd) -> None
 async def test_a_revision_that_is_compacted_away_is_replaced_and_that_is_told(
     etcd: MemoryEtcd,
 ) -> None:
-    """R150: on after the last key, at the newest revision, and no claim of equal counts."""
+    """On after the last key, at the newest revision, and no claim of equal counts."""
 
     def compact(chunk: int) -> None:
         if chunk == 2:

@@ -93,7 +93,7 @@ def test_the_order_of_the_keys_does_not_matter() -> None:
 
 
 def test_an_object_that_is_opaque_or_empty_is_damaged_and_another_key_is_not() -> None:
-    """A1: under an object's key no serializer left that; compact_rev_key is no object."""
+    """Under an object's key no serializer left that; compact_rev_key is no object."""
     statistics = counted()
     damaged = {row.name: row.damaged for row in statistics if row.damaged}
     assert damaged == {"configmaps": 1, "pods": 3}
@@ -105,7 +105,7 @@ def test_an_object_that_is_opaque_or_empty_is_damaged_and_another_key_is_not() -
 
 
 def test_what_the_policy_would_have_stored_otherwise_is_stale() -> None:
-    """R47, R150, A17: frames where none belong count as well; what cannot be read is undecided."""
+    """Frames where none belong count as well; what cannot be read is undecided."""
     statistics = counted(rule_for=POLICY.rule_for)
     stale = {row.name: (row.stale.values, row.undecided) for row in statistics}
     assert stale["configmaps"] == (1, 1), "the long bare one; the damaged one is undecided"
@@ -117,7 +117,6 @@ def test_what_the_policy_would_have_stored_otherwise_is_stale() -> None:
 
 
 def test_what_encryption_would_have_written_otherwise_is_stale_without_a_policy() -> None:
-    """R48, R57."""
     from etcdmaint.compression.stored_value import Decrypted
 
     def decrypt_for(_group: str, resource: str):

@@ -41,7 +41,6 @@ from etcdmaint.kube.resources import ObjectRef
 from etcdmaint.target import Target
 
 # The gRPC keepalive in seconds, as in kube-apiserver's compactor, whose watch is also always open.
-# This is C39 in tests/requirement_sentences.yaml.
 _KEEPALIVE = 30.0
 
 Statuses = Mapping[int, MemberStatus | EtcdError]

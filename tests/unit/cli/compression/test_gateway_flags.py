@@ -59,7 +59,6 @@ BUSY = f"/events#{ETCD},coordination.k8s.io/leases#{ETCD},/pods#{ETCD},/nodes#{E
 def test_present_flags_are_kept(
     resource: tuple[str, str], present: dict[str, str], expected: tuple[str, str]
 ) -> None:
-    """G21."""
     servers, overrides = expected
     assert api_server_flags(resource, GATEWAY_URL, present) == [
         f"--etcd-servers={servers}",
@@ -80,14 +79,13 @@ def test_present_flags_are_kept(
 def test_a_gateway_lets_nobody_read_etcd_by_mistake(
     etcdmaint: CommandLine, arguments: list[str], told: str
 ) -> None:
-    """G26."""
     said = etcdmaint("gateway", "run", "--endpoints=http://127.0.0.1:2379", *arguments)
     assert said.code == 2
     assert told in one_sentence(said)
 
 
 async def test_the_object_of_another_etcd_is_not_edited() -> None:
-    """G17: one that has the name which `enable` would give is told."""
+    """One that has the name which `enable` would give is told."""
     api = Api()
     api.put(COMPRESSIONS, {"metadata": {"name": "etcd", "namespace": "ns"}, "spec": {}})
     switch = GatewayObject(cast("KubeApi", api), ObjectName("ns", "etcd"))
@@ -96,7 +94,7 @@ async def test_the_object_of_another_etcd_is_not_edited() -> None:
 
 
 def test_the_kubelet_restarts_a_gateway_only_when_the_process_hangs() -> None:
-    """G4: an API server depends on it, also without a quorum and with a policy that cannot be read."""
+    """An API server depends on it, also without a quorum and with a policy that cannot be read."""
     example = Path(__file__).parents[4] / "examples" / "gateway.yaml"
     (container,) = yaml.safe_load(example.read_text())["spec"]["containers"]
     for probe in ("startupProbe", "livenessProbe"):
@@ -104,7 +102,6 @@ def test_the_kubelet_restarts_a_gateway_only_when_the_process_hangs() -> None:
 
 
 def test_the_example_mounts_only_the_files_that_it_names_and_pulls_nothing():
-    """G26."""
     spec = yaml.safe_load((Path(__file__).parents[4] / "examples" / "gateway.yaml").read_text())[
         "spec"
     ]
@@ -116,7 +113,7 @@ def test_the_example_mounts_only_the_files_that_it_names_and_pulls_nothing():
 
 @pytest.mark.parametrize("custom", ["apples.example.com", "widgets.example.com"])
 def test_the_flags_lead_no_resource_of_the_policy_past_the_gateway(custom):
-    """G21: Pods are otherwise led to etcd."""
+    """Pods are otherwise led to etcd."""
     both = f"{GATEWAY_URL},https://127.0.0.1:2390"
     assert policy_flags([custom, "pods"], both, {"--etcd-servers": ETCD}) == [
         f"--etcd-servers={both}",
@@ -126,7 +123,6 @@ def test_the_flags_lead_no_resource_of_the_policy_past_the_gateway(custom):
 
 
 async def test_enable_keeps_what_it_does_not_name_and_a_failure_restores_the_rest():
-    """G17."""
     entry = {"resources": ["pods", "nodes"], "algorithm": "Deflate", "minSize": "8Ki"}
     spec = {
         "clusterRef": {"kind": "EtcdConnection", "name": "etcd"},
@@ -157,7 +153,6 @@ async def test_enable_keeps_what_it_does_not_name_and_a_failure_restores_the_res
     ],
 )
 def test_enable_waits_for_its_own_resource_only(reason, message):
-    """G20."""
     condition = {"type": "Converged", "status": "False", "reason": reason, "message": message}
     for revision, name, enabled in ((7, "pods", True), (6, "pods", False), (7, "nodes", False)):
         gateways = {
@@ -183,7 +178,7 @@ def test_enable_waits_for_its_own_resource_only(reason, message):
 def test_flags_that_may_move_a_resource_to_another_etcd_come_with_a_warning(
     tmp_path, monkeypatch, capsys, servers, events, warned
 ):
-    """G21: large clusters keep Events, Leases or Pods in an etcd of their own."""
+    """Large clusters keep Events, Leases or Pods in an etcd of their own."""
     flags = [f"--etcd-servers={servers}", f"--etcd-servers-overrides=/events#{events}"]
     pod = {"spec": {"containers": [{"command": ["kube-apiserver", *flags]}]}}
     (tmp_path / "kube-apiserver.yaml").write_text(yaml.safe_dump(pod))

@@ -48,7 +48,7 @@ def result(ending: Ending = Ending.DONE, **changes: object) -> RunResult:
 
 
 def test_every_ending_has_the_documented_exit_code() -> None:
-    """D41: 4 with an alarm left; D64: 3 for another client's work."""
+    """4 with an alarm left; 3 for another client's work."""
     assert {ending: int(code) for ending, code in CODES.items()} == {
         Ending.DONE: 0,
         Ending.FAILED: 1,
@@ -202,7 +202,7 @@ def test_what_worked_needs_no_last_sentence(capsys: pytest.CaptureFixture[str]) 
 def test_a_run_in_which_nothing_was_due_says_what_it_would_take(
     rule: Rule, wanted: str, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    """D22: what there is, what the rule wants, and how to do it anyway."""
+    """What there is, what the rule wants, and how to do it anyway."""
     row = replace(SKIPPED, db_size_in_use_before=308 << 20)
     advise(result(rows=(row, row)), rule)
     told = capsys.readouterr().err

@@ -78,7 +78,6 @@ def test_who_is_behind_objects_is_in_the_table(
 
 
 def test_redacted_nothing_of_a_name_is_left(etcd: MemoryEtcd, etcdmaint: CommandLine) -> None:
-    """A22."""
     for key in (b"a-flat-key-with-a-token-in-it-hunter2", b"/registry/pods/ns/hunter2"):
         etcd.put(key, b"")
     etcd.put(b"/registry/nodes/hunter2", b"")

@@ -31,7 +31,7 @@ from etcdmaint.errors import InvalidInput
     ids=str,
 )
 def test_flags_that_are_left_out_have_the_pages_defaults(flags: dict[str, Any], rule: Rule) -> None:
-    """D20: an omitted minReclaim is min(32Mi, freeSpaceAbove)."""
+    """An omitted minReclaim is min(32Mi, freeSpaceAbove)."""
     assert rule_from(**flags) == rule
 
 
@@ -70,7 +70,6 @@ def test_flags_that_are_left_out_have_the_pages_defaults(flags: dict[str, Any], 
     ids=str,
 )
 def test_a_contradiction_names_both_flags(flags: dict[str, Any], field: str, words: str) -> None:
-    """D20."""
     with pytest.raises(InvalidInput) as caught:
         rule_from(**flags)
     assert caught.value.field == field

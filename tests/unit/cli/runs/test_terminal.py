@@ -163,7 +163,6 @@ async def test_options_go_before_what_is_known_of_the_cluster() -> None:
 
 
 def test_the_holder_is_this_very_process() -> None:
-    """D63."""
     first, second = run_of(), run_of()
     first.assert_held()
     assert first.holder == second.holder
@@ -190,7 +189,7 @@ async def test_the_first_signal_asks_to_stop_and_the_work_goes_on_to_its_end(
     capsys: pytest.CaptureFixture[str],
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    """D7. A terminal that goes away is told of by its shell and by the kernel: that is one wish."""
+    """A terminal that goes away is told of by its shell and by the kernel: that is one wish."""
     run = run_of()
     # As without nohup. SIGINT keeps its handler: the default would let a later test's Ctrl-C kill pytest.
     handler_of = signal.getsignal

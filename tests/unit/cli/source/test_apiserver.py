@@ -92,7 +92,6 @@ async def client(url: str, tmp_path: Path) -> AsyncIterator[ApiServerClient]:
 async def test_release_and_policy_are_what_it_says(
     client: ApiServerClient, answers: Answers, url: str, metrics: Any, policy_hash: str | None
 ) -> None:
-    """R133, R139."""
     answers["/version"] = {"gitVersion": "v1.38.0", "minor": "38"}
     answers["/metrics"] = metrics
     facts = await client.facts()
@@ -143,7 +142,7 @@ async def test_api_servers_are_known_by_their_identity_leases_and_pods(
 async def test_a_list_is_counted_in_pages_of_metadata_at_one_revision(
     client: ApiServerClient, answers: Answers
 ) -> None:
-    """R150: `resourceVersionMatch=Exact`, which a continued page carries in its token."""
+    """`resourceVersionMatch=Exact`, which a continued page carries in its token."""
     answers["/apis/example.com"] = {
         "preferredVersion": {"version": "v2"},
         "versions": [{"version": "v1"}, {"version": "v2"}],

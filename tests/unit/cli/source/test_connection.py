@@ -79,7 +79,7 @@ def test_an_endpoint_without_a_scheme_is_dialled_with_tls_where_tls_flags_are_gi
 
 
 def test_http_beside_tls_flags_is_explained_rather_than_dialled(files: Files) -> None:
-    """D51: etcdctl would quietly send everything in the clear."""
+    """etcdctl would quietly send everything in the clear."""
     fault = refused("--endpoints", endpoints=("http://a",), cacert=files.ca)
     assert "http://a:2379 is not encrypted" in fault
     assert "https://" in fault
@@ -237,7 +237,6 @@ def test_a_password_alone_is_refused() -> None:
 
 
 def test_a_password_is_never_sent_in_the_clear() -> None:
-    """D51."""
     assert "only sent over TLS" in refused("--user", user=f"root:{SECRET}")
 
 
@@ -341,7 +340,7 @@ def test_the_flags_become_one_argument_beside_the_commands_own(
 async def test_where_auth_is_off_it_goes_on_without_the_login_and_says_so_once(
     files: Files, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    """D50: a run connects more than once."""
+    """A run connects more than once."""
     logins = []
 
     async def connect(_: object, access: Access, **__: object) -> None:

@@ -45,7 +45,7 @@ def secrets(*providers: dict[str, object]) -> EncryptionChain:
 def test_any_value_of_any_provider_of_a_chain_comes_back_stale_unless_it_is_the_first(
     plaintext: bytes, key: bytes, providers: list[str], writer: int
 ) -> None:
-    """R29, R48, R57: each provider twice over is the same provider; the first that fits reads."""
+    """Each provider twice over is the same provider; the first that fits reads."""
     elements = [IDENTITY if name == "identity" else keyed(name, "one") for name in providers]
     chosen = providers[writer % len(providers)]
     alone = secrets(elements[writer % len(providers)]).for_resource("", "secrets")
@@ -62,7 +62,7 @@ def test_any_value_of_any_provider_of_a_chain_comes_back_stale_unless_it_is_the_
 def test_a_frame_inside_an_envelope_comes_back_and_is_current(
     provider: str, plaintext: bytes
 ) -> None:
-    """R17, R19, R26, R29: the same transformer with or without encryption."""
+    """The same transformer with or without encryption."""
     assume(provider != "identity" or not plaintext.startswith(b"k8s:enc:"))
     element = IDENTITY if provider == "identity" else keyed(provider, "one")
     delegate = secrets(element).for_resource("", "secrets")
@@ -75,7 +75,6 @@ def test_a_frame_inside_an_envelope_comes_back_and_is_current(
 
 
 def test_a_rotated_key_makes_a_compressed_value_stale_and_leaves_the_frame() -> None:
-    """R57."""
     plaintext = b"k8s" * 100
     before = Transformer(RULE, secrets(keyed("aesgcm", "a")).for_resource("", "secrets"))
     after = Transformer(RULE, secrets(keyed("aesgcm", "b", "a")).for_resource("", "secrets"))
@@ -86,7 +85,7 @@ def test_a_rotated_key_makes_a_compressed_value_stale_and_leaves_the_frame() -> 
 
 
 def test_a_delegates_error_passes_the_transformer_untouched() -> None:
-    """R31, R95: no frame error, nothing inflated."""
+    """No frame error, nothing inflated."""
     delegate = secrets(keyed("aesgcm", "one")).for_resource("", "secrets")
     transformer = Transformer(RULE, delegate)
     stored = transformer.to_storage(b"k8s" * 100, KEY)
@@ -98,7 +97,6 @@ def test_a_delegates_error_passes_the_transformer_untouched() -> None:
 
 
 def test_without_a_configuration_everything_is_plain_and_ciphertext_is_refused() -> None:
-    """R18."""
     plain = EncryptionChain().for_resource("apps", "deployments")
 
     assert plain.prefix == b""
@@ -125,7 +123,7 @@ def test_without_a_configuration_everything_is_plain_and_ciphertext_is_refused()
 def test_what_the_api_server_keeps_for_itself_no_wildcard_encrypts(
     group: str, resource: str, writer: str
 ) -> None:
-    """R32: and both groups of events are one store."""
+    """And both groups of events are one store."""
     configuration = EncryptionConfiguration.load(
         document(entry([keyed("aesgcm", "two")], "*."), entry([keyed("aesgcm", "one")], "*.*"))
     )
@@ -148,7 +146,7 @@ def test_a_value_says_which_key_opened_it() -> None:
 
 
 def test_a_key_that_fails_says_more_than_a_key_that_is_not_there() -> None:
-    """R31: of several failures the worst is raised, and all of them are told once."""
+    """Of several failures the worst is raised, and all of them are told once."""
     other = keyed("aesgcm", "one", size=16)
     stored = secrets(keyed("aesgcm", "one")).for_resource("", "secrets").to_storage(b"x", KEY)
     one = secrets(other, keyed("aesgcm", "two"), other).for_resource("", "secrets")
@@ -192,7 +190,7 @@ def test_a_long_hostile_name_is_cut() -> None:
 
 @pytest.mark.parametrize("provider", LOCAL)
 def test_no_error_holds_a_byte_of_the_value_or_of_the_key(provider: str) -> None:
-    """R31, and the rule that secrets reach no traceback."""
+    """Secrets reach no traceback."""
     one = secrets(keyed(provider, "one")).for_resource("", "secrets")
     stored = one.to_storage(b"a very secret value" * 10, KEY)
     for damaged in (stored[:-1], stored[: len(one.prefix) + 3], stored + b"more"):

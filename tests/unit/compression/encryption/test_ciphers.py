@@ -57,7 +57,7 @@ octets = st.binary(max_size=300)
 def test_bytes_are_those_of_the_published_formats(
     name: str, stored: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """R29: with a counting source of randomness, as in the page on encryption at rest."""
+    """With a counting source of randomness, as in the page on encryption at rest."""
     cipher = CIPHERS[name](SECRET)
     monkeypatch.setattr(ciphers.os, "urandom", lambda size: COUNTING[:size])
 
@@ -68,7 +68,6 @@ def test_bytes_are_those_of_the_published_formats(
 @each
 @given(plaintext=octets, key=octets)
 def test_any_bytes_come_back_under_any_etcd_key(name: str, plaintext: bytes, key: bytes) -> None:
-    """R29, R30."""
     cipher = CIPHERS[name](SECRET)
 
     assert cipher.decrypt(cipher.encrypt(plaintext, key), key) == plaintext
@@ -76,7 +75,7 @@ def test_any_bytes_come_back_under_any_etcd_key(name: str, plaintext: bytes, key
 
 @each
 def test_one_plaintext_is_never_stored_alike_twice(name: str) -> None:
-    """R22: every write draws its own randomness."""
+    """Every write draws its own randomness."""
     cipher = CIPHERS[name](SECRET)
 
     assert len({cipher.encrypt(PLAINTEXT, KEY) for _ in range(100)}) == 100
@@ -87,7 +86,7 @@ def test_one_plaintext_is_never_stored_alike_twice(name: str) -> None:
 )
 @given(plaintext=octets)
 def test_an_envelope_has_a_known_cost(name: str, most: int, plaintext: bytes) -> None:
-    """R17: bytes beyond the plaintext."""
+    """Bytes beyond the plaintext."""
     cost = len(CIPHERS[name](SECRET).encrypt(plaintext, KEY)) - len(plaintext)
 
     assert most - (15 if name == "aescbc" else 0) <= cost <= most
@@ -98,7 +97,6 @@ def test_an_envelope_has_a_known_cost(name: str, most: int, plaintext: bytes) ->
 def test_a_flipped_bit_a_cut_or_an_append_is_noticed_by_what_authenticates(
     name: str, plaintext: bytes, data: st.DataObject
 ) -> None:
-    """R95."""
     cipher = CIPHERS[name](SECRET)
     stored = cipher.encrypt(plaintext, KEY)
     bit = data.draw(st.integers(0, len(stored) * 8 - 1))
@@ -113,7 +111,7 @@ def test_a_flipped_bit_a_cut_or_an_append_is_noticed_by_what_authenticates(
 
 @pytest.mark.parametrize("name", AUTHENTICATED)
 def test_every_single_bit_of_a_value_is_covered(name: str) -> None:
-    """R95: exhaustively, for one short value."""
+    """Exhaustively, for one short value."""
     cipher = CIPHERS[name](SECRET)
     stored = cipher.encrypt(PLAINTEXT, KEY)
 
@@ -126,7 +124,7 @@ def test_every_single_bit_of_a_value_is_covered(name: str) -> None:
 
 @given(st.binary(max_size=64))
 def test_cbc_never_fails_but_with_its_own_error(body: bytes) -> None:
-    """R96: any bytes are a plaintext or refused; an IV alone, which makes Go panic, is refused."""
+    """Any bytes are a plaintext or refused; an IV alone, which makes Go panic, is refused."""
     try:
         plaintext = Cbc(SECRET).decrypt(body, KEY)
     except DecryptionFailed:
@@ -138,7 +136,7 @@ def test_cbc_never_fails_but_with_its_own_error(body: bytes) -> None:
 def test_damage_under_cbc_and_identity_is_found_by_the_frame(
     plaintext: bytes, data: st.DataObject
 ) -> None:
-    """R96, R18: no bit of the body can flip unnoticed, but where the frame is a frame no more."""
+    """No bit of the body can flip unnoticed, but where the frame is a frame no more."""
     framed = frame.encode(plaintext)
     one = chain(data.draw(st.sampled_from(["aescbc", "identity"])))
     stored = bytearray(one.to_storage(framed, KEY))
@@ -158,7 +156,7 @@ def test_damage_under_cbc_and_identity_is_found_by_the_frame(
 
 @pytest.mark.parametrize("provider", ["aescbc", "aesgcm", "secretbox"])
 def test_every_bit_of_a_whole_value_is_refused_with_the_right_class(provider: str) -> None:
-    """R31, R95, R96: in the prefix no key is meant for it, behind it the key does not open it."""
+    """In the prefix no key is meant for it, behind it the key does not open it."""
     one = chain(provider)
     stored = one.to_storage(PLAINTEXT, KEY)
 
@@ -185,7 +183,6 @@ def chain(provider: str) -> ResourceChain:
 @pytest.mark.parametrize("size", [16, 24, 32])
 @pytest.mark.parametrize("make", [Gcm, Cbc])
 def test_aes_takes_its_three_key_lengths(make: Callable[[bytes], Cipher], size: int) -> None:
-    """R29."""
     cipher = make(SECRET[:size])
 
     assert cipher.decrypt(cipher.encrypt(PLAINTEXT, KEY), KEY) == PLAINTEXT
@@ -194,7 +191,6 @@ def test_aes_takes_its_three_key_lengths(make: Callable[[bytes], Cipher], size: 
 @pytest.mark.parametrize("make", [Gcm, Cbc, ExtendedGcm])
 @pytest.mark.parametrize("size", [0, 15, 31])
 def test_a_data_key_of_a_wrong_length_is_damage(make: Callable[[bytes], Cipher], size: int) -> None:
-    """R31."""
     with pytest.raises(DecryptionFailed, match=str(size)):
         make(bytes(size))
 

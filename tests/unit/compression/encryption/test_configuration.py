@@ -63,7 +63,7 @@ def faults(text: str | bytes) -> list[str]:
 
 
 def test_every_fault_of_a_file_is_told_at_once_with_path_and_line() -> None:
-    """R31; validate: all faults, with the line number."""
+    """Validate: all faults, with the line number."""
     assert faults(FAULTY) == [
         "line 3: unknown field; there are apiVersion, kind, resources",
         (
@@ -310,7 +310,7 @@ def test_what_ought_to_be_thought_about_is_a_warning_with_its_line() -> None:
 
 
 def test_the_hash_is_that_of_the_bytes() -> None:
-    """R133, A15: the same that kube-apiserver reports for its own file."""
+    """The same that kube-apiserver reports for its own file."""
     loaded = EncryptionConfiguration.load(GOOD.encode())
     assert loaded.hash != EncryptionConfiguration.load(GOOD.encode() + b"\n").hash
     assert re.fullmatch(r"sha256:[0-9a-f]{64}", loaded.hash)

@@ -123,7 +123,7 @@ def test_threads_that_want_one_data_key_at_once_ask_once(serve: Serve, clock: Fa
 def test_a_new_key_of_the_plugin_makes_a_new_seed_and_the_old_values_stale(
     serve: Serve, clock: FakeClock
 ) -> None:
-    """R57: seen at the next status, a minute later at most."""
+    """Seen at the next status, a minute later at most."""
     plugin = serve("kid-1")
     with chain_of(plugin, clock) as chain:
         one = chain.for_resource("", "secrets")
@@ -155,7 +155,7 @@ def test_connecting_fails_where_there_is_no_plugin(clock: FakeClock) -> None:
 def test_a_data_key_of_the_older_form_is_read_and_never_written_with(
     serve: Serve, clock: FakeClock
 ) -> None:
-    """A23: whatever was read before, a write is under a fresh seed, and the old form is stale."""
+    """Whatever was read before, a write is under a fresh seed, and the old form is stale."""
     plugin = serve("kid-1")
     old = older_form(plugin, "kid-1", b"value")
     with chain_of(plugin, clock) as chain:
@@ -296,7 +296,7 @@ def test_a_refused_data_key_is_asked_for_once_in_a_while(serve: Serve, clock: Fa
 def test_a_verdict_of_the_plugin_and_no_answer_are_two_things(
     serve: Serve, clock: FakeClock, code: grpc.StatusCode, error: type[EncryptionError]
 ) -> None:
-    """R31: neither of them says that the value is damaged."""
+    """Neither of them says that the value is damaged."""
     plugin = serve("kid-1")
     stored = older_form(plugin, "kid-1", b"value")
     plugin.fail["Decrypt"] = code
@@ -373,7 +373,7 @@ def test_a_seed_that_cannot_be_made_keeps_nobody_from_reading(
 def test_a_data_key_that_is_none_is_the_plugins_doing_and_no_damage(
     serve: Serve, clock: FakeClock
 ) -> None:
-    """R86, R90: what is called damaged may be deleted, so it is not said on a plugin's word."""
+    """What is called damaged may be deleted, so it is not said on a plugin's word."""
     plugin = serve("kid-1")
     wrapped = Wrapped(plugin.wrap(b"short", "kid-1"), "kid-1", {})
     stored = PREFIX + dump_object(EncryptedObject(bytes(80), wrapped, SOURCE_SEED))
@@ -463,7 +463,7 @@ def test_any_name_of_a_socket_is_dialled_as_kubernetes_would(name: str, clock: F
 
 
 def test_no_flipped_bit_of_a_value_gives_another_plaintext(serve: Serve, clock: FakeClock) -> None:
-    """R95: refused with the right class, or (where the message stays as good) read as it was."""
+    """Refused with the right class, or (where the message stays as good) read as it was."""
     plugin = serve("kid-1", annotate=True)
     with chain_of(plugin, clock) as chain:
         one = chain.for_resource("", "secrets")
@@ -482,7 +482,7 @@ def test_no_flipped_bit_of_a_value_gives_another_plaintext(serve: Serve, clock: 
 
 @given(plaintext=st.binary(max_size=300), key=st.binary(max_size=60))
 def test_any_value_under_any_etcd_key_comes_back(plaintext: bytes, key: bytes) -> None:
-    """R29, R30: one provider for all the examples, without a socket."""
+    """One provider for all the examples, without a socket."""
     envelope = socketless()
 
     assert envelope.decrypt(envelope.encrypt(plaintext, key), key) == (plaintext, False, "kid")

@@ -52,7 +52,7 @@ def test_the_package_is_our_own() -> None:
 
 
 def test_the_stored_message_is_kubernetes_own_on_the_wire() -> None:
-    """R29: the example of the page on encryption at rest, field by field."""
+    """The example of the page on encryption at rest, field by field."""
     message = kms_pb2.EncryptedObject(
         encrypted_data=b"data",
         key_id="kid1",

@@ -55,7 +55,7 @@ LOADS = parameters("encryption", operation="load")
 
 @pytest.mark.parametrize("case", [case for case in READS if case.values[0]["outcome"] == "ok"])
 def test_a_value_is_read_as_kube_apiserver_reads_it(plugins: Plugins, case: dict[str, Any]) -> None:
-    """R19, R29, R48, R63, R95, R96: plaintext, staleness, and the frame inside."""
+    """Plaintext, staleness, and the frame inside."""
     stored, key = octets(case["stored"]), case["etcd_key"].encode()
     with open_chain(plugins, case["config"], case.get("kms", [])) as chain:
         read = chain.for_resource(case["group"], case["resource"]).decrypt(stored, key)
@@ -80,7 +80,7 @@ def test_a_value_is_read_as_kube_apiserver_reads_it(plugins: Plugins, case: dict
 def test_a_value_that_kube_apiserver_refuses_is_refused(
     plugins: Plugins, case: dict[str, Any]
 ) -> None:
-    """R31, R95: no key for it, or a key that is meant for it and does not open it."""
+    """No key for it, or a key that is meant for it and does not open it."""
     stored, key = octets(case["stored"]), case["etcd_key"].encode()
     with open_chain(plugins, case["config"], case.get("kms", [])) as chain:
         one = chain.for_resource(case["group"], case["resource"])
@@ -97,7 +97,7 @@ def test_a_value_that_kube_apiserver_refuses_is_refused(
 def test_a_writer_with_the_same_randomness_stores_the_same_bytes(
     plugins: Plugins, case: dict[str, Any], monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """R17, R19, R29, R30: byte for byte what kube-apiserver stores."""
+    """Byte for byte what kube-apiserver stores."""
     stored, key = octets(case["stored"]), case["etcd_key"].encode()
     drawn = bytes.fromhex(case["random"])
     with open_chain(
@@ -139,7 +139,7 @@ class Draw:
 
 @pytest.mark.parametrize("case", [case for case in LOADS if case.values[0]["outcome"] == "ok"])
 def test_a_configuration_gives_each_resource_its_writer(case: dict[str, Any]) -> None:
-    """R29, R32: selectors, wildcards, entries in their order."""
+    """Selectors, wildcards, entries in their order."""
     chain = EncryptionChain(EncryptionConfiguration.load(case["config"].encode()))
 
     for row in case["lookups"]:
@@ -150,7 +150,7 @@ def test_a_configuration_gives_each_resource_its_writer(case: dict[str, Any]) ->
 
 @pytest.mark.parametrize("case", [case for case in LOADS if case.values[0]["outcome"] == "error"])
 def test_a_configuration_that_kube_apiserver_refuses_is_refused(case: dict[str, Any]) -> None:
-    """R31: with the path that kube-apiserver names, where it names one, and nothing of the content."""
+    """With the path that kube-apiserver names, where it names one, and nothing of the content."""
     found = problems(case["config"].encode())
 
     assert found

@@ -66,7 +66,6 @@ def decided(spec=None, status=None, **facts):
 )
 @pytest.mark.parametrize("room", [False, True])
 def test_a_policy_says_that_its_run_waits_for_a_place(scene, room):
-    """P13."""
     decision = decided(**scene, room=room, connection_healthy=True)
     active = decision.conditions["Active"]
     assert (active.status, active.reason, decision.run is not None) == (True, "Scheduled", room)
@@ -277,7 +276,6 @@ def test_only_a_run_that_has_helped_ends_the_back_off(finished, cause, failures)
 def test_a_triggered_run_counts_the_same_if_a_tick_has_created_another_since(
     members, failures, reason, is_overtaken
 ):
-    """P12, P25."""
     runs = [run("Complete", "nightly-when-1", members=members)]
     before = last(Cause.QUOTA_USAGE, "Pending", name=runs[0].name)
     if is_overtaken:

@@ -26,7 +26,7 @@ def names(world: World) -> list[str]:
 
 
 def test_each_night_has_one_run_and_two_writes() -> None:
-    """P10, P35: the name has the tick's minutes; the status is written when a run begins and ends."""
+    """The name has the tick's minutes; the status is written when a run begins and ends."""
     world = World(schedule=NIGHTLY)
     world.run_until(at(4, 4))
     assert [run.tick for run in world.made] == [at(1), at(2), at(3), at(4)]
@@ -40,7 +40,7 @@ def test_each_night_has_one_run_and_two_writes() -> None:
 
 
 def test_of_many_missed_ticks_the_newest_counts() -> None:
-    """P5: one run at most."""
+    """One run at most."""
     world = World(schedule=NIGHTLY)
     world.advance()
     world.advance(10.5 * DAY)
@@ -49,7 +49,6 @@ def test_of_many_missed_ticks_the_newest_counts() -> None:
 
 
 def test_a_tick_beyond_the_deadline_is_missed_and_consumed() -> None:
-    """P5."""
     world = World(schedule=NIGHTLY, startingDeadlineSeconds=3600)
     world.advance()
     world.advance(3 * 3600 + 3601)
@@ -61,7 +60,7 @@ def test_a_tick_beyond_the_deadline_is_missed_and_consumed() -> None:
 
 
 def test_neither_an_edit_nor_a_resumption_makes_up_for_anything() -> None:
-    """P4: both reckon from now."""
+    """Both reckon from now."""
     world = World(schedule=NIGHTLY)
     world.advance()
     world.edit(suspend=True)
@@ -81,7 +80,6 @@ def test_neither_an_edit_nor_a_resumption_makes_up_for_anything() -> None:
 
 @pytest.mark.parametrize("reason", ["OtherController", "OlderCRD"])
 def test_the_end_of_a_hold_makes_up_for_nothing(reason: str) -> None:
-    """P4."""
     world = World(schedule=NIGHTLY)
     world.refusal = Condition(False, reason, "no")
     world.run_until(at(3, 12))
@@ -94,7 +92,6 @@ def test_the_end_of_a_hold_makes_up_for_nothing(reason: str) -> None:
 
 
 def test_the_annotations_mean_what_the_fields_mean() -> None:
-    """P14."""
     world = World(schedule=NIGHTLY)
     world.annotate(paused="true")
     world.run_until(at(2, 12))
@@ -106,7 +103,7 @@ def test_the_annotations_mean_what_the_fields_mean() -> None:
 
 
 def test_a_policy_that_was_another_operators_goes_on_from_its_last_tick() -> None:
-    """P4: without nextScheduleTime, lastScheduleTime counts."""
+    """Without nextScheduleTime, lastScheduleTime counts."""
     world = World(schedule=NIGHTLY)
     active = {
         "type": "Active",
@@ -124,7 +121,6 @@ def test_a_policy_that_was_another_operators_goes_on_from_its_last_tick() -> Non
 
 
 def test_a_clock_that_was_a_year_ahead_costs_one_run_and_no_more() -> None:
-    """P4."""
     world = World(schedule=NIGHTLY)
     world.run_until(at(1, 12))
     world.now += timedelta(days=365)
@@ -136,7 +132,6 @@ def test_a_clock_that_was_a_year_ahead_costs_one_run_and_no_more() -> None:
 
 
 def test_a_clock_that_is_set_back_a_little_repeats_nothing() -> None:
-    """P4."""
     world = World(schedule=NIGHTLY)
     world.run_until(at(1, 3, 10))
     world.now = at(1, 2, 55)
@@ -145,7 +140,7 @@ def test_a_clock_that_is_set_back_a_little_repeats_nothing() -> None:
 
 
 def test_a_killed_process_that_had_made_the_run_makes_no_second_one() -> None:
-    """P11: it is this tick's run, and P12 is not asked."""
+    """It is this tick's run, and the concurrency policy is not asked."""
     world = World(schedule=NIGHTLY)
     world.advance()
     world.now = at(1)
@@ -159,7 +154,6 @@ def test_a_killed_process_that_had_made_the_run_makes_no_second_one() -> None:
 
 
 def test_a_run_that_a_killed_process_had_made_stands_when_the_next_tick_has_passed() -> None:
-    """P11, P12."""
     world = World(schedule=NIGHTLY)
     world.lasts = timedelta(days=9)
     world.advance()
@@ -171,7 +165,6 @@ def test_a_run_that_a_killed_process_had_made_stands_when_the_next_tick_has_pass
 
 @pytest.mark.parametrize(("policy", "most"), [("Forbid", 1), ("Allow", 2)])
 def test_a_tick_that_finds_a_run_unfinished_is_skipped_or_waits(policy: str, most: int) -> None:
-    """P12."""
     world = World(schedule={"cron": "*/10 * * * *"}, concurrencyPolicy=policy)
     world.lasts = timedelta(days=1)
     world.run_until(at(1, 1))
@@ -182,7 +175,6 @@ def test_a_tick_that_finds_a_run_unfinished_is_skipped_or_waits(policy: str, mos
 
 
 def test_a_tick_waits_for_room_and_is_not_lost() -> None:
-    """P13."""
     world = World(schedule=NIGHTLY)
     world.room = False
     world.run_until(at(1, 3, 20))
@@ -202,7 +194,7 @@ def test_a_tick_waits_for_room_and_is_not_lost() -> None:
     ],
 )
 def test_so_many_finished_runs_are_kept(fields: dict[str, Any], kept: int) -> None:
-    """P15: the others go once lastRun has their result."""
+    """The others go once lastRun has their result."""
     world = World(schedule={"cron": "0 * * * *"}, **fields)
     world.run_until(START + timedelta(hours=25, minutes=10))
     assert sorted(world.runs) == sorted(names(world)[25 - kept :])
@@ -212,7 +204,7 @@ def test_so_many_finished_runs_are_kept(fields: dict[str, Any], kept: int) -> No
 
 
 def test_runs_that_fail_are_followed_by_ever_longer_pauses() -> None:
-    """P25: 5, 10, 20 minutes and so on; a success resets it, and so does an edit."""
+    """5, 10, 20 minutes and so on; a success resets it, and so does an edit."""
     world = World(schedule={"cron": "* * * * *"})
     world.result = {"phase": "Failed"}
     world.run_until(START + timedelta(hours=3), step=30)
@@ -230,7 +222,6 @@ def test_runs_that_fail_are_followed_by_ever_longer_pauses() -> None:
 
 
 def test_a_run_that_is_refused_ends_its_tick_and_counts_as_failed() -> None:
-    """P11, P25."""
     world = World(schedule=NIGHTLY)
     world.answer = (PolicyResult.STAMP_FAILED, "no rights")
     world.run_until(at(1, 12))
@@ -247,7 +238,6 @@ def test_a_run_that_is_refused_ends_its_tick_and_counts_as_failed() -> None:
 def test_a_cluster_that_is_gone_or_paused_costs_the_tick_and_not_the_policy(
     result: PolicyResult,
 ) -> None:
-    """P30."""
     world = World(schedule=NIGHTLY)
     world.answer = world.cluster_fault = (result, "why")
     world.advance()
@@ -265,7 +255,6 @@ def test_a_cluster_that_is_gone_or_paused_costs_the_tick_and_not_the_policy(
 
 
 def test_a_schedule_that_cannot_be_read_is_told() -> None:
-    """P1, P2."""
     world = World(schedule={"cron": "0 0 * * *", "timezone": "Mars"})
     world.advance()
     assert world.reason() == world.reason("Ready") == "InvalidSchedule"
@@ -276,7 +265,7 @@ def test_a_schedule_that_cannot_be_read_is_told() -> None:
 @settings(max_examples=15, deadline=None)
 @given(data=st.data())
 def test_a_month_with_outages_edits_and_wrong_clocks(data: st.DataObject) -> None:
-    """P3 to P6: no tick has two runs, an outage makes one at most, and the next one is ahead."""
+    """No tick has two runs, an outage makes one at most, and the next one is ahead."""
     cron = data.draw(
         st.sampled_from(("30 2 * * *", "0 */6 * * *", "15 1,3 * * 1-5", "*/20 2 * * *"))
     )
@@ -313,7 +302,7 @@ def test_a_month_with_outages_edits_and_wrong_clocks(data: st.DataObject) -> Non
 
 
 def test_the_ticks_since_the_last_success_are_counted() -> None:
-    """P36: whatever the period is; a dry run that is Complete is what was asked for."""
+    """Whatever the period is; a dry run that is Complete is what was asked for."""
     world = World(schedule=NIGHTLY)
     world.run_until(at(3, 12))
     assert world.status.unsuccessful_ticks is None
@@ -329,7 +318,6 @@ def test_the_ticks_since_the_last_success_are_counted() -> None:
 
 
 def test_runs_that_a_clock_dated_in_the_future_do_not_push_out_the_later_ones() -> None:
-    """P7, P15."""
     world = World(schedule={"cron": "*/10 * * * *"}, historyLimit=2)
     world.now += timedelta(hours=3)
     world.run_until(START + timedelta(hours=3, minutes=35), step=60)

@@ -40,7 +40,7 @@ def look(world: World, seconds: float = 30, **sizes: Any) -> None:
 
 
 def test_a_share_counts_when_two_measurements_in_a_row_exceed_it() -> None:
-    """P21, P22: the run has the share that fired."""
+    """The run has the share that fired."""
     world = World(when=FRAGMENTED)
     look(world, db=1000, used=500)
     look(world, db=1000, used=900)
@@ -57,7 +57,7 @@ def test_a_share_counts_when_two_measurements_in_a_row_exceed_it() -> None:
 
 
 def test_no_run_is_made_that_would_skip_everybody() -> None:
-    """P21: the file is nearly full of data, so there is nothing to win."""
+    """The file is nearly full of data, so there is nothing to win."""
     world = World(when=FULL)
     for _ in range(3):
         look(world, db=1900, used=1890)
@@ -68,7 +68,6 @@ def test_no_run_is_made_that_would_skip_everybody() -> None:
 
 
 def test_an_armed_alarm_counts_at_once_and_the_lower_share_wins() -> None:
-    """P21, P22."""
     world = World(when={}, rule={"quotaUsageAbove": "70%"})
     look(world, db=2048, used=2047, no_space=True)
     (run,) = world.made
@@ -76,7 +75,6 @@ def test_an_armed_alarm_counts_at_once_and_the_lower_share_wins() -> None:
 
 
 def test_a_rule_for_all_members_stays_as_it_is() -> None:
-    """P22."""
     world = World(when={}, rule={"all": True})
     look(world, db=2048, used=1, no_space=True)
     assert world.made[0].shares == {}
@@ -84,7 +82,6 @@ def test_a_rule_for_all_members_stays_as_it_is() -> None:
 
 @pytest.mark.parametrize("why", ["busy", "unhealthy"])
 def test_nothing_is_made_beside_another_run_or_for_an_unhealthy_cluster(why: str) -> None:
-    """P23."""
     world = World(when=FRAGMENTED)
     world.busy = why == "busy"
     for _ in range(3):
@@ -96,7 +93,6 @@ def test_nothing_is_made_beside_another_run_or_for_an_unhealthy_cluster(why: str
 
 
 def test_a_member_that_was_just_defragmented_makes_no_share_fire() -> None:
-    """P24."""
     world = World(when={**FRAGMENTED, "minIntervalSeconds": 7200})
     world.result = rows(dbSizeAfter=500 * MIB, finishedAt="2026-10-01T00:02:00Z")
     for _ in range(200):
@@ -108,7 +104,7 @@ def test_a_member_that_was_just_defragmented_makes_no_share_fire() -> None:
 
 
 def test_a_run_that_leaves_its_condition_standing_counts_as_in_vain() -> None:
-    """P25: by its own figures, since an idle etcd does not tell what is in use."""
+    """By its own figures, since an idle etcd does not tell what is in use."""
     world = World(when={**FULL, "minIntervalSeconds": 0})
     world.result = rows(dbSizeAfter=1800 * MIB, quotaBytes=2048 * MIB)
     for _ in range(8):
@@ -119,7 +115,6 @@ def test_a_run_that_leaves_its_condition_standing_counts_as_in_vain() -> None:
 
 
 def test_a_run_that_could_not_take_a_due_member_was_in_vain() -> None:
-    """P25."""
     world = World(when={**FULL, "minIntervalSeconds": 0})
     world.result = rows(outcome="Skipped", reason="RestartCountTooHigh")
     for _ in range(8):
@@ -140,7 +135,6 @@ def after_empty_runs(count, **spec):
 
 
 def test_a_run_that_had_nothing_to_do_delays_no_other():
-    """P25."""
     world = after_empty_runs(1)
     assert (world.status.last_run.reason, world.message()[:13]) == ("NothingToDo", "No run is due")
     world.result = rows(dbSizeAfter=MIB, finishedAt=format_time(world.now))
@@ -152,7 +146,7 @@ def test_a_run_that_had_nothing_to_do_delays_no_other():
 
 
 def test_runs_that_keep_finding_nothing_become_rare():
-    """P25: with pauses of 0, 5, 10, 20, 40, 80 and 160 minutes."""
+    """With pauses of 0, 5, 10, 20, 40, 80 and 160 minutes."""
     world = after_empty_runs(8)
     assert 315 < world.elapsed / 60 < 345
     assert "found nothing to do" in world.message()
@@ -160,7 +154,6 @@ def test_runs_that_keep_finding_nothing_become_rare():
 
 @pytest.mark.parametrize("need", [{"db": 1800}, {"db": 1700, "no_space": True}])
 def test_empty_runs_hold_back_no_file_that_grows_or_is_full(need):
-    """P25."""
     world = after_empty_runs(5)
     for _ in range(2):
         look(world, used=1000, **need)
@@ -193,7 +186,6 @@ def test_a_small_file_that_crosses_its_share_at_each_compaction_keeps_the_messag
 
 
 def test_empty_runs_do_not_hold_back_the_schedule():
-    """P25."""
     world = after_empty_runs(5, schedule={"cron": "0 1 * * *"})
     look(world, 3600 - world.elapsed, db=1700, used=1600)
     assert world.made[-1].cause is Cause.SCHEDULE
@@ -212,7 +204,7 @@ def test_a_share_that_is_met_with_too_little_to_reclaim_names_both_fields(when):
 
 
 def test_a_dry_run_for_an_alarm_counts_once() -> None:
-    """P25: when the next measurement shows that it is still armed."""
+    """When the next measurement shows that it is still armed."""
     world = World(when={}, dryRun=True)
     for _ in range(8):
         look(world, db=2048, used=2047, no_space=True)
@@ -221,7 +213,6 @@ def test_a_dry_run_for_an_alarm_counts_once() -> None:
 
 
 def test_an_alarm_that_outlives_its_run_counts_as_in_vain() -> None:
-    """P25."""
     world = World(when={})
     for _ in range(60):
         look(world, db=2048, used=2047, no_space=True)
@@ -234,7 +225,7 @@ def test_an_alarm_that_outlives_its_run_counts_as_in_vain() -> None:
 
 
 def test_a_moment_without_a_measurement_does_not_end_the_back_off() -> None:
-    """P25: an alarm that is not seen is not known to be over."""
+    """An alarm that is not seen is not known to be over."""
     world = World(when={})
     for _ in range(60):
         look(world, db=2048, used=2047, no_space=True)
@@ -247,7 +238,7 @@ def test_a_moment_without_a_measurement_does_not_end_the_back_off() -> None:
 
 
 def test_a_dry_run_proves_nothing() -> None:
-    """P25: its condition always stands."""
+    """Its condition always stands."""
     world = World(when={**FRAGMENTED, "minIntervalSeconds": 0}, dryRun=True)
     for _ in range(30):
         look(world, db=1000)
@@ -257,7 +248,6 @@ def test_a_dry_run_proves_nothing() -> None:
 
 @given(db=st.integers(0, 1 << 40), used=st.integers(0, 1 << 40), quota=st.integers(1, 1 << 40))
 def test_a_share_is_exceeded_strictly(db: int, used: int, quota: int) -> None:
-    """P21, P40: in integers."""
     when = World(when={**FULL, "fragmentationAbove": "45%"}).spec_when
     sizes = MemberSizes(db, used, quota)
     assert exceeds_share(when, Cause.QUOTA_USAGE, sizes) is (db * 100 > 80 * quota)
@@ -331,7 +321,7 @@ def stay_full(world, looks, used, **sizes):
 
 @pytest.mark.parametrize(("quota", "too_much", "enough"), [(2048, 1850, 1840), (0, 1030, 1020)])
 def test_freed_space_ends_the_back_off_once(quota, too_much, enough):
-    """P25: also if the run that came too early is deleted by then."""
+    """Also if the run that came too early is deleted by then."""
     world = World(when={}, historyLimit=0)
     stay_full(world, 7, 2047, quota=quota)
     stay_full(world, 2, too_much, quota=quota)
@@ -344,7 +334,6 @@ def test_freed_space_ends_the_back_off_once(quota, too_much, enough):
 
 @pytest.mark.parametrize("why", ["failed", "dry", "free before", "not due"])
 def test_freed_space_ends_no_other_back_off(why):
-    """P25."""
     rule = {"freeSpaceAbove": "1Gi", "quotaUsageAbove": "80%", "minReclaim": "1Gi"}
     world = World(when={}, dryRun=why == "dry", rule=rule if why == "not due" else {})
     world.result = {"phase": "Failed" if why == "failed" else "Complete"}

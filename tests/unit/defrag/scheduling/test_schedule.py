@@ -26,7 +26,7 @@ def ticks(cron: str, after: str, count: int, zone: str = "") -> list[str]:
 
 
 def test_every_schedule_that_robfig_cron_takes_has_the_same_ticks() -> None:
-    """P1: and what it refuses is refused, but for 7, which is Sunday here."""
+    """And what it refuses is refused, but for 7, which is Sunday here."""
     differing = {}
     for cron, zone, after, wanted in GO:
         start = datetime.fromisoformat(after)
@@ -41,7 +41,6 @@ def test_every_schedule_that_robfig_cron_takes_has_the_same_ticks() -> None:
 
 
 def test_seven_is_sunday() -> None:
-    """P1."""
     sundays = ticks("0 0 * * 0", "2026-10-01", 3)
     assert ticks("0 0 * * 7", "2026-10-01", 3) == sundays
     assert ticks("0 0 * * 6-7", "2026-10-01", 4) == ticks("0 0 * * 0,6", "2026-10-01", 4)
@@ -62,7 +61,6 @@ def test_seven_is_sunday() -> None:
     ],
 )
 def test_a_schedule_that_cannot_be_kept_is_refused(cron: str, says: str) -> None:
-    """P1."""
     with pytest.raises(InvalidInput, match=says) as caught:
         parse_schedule(cron)
     assert caught.value.field == "cron"
@@ -70,20 +68,18 @@ def test_a_schedule_that_cannot_be_kept_is_refused(cron: str, says: str) -> None
 
 @pytest.mark.parametrize("zone", ["Europe", "Europe/", "../etc/passwd", "Local", "europe/berlin"])
 def test_an_unknown_zone_is_refused(zone: str) -> None:
-    """P2."""
     with pytest.raises(InvalidInput) as caught:
         parse_schedule("@daily", zone)
     assert caught.value.field == "timezone"
 
 
 def test_the_zones_are_those_of_the_package(monkeypatch: pytest.MonkeyPatch) -> None:
-    """P2: whatever the image has."""
+    """Whatever the image has."""
     monkeypatch.setattr("zoneinfo.TZPATH", ())
     assert ticks("0 3 * * *", "2026-07-01", 1, "Asia/Tokyo") == ["02 03:00 +0900"]
 
 
 def test_a_fixed_time_that_is_skipped_runs_after_the_gap_and_a_doubled_one_once() -> None:
-    """P3."""
     assert ticks("30 2 * * *", "2026-03-28T12:00", 2, BERLIN) == [
         "29 03:00 +0200",
         "30 02:30 +0200",
@@ -99,7 +95,6 @@ def test_a_fixed_time_that_is_skipped_runs_after_the_gap_and_a_doubled_one_once(
 
 
 def test_where_minute_or_hour_begins_with_a_star_real_time_counts() -> None:
-    """P3."""
     assert ticks("30 * * * *", "2026-10-24T23:45", 3, BERLIN) == [
         "25 02:30 +0200",
         "25 02:30 +0100",
@@ -133,7 +128,7 @@ def test_no_tick_is_before_the_moment_that_was_asked_for() -> None:
 def test_the_newest_tick_is_the_last_that_is_over(
     cron: str, zone: str, hours: int, seconds: int
 ) -> None:
-    """P5: however long ago it was asked last."""
+    """However long ago it was asked last."""
     schedule = parse_schedule(cron, zone)
     since = next(schedule.after(datetime(2026, 1, 1, tzinfo=UTC)))
     until = since + timedelta(hours=hours, seconds=seconds)
@@ -143,7 +138,6 @@ def test_the_newest_tick_is_the_last_that_is_over(
 
 
 def test_the_jitter_is_the_same_for_an_object_and_spread_over_many() -> None:
-    """P6."""
     assert jitter("a", 0) == timedelta()
     assert jitter("a", 3600) == jitter("a", 3600)
     spread = {jitter(f"uid-{number}", 9).total_seconds() for number in range(200)}

@@ -58,7 +58,6 @@ def named_time(world):
 
 @pytest.mark.parametrize("words", TIMED)
 def test_the_run_comes_at_the_time_that_the_message_names(words):
-    """P24, P25."""
     world = after_a_run(TIMED[words])
     assert world.message().startswith(words)
     until = named_time(world)
@@ -82,7 +81,6 @@ def test_of_two_waits_the_one_that_ends_last_is_named(interval, words):
 
 @pytest.mark.parametrize("words", TIMED)
 def test_a_wait_is_written_once_whatever_the_sizes_do_and_goes_when_it_is_over(words):
-    """P35."""
     world = after_a_run(TIMED[words])
     writes = world.writes
     until = named_time(world)
@@ -95,7 +93,6 @@ def test_a_wait_is_written_once_whatever_the_sizes_do_and_goes_when_it_is_over(w
 
 @pytest.mark.parametrize("sizes", [SPARSE, DENSE])
 def test_a_new_operator_writes_nothing_while_it_takes_its_first_measurements(sizes):
-    """P35."""
     world = after_a_run(DONE)
     look(world, 2, **sizes)
     writes = world.writes
@@ -106,7 +103,7 @@ def test_a_new_operator_writes_nothing_while_it_takes_its_first_measurements(siz
 
 
 def test_a_rest_is_named_before_a_share_is_exceeded_again():
-    """P24. Otherwise the message promises a run that the rest withholds."""
+    """Otherwise the message promises a run that the rest withholds."""
     world = World(when=FRAGMENTED)
     world.result = DONE
     look(world, 2, **SPARSE)
@@ -119,7 +116,6 @@ def test_a_rest_is_named_before_a_share_is_exceeded_again():
 
 @pytest.mark.parametrize(("when", "writes"), [({}, 2), (FRAGMENTED, 3)])
 def test_a_night_with_its_run_costs_two_writes_and_one_for_the_end_of_a_rest(when, writes):
-    """P35."""
     world = World(schedule=NIGHTLY, when=when)
     world.result = row(outcome="Defragmented", finishedAt="2026-10-01T03:01:00Z")
     look(world, 600, **DENSE)
@@ -140,7 +136,6 @@ STATES = {
 
 @pytest.mark.parametrize("words", STATES)
 def test_a_state_that_withholds_a_run_is_named_until_it_ends(words):
-    """P13, P21, P23."""
     world = World(when=FRAGMENTED | {"quotaUsageAbove": "80%"})
     fields, sizes = STATES[words]
     vars(world).update(fields)
@@ -188,7 +183,6 @@ def test_the_lasting_wait_of_its_run_is_repeated(reason, words):
 
 
 def test_a_missed_run_is_named_until_the_next_one():
-    """P5."""
     world = World(schedule=NIGHTLY, startingDeadlineSeconds=3600)
     for seconds in (0, 5 * 3600, 3600):
         world.advance(seconds)
@@ -256,7 +250,6 @@ def test_the_advice_for_an_unsafe_release_outlasts_its_run():
 
 @pytest.mark.parametrize("reason", ["UnsafeEtcdVersion", "NoDiskSpace"])
 def test_a_new_override_ends_the_wait_after_an_unsafe_release_once(reason):
-    """P25."""
     world = after_a_run(failure(reason))
     world.annotate(**{OVERRIDE: "3.5.4"})
     look(world, 1, **SPARSE)

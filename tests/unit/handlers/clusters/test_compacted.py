@@ -82,7 +82,7 @@ async def test_beside_a_winner_that_compacts_the_usual_scrapes_are_enough():
 async def test_a_winner_that_does_not_compact_is_reported_after_two_intervals(
     pages, worked, monkeypatch
 ):
-    """C8, C30: and the operator does not compact in its place."""
+    """And the operator does not compact in its place."""
     async with scene(pages, **EVERY) as world:
         await another_wins(world, worked)
         stopped = world.clock.now().timestamp()

@@ -16,7 +16,7 @@ EVERY = {"compaction": {"interval": "5m"}}
 
 
 async def test_a_cluster_is_compacted_from_when_its_object_asks_until_it_asks_no_more() -> None:
-    """C21, C32, C34, C36: changes take effect without a restart, and 0s is off."""
+    """Changes take effect without a restart, and 0s is off."""
     async with working() as world:
         await world.connect()
         assert (list(world.compactors), world.condition()) == ([], {})
@@ -61,7 +61,7 @@ async def test_an_etcdcluster_asks_by_its_annotation() -> None:
 
 @pytest.mark.parametrize("kind", ["EtcdConnection", "EtcdCluster"])
 async def test_beside_kubernetes_objects_an_interval_below_5_minutes_is_refused(kind: str) -> None:
-    """C34: the shortest interval holds, and API servers promise their watchers as much history."""
+    """The shortest interval holds, and API servers promise their watchers as much history."""
     async with working() as world:
 
         async def ask(interval: str, generation: int) -> None:
@@ -111,7 +111,7 @@ async def test_one_event_when_it_stalls_and_one_when_it_works_again() -> None:
 
 
 async def test_a_cluster_that_was_never_reached_stalls_as_well() -> None:
-    """C38: tried again and again, and told after two intervals."""
+    """Tried again and again, and told after two intervals."""
     async with working() as world:
         world.lead_to = MemberUnreachable("10.0.0.1:2379: refused")
         await world.connect(**EVERY)

@@ -153,7 +153,7 @@ def test_compaction_is_told_with_the_rest_and_its_figures_alone_are_not_worth_a_
 
 
 def test_a_member_in_its_own_defragmentation_does_not_make_the_cluster_unreachable() -> None:
-    """H2, H5: its /metrics say so; and the cluster as a whole must answer a read."""
+    """Its /metrics say so; and the cluster as a whole must answer a read."""
     observation = Observation(
         members=MEMBERS, statuses={1: status(1), 2: status(2), 3: RPCTimeout("no answer")}
     )
@@ -175,7 +175,7 @@ def test_a_member_in_its_own_defragmentation_does_not_make_the_cluster_unreachab
 def test_a_quota_is_the_members_own_and_else_the_connections(
     said: int, spec: int | None, expected: int | None
 ) -> None:
-    """D21: 0 is unknown, negative is none."""
+    """0 is unknown, negative is none."""
     statuses: dict[int, MemberStatus | EtcdError] = {1: status(1, db_size_quota=said)}
     observation = Observation(members=MEMBERS[:1], statuses=statuses)
     found = measured(9, observation, quota_bytes=spec)

@@ -73,7 +73,6 @@ async def scene():
 @pytest.mark.parametrize("later", [30, 270])
 @pytest.mark.parametrize("successor", ["standby", "new"])
 async def test_the_next_replica_compacts_within_two_intervals(scene, later, successor):
-    """C7."""
     winner = await scene.replica()
     await scene.write_for(later)
     if successor == "standby":

@@ -36,7 +36,7 @@ async def test_an_etcd_is_measured_on_while_the_api_server_is_away() -> None:
 
 
 async def test_an_etcd_whose_status_does_not_tell_its_quota_tells_it_by_its_metrics() -> None:
-    """P21: before 3.6.6, a condition on the quota would never hold."""
+    """Before 3.6.6, a condition on the quota would never hold."""
     async with working() as world:
         world.quota = 8 << 30
         await world.connect()
@@ -45,7 +45,7 @@ async def test_an_etcd_whose_status_does_not_tell_its_quota_tells_it_by_its_metr
 
 
 async def test_a_quota_that_is_told_late_or_was_raised_counts_within_minutes() -> None:
-    """P21, D21: the members were started again with another one, and the connection stayed."""
+    """The members were started again with another one, and the connection stayed."""
     async with working() as world:
         world.quota, world.metrics_answer = 2 << 30, False
         await world.connect()
@@ -104,7 +104,7 @@ async def test_a_changed_spec_is_followed_although_the_api_server_was_away_at_fi
 
 
 async def test_a_cluster_that_was_restored_under_another_id_is_connected_anew() -> None:
-    """C37: and its compactor is the new cluster's."""
+    """And its compactor is the new cluster's."""
     async with working() as world:
         await world.connect(compaction={"interval": "5m"})
         (old,) = world.dialled
@@ -116,7 +116,7 @@ async def test_a_cluster_that_was_restored_under_another_id_is_connected_anew() 
 
 
 async def test_while_no_member_answers_the_condition_says_why_and_it_is_tried_again() -> None:
-    """H1: kube-apiserver says so as well until its client is there."""
+    """kube-apiserver says so as well until its client is there."""
     async with working() as world:
         world.lead_to = MemberUnreachable("refused at one:2379")
         await world.connect()
@@ -128,7 +128,7 @@ async def test_while_no_member_answers_the_condition_says_why_and_it_is_tried_ag
 
 
 async def test_a_cluster_is_probed_at_most_once_a_second_however_often_it_is_measured() -> None:
-    """H3, H4: in between the last answer counts, and probes never overtake each other."""
+    """In between the last answer counts, and probes never overtake each other."""
     async with working() as world:
         world.etcd.refuse = lambda rpc: NoLeader("away") if rpc == "range" else None
         await world.connect()
@@ -140,7 +140,7 @@ async def test_a_cluster_is_probed_at_most_once_a_second_however_often_it_is_mea
 
 
 async def test_a_connection_without_a_quorum_says_so_whatever_it_asks_for() -> None:
-    """H1: a short interval is refused only where Kubernetes objects are stored, and nobody answers that."""
+    """A short interval is refused only where Kubernetes objects are stored, and nobody answers that."""
     async with working() as world:
         world.etcd.refuse = lambda rpc: NoLeader("away") if rpc == "range" else None
         await world.connect(compaction={"interval": "1m"})
@@ -158,7 +158,7 @@ async def test_a_connection_without_a_quorum_says_so_whatever_it_asks_for() -> N
     ],
 )
 async def test_a_linearizable_read_that_any_voter_answers_will_do(errors: Any, answer: Any) -> None:
-    """H2, H5: a refusal for lack of rights is an answer."""
+    """A refusal for lack of rights is an answer."""
     members = [Etcd() for _ in errors]
     for member, error in zip(members, errors, strict=True):
         member.refuse = lambda _, error=error: error
@@ -168,7 +168,7 @@ async def test_a_linearizable_read_that_any_voter_answers_will_do(errors: Any, a
 
 
 async def test_a_secret_that_is_right_again_shows_within_30_s() -> None:
-    """D51: without a change of the EtcdConnection."""
+    """Without a change of the EtcdConnection."""
     async with working() as world:
         world.lead_to = CredentialsUnavailable("Secret etcd-ca does not exist")
         await world.connect()

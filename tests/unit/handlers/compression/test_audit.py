@@ -1,4 +1,4 @@
-"""What the status says of what is stored, and what it must not say (R138)."""
+"""What the status says of what is stored, and what it must not say."""
 
 from __future__ import annotations
 
@@ -84,14 +84,14 @@ def test_a_count_of_several_revisions_is_not_called_consistent() -> None:
 
 
 def test_bytes_are_summed_only_over_resources_with_a_hundred_values() -> None:
-    """R138: and never given for a resource."""
+    """And never given for a resource."""
     audit = counted({**of("pods", 100), **of("configmaps", 99), **of("leases", 120)})
     assert forms(audit) == {"protobuf": (319, 220 * len(BARE))}
     assert "bytes" not in json.dumps([each.to_wire() for each in audit.resources])
 
 
 def test_bytes_of_few_values_are_not_told_even_among_many() -> None:
-    """R138: the size of one frame among a hundred values says how well it compresses."""
+    """The size of one frame among a hundred values says how well it compresses."""
     audit = counted({**of("pods", 200), **of("pods", 99, FRAME, 200)})
     assert forms(audit) == {"protobuf": (200, 200 * len(BARE)), "deflate": (99, None)}
     audit = counted({**of("pods", 200), **of("pods", 100, FRAME, 200)})
@@ -112,13 +112,13 @@ def test_bytes_of_few_values_are_not_told_even_among_many() -> None:
     ],
 )
 def test_the_saving_is_coarse_and_says_when_values_are_left_out(values, saved):
-    """R138. The policy compresses Pods, and not Secrets."""
+    """The policy compresses Pods, and not Secrets."""
     audit = counted(values)
     assert (audit.saved_bytes, audit.saved) == saved
 
 
 def test_no_key_and_no_name_of_an_object_is_told() -> None:
-    """R138, A22: of a Secret least of all."""
+    """Of a Secret least of all."""
     audit = counted(
         {"secrets/ns/hunter2-password": FRAME[:-1], **of("secrets", 3), "secrets/ns/x": b"rubbish"}
     )
@@ -129,7 +129,7 @@ def test_no_key_and_no_name_of_an_object_is_told() -> None:
 
 
 def test_a_prefix_that_is_too_long_does_not_make_names_into_resources() -> None:
-    """R138, A22: below /registry/secrets/ns every key is the name of a Secret."""
+    """Below /registry/secrets/ns every key is the name of a Secret."""
     for prefix in (b"/registry/secrets/ns", b"/registry/secrets"):
         statistics = StorageStatistics(Keyspace(prefix), keep=0)
         statistics.add(

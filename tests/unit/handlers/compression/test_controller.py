@@ -40,7 +40,7 @@ async def world(monkeypatch: pytest.MonkeyPatch) -> AsyncIterator[World]:
 async def test_a_policy_without_compression_is_published_and_then_costs_nothing(
     world: World,
 ) -> None:
-    """R117; an unchanged object costs no write."""
+    """An unchanged object costs no write."""
     world.put()
     await world.until(lambda: world.said("Published") == ("True", "Published"))
     expected = [("create", "policy-storage-compression"), ("patch", "policy")]
@@ -54,7 +54,7 @@ async def test_a_policy_without_compression_is_published_and_then_costs_nothing(
 async def test_of_two_for_one_etcd_the_older_publishes_whichever_is_heard_of_first(
     world: World,
 ) -> None:
-    """R127: both are valid; when the older goes, the younger may."""
+    """Both are valid; when the older goes, the younger may."""
     for name, hour in (("younger", 11), ("older", 10), ("youngest", 12)):
         world.put(name, AUDITED, creationTimestamp=f"2026-11-30T{hour}:00:00Z")
     await world.until(lambda: world.said("Published", "younger") == ("False", "Conflict"))
@@ -71,7 +71,7 @@ async def test_of_two_for_one_etcd_the_older_publishes_whichever_is_heard_of_fir
 async def test_while_it_is_not_known_which_etcd_the_older_is_for_the_younger_waits(
     world: World,
 ) -> None:
-    """R127: its clusterRef may have changed."""
+    """Its clusterRef may have changed."""
     world.ids["other"] = 7
     world.put("older", AUDITED)
     younger = NOTHING | {"clusterRef": {"name": "other", "kind": "EtcdConnection"}}
@@ -84,7 +84,6 @@ async def test_while_it_is_not_known_which_etcd_the_older_is_for_the_younger_wai
 
 
 async def test_the_object_that_the_chart_names_wins_over_older_ones(world: World) -> None:
-    """R127."""
     world.put("named-not", AUDITED, namespace="kube-system")
     world.put("elsewhere", AUDITED)
     world.put("kube-etcd", AUDITED, namespace="kube-system", creationTimestamp=LATER)
@@ -146,7 +145,7 @@ async def test_an_etcd_that_was_never_reached_is_told_and_nothing_is_written(
 
 
 async def test_a_change_is_followed_and_a_fault_leaves_the_file_as_it_is(world: World) -> None:
-    """R125; an earlier ConfigMap is left."""
+    """An earlier ConfigMap is left."""
     world.put()
     await world.until(lambda: world.said("Published")[0] == "True")
     first = world.maps
@@ -201,7 +200,6 @@ async def test_a_name_that_selects_nothing_is_warned_of_by_one_event(world: Worl
 async def test_secrets_are_warned_of_by_one_event_also_across_a_restart(
     world: World, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """R121."""
     world.put(spec=entry(resources=["secrets"]))
     await world.until(lambda: world.said("Valid") == ("True", "SecretsSelected"))
     await world.a_few_rounds()
@@ -221,7 +219,7 @@ async def test_one_that_is_being_deleted_is_left_to_the_garbage_collector(world:
 async def test_a_file_that_compresses_is_published_only_for_this_api_servers_own_etcd(
     world: World,
 ) -> None:
-    """R116: and only for a release that starts with it."""
+    """And only for a release that starts with it."""
     world.unproven = "another API server's etcd"
     world.put(spec=DEFLATE)
     await world.until(lambda: world.said("Published") == ("Unknown", "NotThisCluster"))
@@ -235,7 +233,7 @@ async def test_a_file_that_compresses_is_published_only_for_this_api_servers_own
 async def test_an_etcd_that_is_away_takes_nothing_back_and_lets_nothing_new_pass(
     world: World,
 ) -> None:
-    """R116: nobody knows whose it is now."""
+    """Nobody knows whose it is now."""
     world.api.version = V1_38
     world.put(spec=DEFLATE)
     await world.until(lambda: world.said("Published") == ("True", "Published"))

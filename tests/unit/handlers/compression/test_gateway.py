@@ -41,13 +41,12 @@ def delete(world: World, name: str = "policy") -> None:
 
 
 async def test_no_event_warns_of_a_file_that_no_api_server_needs(world: World) -> None:
-    """G17: that of today's API servers would be refused."""
+    """That of today's API servers would be refused."""
     assert world.said("Published") == ("False", "MinCompatibilityTooLow")
     assert world.events == []
 
 
 async def test_the_policy_stays_when_spec_gateway_goes(world: World, policies: Policies) -> None:
-    """G17."""
     world.put(spec=WITHOUT, generation=2)
     await world.until(lambda: world.said("Converged") == ("", ""))
     assert policies == {7: ("configmaps",)}
@@ -56,7 +55,7 @@ async def test_the_policy_stays_when_spec_gateway_goes(world: World, policies: P
 async def test_a_new_process_removes_a_policy_that_only_verifies(
     world: World, policies: Policies, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """G17: the status says that there is a policy."""
+    """The status says that there is a policy."""
     world.controller.on_delete("uid-policy")  # That process has ended.
     policies[7] = ()
     async with World(monkeypatch, world.api).running() as again:
@@ -67,7 +66,7 @@ async def test_a_new_process_removes_a_policy_that_only_verifies(
 async def test_a_faulty_spec_in_between_does_not_hide_the_policy(
     world: World, policies: Policies
 ) -> None:
-    """G17: gateways go by the last good one."""
+    """Gateways go by the last good one."""
     world.put(spec=COMPRESS | entry(resources=["configmaps"], minSize=63), generation=2)
     await world.until(lambda: world.said("Valid") == ("False", "InvalidSpec"))
     assert policies
@@ -79,7 +78,6 @@ async def test_a_faulty_spec_in_between_does_not_hide_the_policy(
 async def test_the_policy_stays_when_the_object_is_deleted(
     world: World, policies: Policies
 ) -> None:
-    """G17."""
     delete(world)
     await world.a_few_rounds()
     assert policies == {7: ("configmaps",)}
@@ -88,7 +86,7 @@ async def test_the_policy_stays_when_the_object_is_deleted(
 async def test_a_younger_object_for_the_same_etcd_takes_nothing_with_it(
     world: World, policies: Policies
 ) -> None:
-    """G17: the older one's policy stays."""
+    """The older one's policy stays."""
     world.put("younger", COMPRESS, creationTimestamp="2026-11-30T11:00:00Z")
     await world.until(lambda: world.said("Converged", "younger")[1] == "NotThisCluster")
     delete(world, "younger")

@@ -211,7 +211,7 @@ async def test_what_was_found_of_another_spec_is_not_written() -> None:
 
 
 async def test_nothing_is_reconciled_before_it_is_known_what_there_is() -> None:
-    """R127: of two objects for one thing the older counts, whichever is heard of first."""
+    """Of two objects for one thing the older counts, whichever is heard of first."""
     house = House()
     found = house.put()
     house.api.outages = 1

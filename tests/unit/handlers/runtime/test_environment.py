@@ -59,7 +59,7 @@ async def test_a_connection_is_looked_up_afresh_each_time(api: Api) -> None:
 async def test_a_right_that_is_missing_is_told_in_a_sentence(
     api: Api, status: int, error: type[Exception]
 ) -> None:
-    """D4: unless the API server does not know for the moment who asks."""
+    """Unless the API server does not know for the moment who asks."""
     around = environment(api, asked())
 
     async def refuse(*_: Any, **__: Any) -> Any:
@@ -71,7 +71,6 @@ async def test_a_right_that_is_missing_is_told_in_a_sentence(
 
 
 async def test_the_stop_button_on_the_run_itself_is_read_at_each_look(api: Api) -> None:
-    """D9."""
     obj = asked()
     around = environment(api, obj)
     assert (await around.look()).paused is None
@@ -82,7 +81,7 @@ async def test_the_stop_button_on_the_run_itself_is_read_at_each_look(api: Api) 
 
 
 async def test_a_run_that_waits_may_still_be_made_a_dry_run(api: Api) -> None:
-    """D8: until it has begun; then there is the stop button."""
+    """Until it has begun; then there is the stop button."""
     annotated = {"annotations": {"etcdmaint.io/dry-run": "true"}}
     around = environment(api, asked(status={"phase": "Pending"}))
     api.objects["etcddefrags", "ns", "now"]["metadata"] |= annotated
@@ -93,7 +92,7 @@ async def test_a_run_that_waits_may_still_be_made_a_dry_run(api: Api) -> None:
 
 
 async def test_a_dry_run_that_a_watch_of_the_older_crd_leaves_out_is_no_real_run(api: Api) -> None:
-    """D8: an API server serves an open watch by the CRD of its beginning, also when that is replaced."""
+    """An API server serves an open watch by the CRD of its beginning, also when that is replaced."""
     around = environment(api, asked())
     api.objects["etcddefrags", "ns", "now"]["spec"]["dryRun"] = True
     with pytest.raises(StopRequested):
@@ -228,7 +227,7 @@ async def test_a_fresh_lease_makes_a_new_run_for_an_etcdcluster_wait_a_minute(
 
 
 class TestTheRecord:
-    """D1, D32: compare and swap, and a terminal phase that is never left."""
+    """Compare and swap, and a terminal phase that is never left."""
 
     RUNNING = RunState(phase=Phase.RUNNING, reason="Running", message="m")
 
@@ -301,7 +300,7 @@ class TestTheRecord:
         assert api.objects["etcddefrags", "ns", "now"]["metadata"]["annotations"] == {"n": "0"}
 
     async def test_who_has_lost_the_lease_writes_nothing(self, api: Api) -> None:
-        """D62: a predecessor that wakes up must not overwrite what its successor has recorded."""
+        """A predecessor that wakes up must not overwrite what its successor has recorded."""
         lost = FakeLeadership(api.clock, until=0.0)
         with pytest.raises(LeadershipLost):
             await environment(api, asked(), leadership=lost).record(self.RUNNING)
@@ -364,7 +363,7 @@ def test_a_long_message_is_cut_to_what_an_event_takes() -> None:
 
 
 class TestLivenessProbes:
-    """D25: where a member's Pod is read, and when it proves nothing."""
+    """Where a member's Pod is read, and when it proves nothing."""
 
     MEMBER = Member(1, "etcd-a", client_urls=("https://10.0.0.11:2379",))
 
@@ -417,7 +416,7 @@ class TestLivenessProbes:
 async def test_a_policy_is_left_only_to_an_operator_that_runs_and_writes_its_status(
     api: Api,
 ) -> None:
-    """P34: neither sign is enough alone, and a policy for an EtcdConnection is never left."""
+    """Neither sign is enough alone, and a policy for an EtcdConnection is never left."""
     obj = asked("EtcdCluster")
     now = api.clock.now()
     assert await Authority(api, api.clock).defer_policy(obj, "manager", now) is None
@@ -444,7 +443,7 @@ def hold_lease(api: Api) -> None:
 async def test_a_lease_stops_no_policy_whose_other_writer_has_missed_a_tick(
     api: Api, cron: str | None, minutes: int, left: bool
 ) -> None:
-    """P34: any namespace's admin can create the Lease."""
+    """Any namespace's admin can create the Lease."""
     obj, written = asked("EtcdCluster"), api.clock.now()
     obj["spec"]["schedule"] = cron and {"cron": cron}
     api.clock.time += minutes * 60
@@ -468,7 +467,7 @@ async def test_a_run_is_abandoned_when_its_status_stands_still(
 
 
 async def test_a_schema_that_is_just_being_replaced_refuses_no_policy_for_good(api: Api) -> None:
-    """P33: a refusal counts until the spec is another one, and the schema is published after it judges."""
+    """A refusal counts until the spec is another one, and the schema is published after it judges."""
     obj = {"metadata": {"generation": 2}, "spec": {}}
     api.additions = False
     authority = Authority(api, api.clock)

@@ -81,7 +81,7 @@ async def half_an_answer() -> AsyncIterator[str]:
 
 
 async def test_an_answer_that_is_cut_short_fails_where_kopf_asks_again(half_an_answer: str) -> None:
-    """D38: read later, as kopf does, it would end the operator."""
+    """Read later, as kopf does, it would end the operator."""
     async with (await logged_in(half_an_answer)).aiohttp_session as session:
         with pytest.raises(aiohttp.ClientConnectionError):
             await session.request(method="get", url=half_an_answer)
@@ -89,7 +89,7 @@ async def test_an_answer_that_is_cut_short_fails_where_kopf_asks_again(half_an_a
 
 @pytest.mark.parametrize("query", ["", "?watch=true"])
 async def test_a_gateways_page_fails_where_kopf_asks_again(half_an_answer: str, query: str) -> None:
-    """D38: it is no list and no event."""
+    """It is no list and no event."""
     async with (await logged_in(half_an_answer)).aiohttp_session as session:
         with pytest.raises(aiohttp.ClientConnectionError, match="text/html"):
             await session.request(method="get", url=f"{half_an_answer}/page{query}")

@@ -54,7 +54,7 @@ def obj(status: dict[str, Any] | None = None) -> dict[str, Any]:
     )
 )
 def test_what_is_written_of_an_unfinished_run_is_read_back_as_it_was(state: RunState) -> None:
-    """D2: a successor starts from exactly what its predecessor knew."""
+    """A successor starts from exactly what its predecessor knew."""
     assert read_state(obj(write_state(obj(), state, NOW))) == state
 
 
@@ -66,7 +66,7 @@ def test_writing_the_same_again_changes_nothing() -> None:
 
 
 def test_a_finished_run_has_the_condition_that_kubectl_waits_for() -> None:
-    """D1: Complete or Failed, as Job has them, and Progressing is over."""
+    """Complete or Failed, as Job has them, and Progressing is over."""
     row = MemberRow(
         name="a", member_id=1, outcome=Outcome.DEFRAGMENTED, reclaimed_bytes=1_300_000_000
     )
@@ -111,7 +111,6 @@ def test_a_transition_time_moves_only_when_the_status_flips() -> None:
 
 
 def test_a_member_that_grew_is_recorded_as_it_is_and_an_unknown_size_stays_away() -> None:
-    """D35."""
     grown = MemberRow(name="a", member_id=1, outcome=Outcome.DEFRAGMENTED, reclaimed_bytes=-5)
     unknown = MemberRow(
         name="b", member_id=2, outcome=Outcome.DEFRAGMENTED, reason="AfterSizeUnavailable"
@@ -140,7 +139,7 @@ def test_rows_of_the_older_crd_get_their_ids_by_name_and_strangers_one_that_nobo
 
 
 def test_a_status_that_another_client_has_changed_is_read_without_an_error() -> None:
-    """D52: it is anybody's who has the subresource."""
+    """It is anybody's who has the subresource."""
     scribbled: list[Any] = [
         {},
         {"phase": 7},

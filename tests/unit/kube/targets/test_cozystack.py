@@ -86,7 +86,6 @@ def test_tls_material_is_where_the_cluster_says(
 def test_a_state_in_which_to_wait_has_its_own_reason(
     reason: str, changed: dict[str, Any], members: list[dict[str, Any]]
 ) -> None:
-    """D6, D11."""
     with pytest.raises(ClusterNotReady) as refused:
         read_cluster(cluster(**changed), members, [])
     assert refused.value.reason == reason
@@ -94,7 +93,7 @@ def test_a_state_in_which_to_wait_has_its_own_reason(
 
 
 def test_conditions_of_the_other_operator_are_not_consulted() -> None:
-    """D10: they freeze while everything is down, and are all false under NOSPACE."""
+    """They freeze while everything is down, and are all false under NOSPACE."""
     down = [{"type": "Available", "status": "False", "reason": "QuorumLost"}]
     unready = [{**m, "status": {**m["status"], "conditions": down}} for m in THREE]
     assert len(read_cluster(cluster(status__conditions=down), unready, []).seeds) == 3
@@ -105,7 +104,7 @@ def test_conditions_of_the_other_operator_are_not_consulted() -> None:
     [("Started", True), ("", False), ("Pending", False), ("Complete", False), ("Failed", False)],
 )
 def test_a_snapshot_under_way_defers(phase: str, waits: bool) -> None:
-    """D16; one of another cluster does not."""
+    """One of another cluster does not."""
     snapshot = {
         "metadata": {"name": "nightly"},
         "spec": {"clusterRef": {"name": "c"}},
@@ -129,7 +128,7 @@ def test_credentials_are_presented_only_once_auth_is_latched() -> None:
 
 
 def test_members_bring_their_ids_and_quotas() -> None:
-    """D11, D21: the option of the member goes before the cluster's."""
+    """The option of the member goes before the cluster's."""
     members = [
         member("c-a", 0x1F, spec__options={"quotaBackendBytes": 3 * GIB}),
         member("c-b", 2, spec__options={"quotaBackendBytes": 0}),
@@ -162,7 +161,6 @@ def test_members_of_another_cluster_or_another_owner_are_none_of_ours() -> None:
 
 
 def test_the_stop_button_is_said_with_the_name_of_who_was_stopped() -> None:
-    """D9."""
     paused = cluster(metadata__annotations={"etcdmaint.io/paused": "true"})
     told = read_cluster(paused, THREE, []).paused
     assert told is not None
@@ -171,7 +169,6 @@ def test_the_stop_button_is_said_with_the_name_of_who_was_stopped() -> None:
 
 
 def test_only_the_etcd_containers_restarts_count() -> None:
-    """D18."""
     statuses = [{"name": "sidecar", "restartCount": 9}, {"name": "etcd", "restartCount": 4}]
     assert restart_count({"status": {"containerStatuses": statuses}}) == 4
     assert restart_count({}) == 0

@@ -87,7 +87,6 @@ def test_a_bundle_and_a_pair_make_tls() -> None:
 def test_what_is_wrong_is_said_with_secret_and_key(
     authority: SecretData, identity: SecretData | None, told: str
 ) -> None:
-    """D51."""
     with pytest.raises(CredentialsUnavailable) as refused:
         make_tls(authority, identity=identity)
     assert told in str(refused.value)
@@ -110,7 +109,7 @@ def test_a_password_that_is_none_is_refused(data: dict[str, bytes]) -> None:
 
 
 def test_keys_never_touch_the_disk(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    """D51: by a memory file."""
+    """By a memory file."""
     monkeypatch.setenv("TMPDIR", str(tmp_path))
     make_tls(CA, identity=secret(tls_crt=PAIR.certificate, tls_key=PAIR.key))
     assert list(tmp_path.iterdir()) == []

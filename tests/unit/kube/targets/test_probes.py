@@ -14,7 +14,7 @@ from tests.unit.kube.targets.objects import URL, pod
 
 
 def test_the_probe_of_an_etcd_in_a_pod_of_its_own() -> None:
-    """D25: what is left out has Kubernetes' defaults."""
+    """What is left out has Kubernetes' defaults."""
     found = pod_probes(pod("etcd", periodSeconds=5))
     assert found == Probes(found=(Probe(owner="Pod kube-system/etcd-a", period=5, failures=3),))
     without = pod("etcd")
@@ -23,7 +23,7 @@ def test_the_probe_of_an_etcd_in_a_pod_of_its_own() -> None:
 
 
 def test_the_api_server_on_the_same_node_counts_as_well() -> None:
-    """D25: it stands still together with its etcd."""
+    """It stands still together with its etcd."""
     pods = [
         pod("kube-apiserver", "b", failureThreshold=1),
         pod("etcd", "b", "https://10.0.0.12:2379", failureThreshold=1),
@@ -41,7 +41,6 @@ def test_the_api_server_on_the_same_node_counts_as_well() -> None:
 
 
 def test_a_member_that_kubeadm_does_not_run_is_unknown() -> None:
-    """D25, D27."""
     assert control_plane_probes([pod("etcd")], ["https://10.0.0.99:2379"]) == Probes()
     assert control_plane_probes([], [URL]) == Probes()
 
@@ -53,7 +52,7 @@ def test_an_external_etcd_has_no_api_server_beside_it() -> None:
 
 class TestStaticManifests:
     def test_they_are_read_as_the_pods_are(self, tmp_path: Path) -> None:
-        """D25: on a control-plane host, also while the API server is away."""
+        """On a control-plane host, also while the API server is away."""
         for component in ("etcd", "kube-apiserver"):
             text = json.dumps(pod(component, None, failureThreshold=8))
             (tmp_path / f"{component}.yaml").write_text(text)
@@ -78,7 +77,7 @@ class TestStaticManifests:
 
 
 def test_pods_without_kubeadms_annotation_are_found_by_their_address() -> None:
-    """D25: RKE2 has both Pods; Talos and kubespray have only the API server's."""
+    """RKE2 has both Pods; Talos and kubespray have only the API server's."""
     pods = [
         pod(name, urls="") | {"status": {"podIP": "10.0.0.11"}}
         for name in ("etcd", "kube-apiserver")
@@ -89,7 +88,7 @@ def test_pods_without_kubeadms_annotation_are_found_by_their_address() -> None:
 
 
 def test_a_member_that_advertises_a_dns_name_is_found_by_its_flags() -> None:
-    """D25: kubeadm's annotation has the node's address even then."""
+    """kubeadm's annotation has the node's address even then."""
     etcd = pod("etcd") | {"status": {"podIP": "10.0.0.11"}}
     etcd["spec"]["containers"][0]["command"] = [
         "etcd",
