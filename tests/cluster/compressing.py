@@ -136,12 +136,12 @@ class Compressing:
     def running(self, *words):
         """Run a command beside the block. Afterwards it has ended, and has `said` and `returncode`."""
         with subprocess.Popen(
-            [*NAMELESS, "etcdmaint", *words, *self._where()],
+            [*NAMELESS, "etcdmaint", *words, *self.flags()],
             stdin=subprocess.PIPE,
             stdout=subprocess.PIPE,
             stderr=subprocess.STDOUT,
             text=True,
-            env=patient(ETCDMAINT_APISERVER_MANIFEST=str(self.pod.manifest)),
+            env=patient(**self.environment()),
         ) as process:
             try:
                 yield process
@@ -151,13 +151,15 @@ class Compressing:
                 error.add_note(process.communicate()[0])
                 raise
 
-    def _where(self):
+    def flags(self):
         return ["--connection=kube-system/kube-etcd", f"--kubeconfig={self.plane.kubeconfig()}"]
+
+    def environment(self):
+        return {"ETCDMAINT_APISERVER_MANIFEST": str(self.pod.manifest)}
 
     def etcdmaint(self, *words, code=0):
         if self._command_line:
-            manifest = {"ETCDMAINT_APISERVER_MANIFEST": str(self.pod.manifest)}
-            said = self._command_line(*words, *self._where(), environment=manifest)
+            said = self._command_line(*words, *self.flags(), environment=self.environment())
             assert said.code == code, said.everything
             return said.everything
         with self.running(*words) as process:

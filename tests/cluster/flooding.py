@@ -17,6 +17,8 @@ from tests.cluster.objects import condition, connect, crd_of, path_of
 from tests.cluster.operators import OperatorProcess, bind, until
 from tests.controlplane.apiserver import ControlPlane
 from tests.controlplane.etcd import EtcdCluster
+from tests.controlplane.kubeapi import ApiError
+from tests.controlplane.quota import fill_exactly
 
 BRAKES = "/apis/etcdmaint.io/v1alpha1/etcdbrakes"
 REPORTS = "reports.example.com"
@@ -99,6 +101,8 @@ def repeating(action, rate):
 
 class Scene(contextlib.ExitStack):
     """An API server on its own etcd, with the chart's manifests, and the users `scanner` and `shop`."""
+
+    _has_churn = False
 
     def __init__(self, folder, quota, *values, **plane_options):
         super().__init__()
@@ -203,7 +207,23 @@ class Scene(contextlib.ExitStack):
         self.etcd.etcdctl("defrag")
 
     def fill(self, share, resource=REPORTS, size=16_000):
-        """Create objects until so much is in use, or one is refused."""
-        while self.in_use() < share:
-            if any(self.scanner.create(resource, size=size) != 201 for _ in range(10)):
-                return
+        """Fill the file to this share with the scanner's objects. Like `fill_exactly`, it restarts etcd."""
+        self._fill(share, self.scanner, lambda: self.scanner.create(resource, size=size))
+
+    def fill_with_history(self, share=1.0):
+        """Do so with revisions of one ConfigMap of the shop."""
+        self._fill(share, self.shop, self.churn)
+
+    def churn(self):
+        """Write 100 kB of history, and return the status."""
+        path = PATHS["configmaps"].format("shop")
+        body = body_of("configmaps", "shop", 100_000, name="churn")
+        is_new, self._has_churn = not self._has_churn, True
+        return self.shop.send(*(("POST", path) if is_new else ("PUT", f"{path}/churn")), body)
+
+    def _fill(self, share, client, send):
+        def write(_):
+            if (status := send()) not in (200, 201):
+                raise ApiError(status, client.message)
+
+        fill_exactly(self.etcd, write, share)

@@ -14,10 +14,9 @@ from etcdmaint.kube._ended_brakes import delete_if_ended
 from etcdmaint.kube.auth.access import load_access
 from etcdmaint.kube.client import KubeApi
 from tests.cluster import chart
-from tests.cluster.flooding import BRAKES, OPERATOR, PATHS, REPORTS, Scene, body_of
+from tests.cluster.flooding import BRAKES, OPERATOR, PATHS, REPORTS, Scene
 from tests.cluster.operators import until
 from tests.etcd.commandline import PatientCommandLine, endpoints
-from tests.etcd.protecting import is_full
 
 pytestmark = pytest.mark.cluster
 
@@ -315,29 +314,19 @@ def test_the_policy_and_the_advice_exclude_the_same_resources():
     assert excluded == {group: list(resources) for group, resources in NEVER_BRAKED.items()}
 
 
-def test_a_rescue_with_a_brake_ends_above_90_percent_but_only_once(cluster, command):
+def test_a_rescue_with_a_brake_ends_above_90_percent_but_only_once(cluster, command, diagnose):
     """It fills the etcd of this file, so it comes last."""
     scene = cluster
     etcd, rescue = scene.etcd, ("rescue", "--yes", endpoints(scene.etcd))
     with_brake = (*rescue, scene.kubeconfig, f"--brake={REPORTS}", "--brake-namespace=scanner")
 
-    def fill_with_history():
-        body = body_of("configmaps", "shop", 100_000, name="churn")
-        scene.shop.send("POST", PATHS["configmaps"].format("shop"), body)
-        while not is_full(etcd):
-            body = body_of("configmaps", "shop", 100_000, name="churn")
-            scene.shop.send("PUT", PATHS["configmaps"].format("shop") + "/churn", body)
-
     scene.fill_quickly(0.78)
     scene.fill(0.915)
-    fill_with_history()
+    scene.fill_with_history()
     assert (
         f"rescue --brake={REPORTS} --brake-namespace=scanner"
         in command("brake", REPORTS, "-n", "scanner", scene.kubeconfig).err
     )
-    # The member forgets those bursts, which would count as the other clients' usual writes.
-    etcd.members[0].kill()
-    etcd.members[0].start()
     assert command(*rescue).code == 4
 
     done = command(*with_brake)
@@ -345,11 +334,9 @@ def test_a_rescue_with_a_brake_ends_above_90_percent_but_only_once(cluster, comm
     assert done.code == 0, done
     assert etcd.members[0].status().db_size > 0.9 * scene.quota
     assert (scene.scanner.create(REPORTS), scene.shop.create(REPORTS, "shop")) == (403, 201)
-    fill_with_history()
-    assert (
-        "rescue --brake=configmaps --brake-namespace=shop --brake-user=USER"
-        in command("diagnose", endpoints(etcd)).out
-    )
+    scene.fill_with_history()
+    advice = "rescue --brake=configmaps --brake-namespace=shop --brake-user=USER"
+    assert advice in diagnose(endpoints(etcd)).screen
     again = command(*with_brake)
     assert again.code == 4
     assert "etcd has filled up under the brake" in again.out

@@ -72,6 +72,8 @@ def check_that_it_only_observes(team):
     "team", [Team, pytest.param(RenderingTeam, marks=pytest.mark.platform)], indirect=True
 )
 def test_trial_on_another_schedule_rollback_off_and_uninstall(team):
+    """The running operator must see etcd fill, so the test writes until etcd refuses."""
+
     def protected():
         return (condition(team.get(CONNECTION), "Protected") or {}).get("status")
 

@@ -29,6 +29,7 @@ from tests.controlplane.etcd import EtcdCluster
 from tests.controlplane.fixtures import EtcdClusterFactory
 from tests.controlplane.gateway import GatewayError, text
 from tests.controlplane.member import Member
+from tests.controlplane.quota import fill_exactly
 from tests.etcd.compacting import rpcs
 
 pytestmark = pytest.mark.cluster
@@ -189,7 +190,7 @@ def test_a_replica_without_the_lease_compacts_and_writes_no_status(
 
 
 def fill_with_history(etcd: EtcdCluster) -> None:
-    """Overwrite a few keys until etcd takes no more: nearly all of it is history."""
+    """Overwrite a few keys until etcd refuses, for a running operator that must see it fill."""
 
     def overwrite() -> None:
         with BulkWriter(etcd.leader().gateway, FILLING_RATE) as writer:
@@ -257,8 +258,7 @@ def test_a_full_etcd_is_compacted_only_once_the_copies_fit_its_volume(
     (member,) = etcd.members
     for number in range(40):
         member.gateway.put(b"large/%d" % number, b"x" * 200_000)
-    fill_with_history(etcd)
-    until(lambda: "NOSPACE" in etcd.etcdctl("alarm", "list").stdout, "the alarm is armed")
+    fill_exactly(etcd, lambda number: member.gateway.put(b"k%d" % (number % 3), b"x" * 200_000))
     volume = f"{member.status().db_size // MIB + 5}Mi"
     connect(plane, namespace, etcd, compaction={"interval": "10s"}, volumeSize=volume)
     start_operator(connection_intervals={"interval": 2.0, "retry": 2.0})

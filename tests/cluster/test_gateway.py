@@ -90,10 +90,12 @@ class Behind:
         until(said, reason)
         self.gateway.follow(self.configuration()["status"]["gateways"]["policyRevision"])
 
+    def flags(self) -> list[str]:
+        return ["--connection=default/gateway", f"--kubeconfig={self.plane.kubeconfig()}"]
+
     def run(self, *words: str) -> subprocess.CompletedProcess[str]:
         """Run a command as an administrator would."""
-        where = ["--connection=default/gateway", f"--kubeconfig={self.plane.kubeconfig()}"]
-        command = [*NAMELESS, "etcdmaint", *words, *where]
+        command = [*NAMELESS, "etcdmaint", *words, *self.flags()]
         return subprocess.run(command, capture_output=True, text=True, timeout=240)
 
     def etcdmaint(self, *words: str) -> str:
@@ -456,7 +458,7 @@ def test_two_clusters_with_two_prefixes_in_one_etcd_do_not_disturb_each_other(
 
 
 def test_a_bypass_is_reported_after_a_restart_although_kubeadm_config_is_a_frame(
-    etcd_cluster_factory, tmp_path
+    etcd_cluster_factory, tmp_path, diagnose
 ):
     """G20. No kubelet runs here, so the test writes the API server's mirror Pod."""
     cluster, system = etcd_cluster_factory(size=1), "/api/v1/namespaces/kube-system"
@@ -491,7 +493,7 @@ def test_a_bypass_is_reported_after_a_restart_although_kubeadm_config_is_a_frame
             "the bypass is reported",
         )
         assert behind.configuration()["status"]["gateways"].get("compressed", []) == []
-        assert "cannot read the compressed configmaps" in behind.etcdmaint("diagnose")
+        assert "cannot read the compressed configmaps" in diagnose(*behind.flags()).screen
 
 
 def test_without_the_crd_a_new_operator_pauses_for_a_bypass_and_resumes(

@@ -81,6 +81,7 @@ def check_nothing_was_refused(replica: Replica) -> None:
 def test_the_operator_follows_a_policy_carries_out_a_run_and_rescues(
     release: str, helm_name: str, tmp_path: Path, etcd_cluster_factory: EtcdClusterFactory
 ) -> None:
+    """The running operator must see etcd fill, so the test writes until etcd refuses."""
     etcd = etcd_cluster_factory(size=1, quota_backend_bytes=QUOTA)
     (member,) = etcd.members
     with installed(tmp_path, release, helm_name) as plane:

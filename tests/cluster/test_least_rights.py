@@ -59,6 +59,8 @@ def defragment(team):
 
 
 def rescue(team):
+    """The running operator must see etcd fill, so the test writes until etcd refuses."""
+
     def write(size):
         body = {"data": {"a": base64.b64encode(random.randbytes(size)).decode()}}
         try:

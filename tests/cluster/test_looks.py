@@ -16,7 +16,8 @@ from tests.cluster.operators import until
 from tests.controlplane import build
 from tests.controlplane.etcd import VERSIONS
 from tests.controlplane.gateway import text
-from tests.etcd import full_members
+from tests.controlplane.quota import fill_exactly
+from tests.etcd import protecting
 from tests.etcd.commandline import endpoints, patient
 from tests.etcd.compact_command import command
 from tests.etcd.compacting import compacted_to
@@ -28,7 +29,6 @@ PRICES = b"/registry/configmaps/%s/prices"
 LOOKS = {
     "status": 0,
     "top --for=100ms": 0,
-    "diagnose": 0,
     "storage scan --history": 0,
     "storage estimate": 0,
     "storage get configmap/prices -n {namespace} --history": 0,
@@ -108,13 +108,22 @@ def watch_compactions(cluster, *flags):
             process.kill()
 
 
+def history(number):
+    return b"/registry/events/default/k%d" % (number % 3)
+
+
+def fill_with_history(cluster):
+    door = cluster.members[0].gateway
+    fill_exactly(cluster, lambda number: door.put(history(number), bytes(200_000)))
+
+
 def is_full(cluster):
     return bool(cluster.leader().gateway.post("/v3/maintenance/alarm", {}).get("alarms"))
 
 
 @pytest.mark.parametrize(("old", "new", "upgraded"), [("3.7", "3.7", 0), *MIXED])
 def test_a_look_adds_only_logins_and_reads_of_the_alarms(
-    etcd, etcdmaint, plane, namespace, start_operator
+    etcd, etcdmaint, diagnose, plane, namespace, start_operator
 ):
     def look(*flags):
         codes = {}
@@ -122,6 +131,8 @@ def test_a_look_adds_only_logins_and_reads_of_the_alarms(
             words = line.format(namespace=namespace, kubeconfig=plane.kubeconfig()).split()
             with only_looking(etcd, line):
                 codes[line] = etcdmaint(*words, endpoints(etcd), *flags).code
+        with only_looking(etcd, "diagnose"):
+            diagnose(endpoints(etcd), *flags)
         with only_looking(etcd, "compact --watch"):
             watch_compactions(etcd, *flags)
         return codes
@@ -137,7 +148,7 @@ def test_a_look_adds_only_logins_and_reads_of_the_alarms(
         until(lambda: objects.phase_of(plane, namespace, name) == "Complete", "it has ended")
         operator.stop()
 
-    full_members.fill(etcd, full_members.history)
+    fill_with_history(etcd)
     until(lambda: all(member.status().errors for member in etcd.members), "all know the alarm")
     etcd.enable_auth()
     codes = look("--user=root:root", "--allow-plaintext-password")
@@ -146,8 +157,10 @@ def test_a_look_adds_only_logins_and_reads_of_the_alarms(
 
 @pytest.mark.parametrize(("old", "new", "upgraded"), MIXED)
 def test_members_of_different_releases_are_maintained_and_start_again(
-    etcd, etcdmaint, plane, namespace, start_operator
+    etcd, etcdmaint, diagnose, plane, namespace, start_operator
 ):
+    """The running operator must see etcd fill, so the second fill writes until etcd refuses."""
+
     def run(*words):
         said = etcdmaint(*words, endpoints(etcd))
         assert said.code == 0, said.everything
@@ -156,10 +169,10 @@ def test_members_of_different_releases_are_maintained_and_start_again(
     prices = etcd.leader().gateway.get_value(key)
     run("compact", "--interval=1s")
     assert compacted_to(etcd.leader()) > 80
-    run("diagnose", "--deep")
+    diagnose("--deep", endpoints(etcd))
     run("defrag", "--all")
     assert objects.defragmentations(etcd) == [1, 1, 1]
-    full_members.fill(etcd, full_members.history)
+    fill_with_history(etcd)
     run("rescue", "--yes")
     assert not is_full(etcd)
 
@@ -172,7 +185,7 @@ def test_members_of_different_releases_are_maintained_and_start_again(
         return condition.get("status") == "True"
 
     until(is_protected, "protection is ready")
-    full_members.fill(etcd, full_members.history)
+    protecting.fill(etcd, history, 20_000)
     until(lambda: not is_full(etcd), "the operator has rescued it")
     objects.ask(plane, namespace)
     until(lambda: objects.phase_of(plane, namespace) == "Complete", "the run has ended")

@@ -198,6 +198,7 @@ def test_the_lease_of_a_release_without_that_controller_only_delays_a_run(
 def test_an_etcd_is_rescued_although_another_controller_fails_every_run_for_it(
     plane, namespace, etcd_cluster_factory, start_operator
 ):
+    """The running operator must see etcd fill, so the test writes until etcd refuses."""
     etcd = etcd_cluster_factory(size=1, quota_backend_bytes=QUOTA // 2)
     other = OtherOperator(plane, namespace)
     other.hold_lease()
@@ -217,6 +218,7 @@ def test_an_etcd_is_rescued_although_another_controller_fails_every_run_for_it(
 def test_an_annotation_has_an_etcdcluster_rescued(
     plane, namespace, etcd_cluster_factory, start_operator, tmp_path
 ):
+    """The running operator must see etcd fill, so the test writes until etcd refuses."""
     found = Cozystack(plane, namespace, etcd_cluster_factory, quota_backend_bytes=QUOTA // 2)
 
     def annotate(text):

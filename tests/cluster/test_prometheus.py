@@ -188,7 +188,10 @@ def test_alerts_panels_and_the_status_show_an_etcd_that_is_full_within_a_day(
 
 
 def test_the_dashboard_shows_an_early_compaction_a_rescue_and_a_brake(tmp_path):
-    """The first two are the first of their process, and begin and end between two scrapes."""
+    """The first two are the first of their process, and begin and end between two scrapes.
+
+    That process must see etcd fill, so the test writes until etcd refuses.
+    """
     with Scene(tmp_path, 24 * MIB, f"--set=brake.resources={{{REPORTS}}}") as scene:
         plane, path = scene.plane, PATHS["configmaps"].format("shop")
         protection = {"earlyCompaction": True, "rescue": True, "minHistory": "10s"}
@@ -220,7 +223,7 @@ def test_the_dashboard_shows_an_early_compaction_a_rescue_and_a_brake(tmp_path):
 
         prometheus.server.pause()
         began = time.time()
-        while scene.in_use() < 0.7:
+        for _ in range(round((0.7 - scene.in_use()) * scene.quota / 205_000)):
             churn(200_000)
         with repeating(lambda: churn(100_000), 2):
             until(lambda: has_acted("EarlyCompaction"), "history is compacted early")

@@ -60,6 +60,7 @@ def shares_of_the_secret(etcd):
 
 
 def test_a_replica_stays_up_without_its_lease_and_a_restarted_one_heals(tmp_path):
+    """The running operator must see etcd fill, so the test writes until etcd refuses."""
     lease = {"lease_duration": 8.0, "renew_deadline": 6.0, "retry_period": 1.0, **QUICK}
     with (
         EtcdCluster(tmp_path / "etcd", size=1, quota_backend_bytes=24 << 20) as etcd,
@@ -101,6 +102,7 @@ def test_a_replica_stays_up_without_its_lease_and_a_restarted_one_heals(tmp_path
 def test_two_replicas_heal_once_and_not_while_paused(
     plane, namespace, start_operator, etcd_cluster_factory
 ):
+    """The running operators must see etcd fill, so the test writes until etcd refuses."""
     etcd = etcd_cluster_factory(quota_backend_bytes=QUOTA)
     connect(plane, namespace, etcd, quotaProtection={"rescue": True, "earlyCompaction": True})
     replicas = [start_operator(**QUICK) for _ in range(2)]

@@ -29,7 +29,7 @@ def write_chart(folder):
     return chart
 
 
-def test_a_release_keeps_its_revisions_until_a_rollback_succeeds(etcdmaint, tmp_path):
+def test_a_release_keeps_its_revisions_until_a_rollback_succeeds(etcdmaint, diagnose, tmp_path):
     chart = write_chart(tmp_path)
     (chart / "prices").write_bytes(random.randbytes(400_000))
     with ControlPlane(tmp_path / "plane") as plane:
@@ -44,7 +44,7 @@ def test_a_release_keeps_its_revisions_until_a_rollback_succeeds(etcdmaint, tmp_
             file = tmp_path / "snapshot.db"
             plane.etcd.etcdctl("snapshot", "save", str(file))
             quota = f"--quota-backend-bytes={int(file.stat().st_size / 0.9)}"
-            return " ".join(etcdmaint("diagnose", f"--file={file}", quota).out.split())
+            return " ".join(diagnose(f"--file={file}", quota).screen.split())
 
         def left_by_a_purge():
             flags = (endpoints(plane.etcd), f"--kubeconfig={plane.kubeconfig()}")

@@ -18,10 +18,11 @@ from etcdmaint.kube.resources import SECRETS
 from etcdmaint.kube.targets.clusters import Clusters
 from tests.compat import hold_stories, stories, surface
 from tests.compat.models import MODELS
+from tests.controlplane.quota import fill_exactly
 from tests.controlplane.tls import ClusterTls
 from tests.etcd.commandline import endpoints
 from tests.etcd.dialling import client_of
-from tests.etcd.protecting import QUOTA, fill, is_full
+from tests.etcd.protecting import QUOTA, is_full
 from tests.unit.kube.fakes import FakeApi
 
 each_hold = pytest.mark.parametrize(
@@ -66,7 +67,7 @@ def test_only_a_persons_rescue_ends_the_hold_of_a_release(
     (member,) = etcd.members
     for name, value in stored.items():
         member.gateway.put(stories.TICKETS + name.encode(), value.encode())
-    fill(etcd)
+    fill_exactly(etcd, lambda _: member.gateway.put(b"/app/busy", bytes(200_000)))
     said = etcdmaint("defrag", "--all", endpoints(etcd))
     assert "etcd is left full" in " ".join(said.everything.split())
     assert (member.defrag_count(), stories.tickets(etcd)) == (0, stored)

@@ -155,7 +155,7 @@ def test_compact_once_compacts_and_compact_status_shows_it(run):
     assert f"really compacted to: {before['revision']}\n" in run("compact {etcd} status").out
 
 
-def test_kms_v1_is_decrypted_by_get_and_on_request_by_scan(run, places, tmp_path):
+def test_kms_v1_is_decrypted_by_get_and_on_request_by_scan(run, diagnose, places, tmp_path):
     key, config = b"/registry/pods/default/a", tmp_path / "config"
     with KmsPlugin(f"@etcdmaint-compat-{os.getpid()}", ["k"]) as plugin:
         config.write_bytes(document(entry([kms(plugin.endpoint, version="v1")], "pods")))
@@ -164,7 +164,7 @@ def test_kms_v1_is_decrypted_by_get_and_on_request_by_scan(run, places, tmp_path
         assert "--decrypt-kms" in run(f"storage scan --resource=po {flags}", 13, config=config).err
         said = run(f"storage rewrite --to=bare --yes --resource=po {flags}", 1, config=config)
         assert "--decrypt-kms" in said.everything
-        run(f"diagnose {flags}", config=config)
+        diagnose(*outputs.words(flags, places | {"config": config}))
         assert not plugin.calls
         said = run(f"storage scan --resource=po --decrypt-kms {flags}", config=config)
         assert json.loads(said.out)["kmsCalls"] == {"Version": 1, "Decrypt": 1}

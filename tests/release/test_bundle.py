@@ -27,7 +27,7 @@ from tests.controlplane import build
 from tests.controlplane.apiserver import ControlPlane
 from tests.controlplane.etcd import EtcdCluster
 from tests.controlplane.fixtures import EtcdClusterFactory
-from tests.controlplane.gateway import GatewayError
+from tests.controlplane.quota import fill_exactly
 from tests.controlplane.tls import ClusterTls
 from tests.node import machine
 
@@ -105,10 +105,8 @@ def output(done: subprocess.CompletedProcess[str], code: int = 0) -> str:
     return done.stdout + done.stderr
 
 
-def write_until_full(cluster: EtcdCluster) -> None:
-    with pytest.raises(GatewayError, match="database space exceeded"):  # noqa: PT012
-        for _ in range(10_000):
-            cluster.members[0].gateway.put(b"/app/busy", bytes(200_000))
+def fill_with_history(cluster: EtcdCluster) -> None:
+    fill_exactly(cluster, lambda _: cluster.members[0].gateway.put(b"/app/busy", bytes(200_000)))
 
 
 def test_the_archive_is_small_and_has_only_what_krew_unpacks(archive: Path) -> None:
@@ -138,7 +136,7 @@ def test_a_full_etcd_is_diagnosed_and_rescued_over_mutual_tls(
 ) -> None:
     tls = ClusterTls(tmp_path)
     cluster = etcd_cluster_factory(size=1, tls=tls, quota_backend_bytes=8 << 20)
-    write_until_full(cluster)
+    fill_with_history(cluster)
     files = {"cacert": tls.ca_file, "cert": tls.client_certificate_file, "key": tls.client_key_file}
     flags = [f"--{k}={host.write(f'/pki/{k}', v.read_bytes())}" for k, v in files.items()]
     flags.append(f"--endpoints={cluster.client_urls[0]}")
@@ -170,7 +168,7 @@ def test_as_in_the_operators_pod_it_rescues_the_etcd_behind_the_api_server(
         host.write(f"{account}/token", token.encode())
         host.write(f"{account}/ca.crt", plane.authority.certificate)
         pod = {"KUBERNETES_SERVICE_HOST": "127.0.0.1", "KUBERNETES_SERVICE_PORT": str(plane.port)}
-        write_until_full(cluster)
+        fill_with_history(cluster)
 
         flag = "--connection=kube-system/kube-etcd"
         assert "NOSPACE" in host.run(PROGRAM, "diagnose", flag, **pod).stdout
