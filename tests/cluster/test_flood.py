@@ -5,9 +5,8 @@ import random
 
 import pytest
 
-from tests.cluster.flooding import BRAKES, PATHS, REPORTS, Scene, body_of, repeating
+from tests.cluster.flooding import BRAKES, REPORTS, Scene, repeating
 from tests.cluster.operators import until
-from tests.etcd.protecting import is_full
 
 pytestmark = pytest.mark.cluster
 
@@ -26,10 +25,7 @@ def test_a_listed_resource_is_braked_by_its_live_bytes_renewed_and_left_alone_on
         # The fills come before each start of the operator: it would rightly take them for floods.
         # A rollout to three fifths of the quota, beside history that takes it above the threshold.
         scene.fill_quickly(0.48)
-        churn = PATHS["configmaps"].format("shop")
-        shop.send("POST", churn, body_of("configmaps", "shop", 10, name="churn"))
-        while scene.in_use() < 0.73:
-            shop.send("PUT", f"{churn}/churn", body_of("configmaps", "shop", 200_000, name="churn"))
+        scene.fill_with_history(0.73)
         with scene.operator() as operator:
             scene.wait_protected()
             # As slow as below: a faster flood is braked earlier, and its rate is remembered for a while.
@@ -92,10 +88,8 @@ def test_a_listed_resource_is_braked_by_its_live_bytes_renewed_and_left_alone_on
 
 
 def test_a_full_etcd_is_rescued_with_a_brake_on_the_one_user_who_floods_encrypted_secrets(
-    tmp_path, monkeypatch
+    tmp_path,
 ):
-    # etcd admits writes above its quota until its next commit.
-    monkeypatch.setenv("ETCD_BACKEND_BATCH_INTERVAL", "10ms")
     key = {"name": "a", "secret": base64.b64encode(random.randbytes(32)).decode()}
     keys = tmp_path / "keys.yaml"
     keys.write_text(
@@ -107,19 +101,13 @@ def test_a_full_etcd_is_rescued_with_a_brake_on_the_one_user_who_floods_encrypte
         with scene.operator():
             scene.wait_protected()
         scene.fill_quickly(0.7)
-        scene.fill(0.82, "secrets")
-        scene.etcd.etcdctl("defrag")
-        churn = PATHS["configmaps"].format("shop")
-        scene.shop.send("POST", churn, body_of("configmaps", "shop", 10, name="churn"))
-        for _ in range(15):
-            scene.shop.send(
-                "PUT", f"{churn}/churn", body_of("configmaps", "shop", 100_000, name="churn")
-            )
+        for _ in range(240):
+            assert scene.scanner.create("secrets", size=16_000) == 201
+        # Without this history, 92 % of the quota is left: a rescue needs a brake, and can end with one.
+        for _ in range(22):
+            assert scene.churn() in (200, 201)
+        # After its restart, the member does not take that burst of history for its usual writes.
         scene.fill(1.0, "secrets")
-        assert is_full(scene.etcd)
-        # As people do. The member no longer knows that burst of history as its usual writes.
-        scene.etcd.members[0].kill()
-        scene.etcd.members[0].start()
 
         with scene.operator(), repeating(lambda: scene.scanner.create("secrets", size=16_000), 40):
             until(lambda: scene.scanner.answers[403], "the flood is denied")
