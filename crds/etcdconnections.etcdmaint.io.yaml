@@ -1,6 +1,7 @@
 # The source of truth for EtcdConnection; the chart's copy is checked against it. Needs Kubernetes
 # 1.30: 1.29 takes quantity() in CEL rules, but estimates these above its cost limit. Each text is
-# matched before quantity() or duration() reads it.
+# matched before quantity() or duration() reads it. A stored size passes while it is unchanged: before
+# Kubernetes 1.33, a spec that breaks a rule also blocks the status that would report it.
 apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
@@ -237,9 +238,11 @@ spec:
                   maxLength: 64
                   x-kubernetes-validations:
                     - rule: >-
+                        oldSelf.hasValue() && oldSelf.value() == self ||
                         string(self).matches('^[+-]?([0-9]+(\\.[0-9]*)?|\\.[0-9]+)([KMGTPE]i|[numkMGTPE]|[eE][+-]?[0-9]{1,3})?$') &&
                         quantity(string(self)).compareTo(quantity(string(self).endsWith('m') ? '1Ki' : '1')) >= 0 &&
                         quantity(string(self)).compareTo(quantity('1Ei')) <= 0
+                      optionalOldSelf: true
                       message: volumeSize must be a quantity such as 200Mi, greater than 0 and at most 1Ei, and m means thousandths of a byte
                 quotaBackendBytes:
                   description: >-
@@ -249,9 +252,11 @@ spec:
                   maxLength: 64
                   x-kubernetes-validations:
                     - rule: >-
+                        oldSelf.hasValue() && oldSelf.value() == self ||
                         string(self).matches('^[+-]?([0-9]+(\\.[0-9]*)?|\\.[0-9]+)([KMGTPE]i|[numkMGTPE]|[eE][+-]?[0-9]{1,3})?$') &&
                         quantity(string(self)).compareTo(quantity(string(self).endsWith('m') ? '1Ki' : '1')) >= 0 &&
                         quantity(string(self)).compareTo(quantity('1Ei')) <= 0
+                      optionalOldSelf: true
                       message: quotaBackendBytes must be a quantity such as 200Mi, greater than 0 and at most 1Ei, and m means thousandths of a byte
                 maxTurn:
                   description: >-

@@ -250,9 +250,11 @@ spec:
                       maxLength: 64
                       x-kubernetes-validations:
                         - rule: >-
+                            oldSelf.hasValue() && oldSelf.value() == self ||
                             string(self).matches('^[+-]?([0-9]+(\\.[0-9]*)?|\\.[0-9]+)([KMGTPE]i|[numkMGTPE]|[eE][+-]?[0-9]{1,3})?$') &&
                             quantity(string(self)).compareTo(quantity(string(self).endsWith('m') ? '1Ki' : '1')) >= 0 &&
                             quantity(string(self)).compareTo(quantity('1Ei')) <= 0
+                          optionalOldSelf: true
                           message: freeSpaceAbove must be a quantity such as 200Mi, greater than 0 and at most 1Ei, and m means thousandths of a byte
                     quotaUsageAbove:
                       description: >-
@@ -285,9 +287,11 @@ spec:
                       maxLength: 64
                       x-kubernetes-validations:
                         - rule: >-
+                            oldSelf.hasValue() && oldSelf.value() == self ||
                             string(self).matches('^[+-]?([0-9]+(\\.[0-9]*)?|\\.[0-9]+)([KMGTPE]i|[numkMGTPE]|[eE][+-]?[0-9]{1,3})?$') &&
                             quantity(string(self)).compareTo(quantity(string(self).endsWith('m') ? '1Ki' : '1')) >= 0 &&
                             quantity(string(self)).compareTo(quantity('1Ei')) <= 0
+                          optionalOldSelf: true
                           message: minReclaim must be a quantity such as 200Mi, greater than 0 and at most 1Ei, and m means thousandths of a byte
                 ttlSecondsAfterFinished:
                   description: >-

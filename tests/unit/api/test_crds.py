@@ -105,6 +105,22 @@ def test_no_rule_is_on_what_may_be_a_number_or_text_in_a_list(crd: str) -> None:
     assert costly == []
 
 
+@pytest.mark.parametrize("crd", [DEFRAG, POLICY, CONNECTION])
+def test_a_stored_size_such_as_200m_does_not_block_the_status(crd: str) -> None:
+    """Before 1.33, a write of the status must pass the rules of the spec (kubernetes/kubernetes#129503)."""
+    rules = [
+        rule
+        for _, node in fields(schema(crd)["properties"]["spec"])
+        for rule in node.get("x-kubernetes-validations", ())
+        if "thousandths" in rule["message"]
+    ]
+    assert len(rules) == 2
+    for rule in rules:
+        assert rule["rule"].startswith("oldSelf.hasValue() && oldSelf.value() == self || ")
+        # Otherwise the rule is skipped when an object is created.
+        assert rule["optionalOldSelf"] is True
+
+
 @pytest.mark.parametrize("crd", [crd for crd in CRDS if "status" in schema(crd)["properties"]])
 def test_lists_in_a_status_are_keyed(crd: str) -> None:
     lists = {
