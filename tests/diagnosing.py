@@ -17,6 +17,10 @@ from etcdmaint.cli.commands import diagnose as command
 from etcdmaint.cli.reports import conclusions
 from etcdmaint.health.result import CheckName
 
+# Subjects for `Diagnosed.about`.
+FULL = "takes no writes: "
+NEARLY_FULL = "etcd is nearly full"
+
 _SHORT_WATCH = 0.3
 _OF_THE_MACHINE = {
     CheckName.WAL_FSYNC,
@@ -51,6 +55,11 @@ class Diagnosed:
         """The commands of the plan, in its order."""
         return [step["command"] for step in self.document["plan"] if step["command"]]
 
+    @property
+    def checks(self):
+        """The result of each check, by its name."""
+        return {each["name"]: each["result"] for each in self.document["checks"]}
+
     def about(self, subject):
         """Return the one finding whose summary has this pattern."""
         found = [each for each in self.findings if re.search(subject, each["summary"])]
@@ -65,7 +74,7 @@ class Diagnose:
         self._etcdmaint = etcdmaint
 
     def __call__(self, *flags, still=True, of_the_machine=False, code=0, environment=None):
-        """Return the diagnosis, which must end with the exit `code`.
+        """Return the diagnosis, which must end with the exit `code`, unless that is None.
 
         A `still` etcd is watched briefly. Pass False for the real five seconds wherever something writes or
         compacts. `of_the_machine` keeps the findings about the disk, the network, elections and memory.
@@ -87,7 +96,7 @@ class Diagnose:
                     lambda facts, seconds: conclude(_on_a_quick_machine(facts), seconds),
                 )
             said = self._etcdmaint("diagnose", *flags, environment=environment)
-        assert said.code == code, said.everything
+        assert code in (None, said.code), said.everything
         return Diagnosed(said.out, said.err, console.document_of(shown[-1]) if shown else {})
 
 

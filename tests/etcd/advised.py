@@ -9,29 +9,23 @@ import sys
 import threading
 import time
 from contextlib import ExitStack, suppress
+from functools import partial
 from http.client import HTTPException
 from itertools import count
 
 import pytest
 
-from etcdmaint.cli.commands import diagnose
 from tests.controlplane import build
 from tests.controlplane.gateway import GatewayError
 from tests.controlplane.processes import Server, wait_until
+from tests.controlplane.quota import fill_exactly
+from tests.diagnosing import Diagnose
 from tests.unit.diagnosis.steps import followed_in
 
-from .commandline import PatientCommandLine, endpoints, patient
+from .commandline import endpoints, patient
 
 MIB = 1 << 20
 
-# A busy test machine really has a slow disk, and its members really lose their leader.
-OF_THE_MACHINE = (
-    "slow disk",
-    "slow network",
-    "the leader changes often",
-    "etcd is slow",
-    "proposals fail",
-)
 # Steps for a case that does not apply, unless the scene says so.
 _CONDITIONAL = (
     r"Or, if|Only after a deletion|Delete the|.* Delete only those|Turn on quota protection"
@@ -39,11 +33,21 @@ _CONDITIONAL = (
 _ANSWERS = {"top": ["--for=1s"]} | {
     each: ["--yes"] for each in ("rescue", "purge", "rewrite", "defrag")
 }
+# A member that is added gets a copy of the leader's file, instead of the writes that have made it.
+JOIN_BY_SNAPSHOT = ("--snapshot-count=10", "--snapshot-catchup-entries=1")
 _UNITS = {"h": 3600, "m": 60, "s": 1}
 
 
 def _seconds(duration):
     return sum(int(n) * _UNITS[unit] for n, unit in re.findall(r"(\d+)(\w)", duration))
+
+
+def history(gateway, _):
+    gateway.put(b"/mill/state", b"x" * 60_000)
+
+
+def orders(gateway, number):
+    gateway.put(b"/mill/orders/%d" % number, b"x" * 60_000)
 
 
 class Load:
@@ -69,6 +73,10 @@ class Load:
                     if "space exceeded" in error.message:
                         self.refused_at = self.refused_at or time.monotonic()
 
+    @property
+    def writes(self):
+        return not self._ended.is_set()
+
     def close(self):
         self._ended.set()
         self._thread.join()
@@ -85,10 +93,27 @@ class Advised(ExitStack):
         self.followed = []
         self.retention = None
         self.user = None
+        self.load = None
 
     def write(self, write, per_second):
         self.load = Load(self.first.gateway, write, per_second)
         self.callback(self.load.close)
+
+    def fill(self, write, share=1.0):
+        """Call `write(gateway, number)` until each file has this share of the quota."""
+        return fill_exactly(self.cluster, partial(write, self.first.gateway), share)
+
+    def drop_history(self):
+        """Compact, and wait until each member counts the pages as free."""
+        gateway, members = self.first.gateway, self.cluster.members
+        gateway.compact(gateway.put(b"/mill/state", b""))
+
+        def are_free():
+            # Only a commit updates what is in use.
+            gateway.put(b"/mill/commit", b"")
+            return all(each.status().db_size_in_use < MIB for each in members)
+
+        wait_until(are_free, "free pages", 60)
 
     def wait_for_compactions(self, more, member=None):
         def done():
@@ -98,16 +123,21 @@ class Advised(ExitStack):
         wanted = done() + more
         wait_until(lambda: done() >= wanted or self.load.refused_at, "compactions", 400, pause=0.5)
 
-    def diagnose(self, *flags, at=None):
-        """Return the worst state. `at`: other flags that lead to etcd, or to a file."""
-        found = json.loads(self.etcdmaint("diagnose", "-ojson", *(at or self.flags), *flags).out)
+    def diagnose(self, *flags, at=None, still=None, code=None, **how):
+        """Return the worst state. `at`: other flags that lead to etcd, or to a file.
+
+        The rest is as for the fixture `diagnose`. etcd is `still` unless it has a retention or a load.
+        """
+        if still is None:
+            still = not (self.retention or (self.load and self.load.writes))
+        self.found = Diagnose(self.etcdmaint)(
+            *(at or self.flags), *flags, still=still, code=code, **how
+        )
         self.at = time.monotonic()
-        self.findings = [
-            f for f in found["findings"] if not f["summary"].startswith(OF_THE_MACHINE)
-        ]
+        self.findings = self.found.findings
         self.text = json.dumps(self.findings)
-        print(self.text, found["unknown"], file=sys.__stderr__)
-        return self.findings[0]["state"] if self.findings else "WORKS"
+        print(self.text, self.found.document["unknown"], file=sys.__stderr__)
+        return self.found.state
 
     @property
     def deadline(self):
@@ -227,18 +257,11 @@ def run_in_shell(command, **words):
 
 
 @pytest.fixture
-def start(etcd_cluster_factory, capsys, monkeypatch, request):
+def start(etcd_cluster_factory, etcdmaint, request):
     """Each scene must follow the steps that tests/unit/diagnosis/steps.py says it does."""
-    whole_watch = diagnose.WATCHING_SECONDS
-    if not request.node.get_closest_marker("soak"):
-        monkeypatch.setattr(diagnose, "WATCHING_SECONDS", 1.0)
     scenes = []
 
     def start(quota=32, retention=None, size=1, arguments=(), **how):
-        if retention:
-            # Only a watch that includes a compaction shows an interval of a few seconds,
-            # because etcd rounds the time of its last compaction to a second.
-            monkeypatch.setattr(diagnose, "WATCHING_SECONDS", whole_watch)
         arguments = [*arguments, *[f"--auto-compaction-retention={retention}"] * bool(retention)]
         cluster = etcd_cluster_factory(
             size=size,
@@ -247,9 +270,7 @@ def start(etcd_cluster_factory, capsys, monkeypatch, request):
             election_ms=2500,
             **how,
         )
-        scenes.append(
-            stack.enter_context(Advised(PatientCommandLine(capsys, monkeypatch), cluster))
-        )
+        scenes.append(stack.enter_context(Advised(etcdmaint, cluster)))
         scenes[-1].retention = retention
         scenes[-1].first.gateway.put(b"/mill/first", b"is kept" * 9)
         return scenes[-1]

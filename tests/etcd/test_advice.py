@@ -1,24 +1,21 @@
 """Advice is an action: followed word for word, it ends the problem or says what remains."""
 
-import json
 import os
 import re
 import shlex
 import subprocess
 import sys
 from contextlib import closing
-from itertools import count
 
 import pytest
 
-from etcdmaint.cli.commands import diagnose
 from tests.controlplane import build
 from tests.controlplane.gateway import GatewayError, text
 from tests.controlplane.ports import Ports
 from tests.controlplane.processes import wait_until
 from tests.sampling import soak
 
-from .advised import MIB
+from .advised import JOIN_BY_SNAPSHOT, MIB, history, orders
 from .advised import start as start
 from .commandline import endpoints
 from .planting import plant
@@ -166,7 +163,10 @@ def test_a_filling_cluster_gets_its_deadline_and_a_cure(start, shape):
 
 @pytest.mark.soak
 def test_quota_protection_alone_keeps_etcd_writable(start):
-    """Protection that has ended is advised again, although its tickets stay."""
+    """Protection that has ended is advised again, although its tickets stay.
+
+    etcd fills while it runs, which shows that protection was what kept it writable.
+    """
     scene = start(quota=24, retention="30s")
     scene.write(rewrite(100), 2)
     scene.wait_for_compactions(2)
@@ -192,28 +192,15 @@ def test_quota_protection_alone_keeps_etcd_writable(start):
 
 @pytest.mark.parametrize("full", [False, *soak(True)])
 def test_a_learner_that_stays_one_is_shrunk_too(start, full):
-    scene = start(quota=8, arguments=["--backend-batch-limit=1"])
-    learner, gateway = scene.cluster.add_member(), scene.first.gateway
-    if full:
-        with pytest.raises(GatewayError, match="space exceeded"):
-            all(gateway.put(b"/a", b"x" * 60_000) for _ in count())
-    else:
-        # Each file must be nearly full, and the same writes leave files of different sizes.
-        while min(gateway.status().db_size, learner.status().db_size) < 6.5 * MIB:
-            revision = gateway.put(b"/a", b"x" * 60_000)
-            wait_until(
-                lambda at=revision: learner.status().revision >= at, "applied", 60, pause=0.005
-            )
-        gateway.compact(revision)
-        wait_until(
-            lambda: gateway.put(b"/b", b"") and learner.status().db_size_in_use < MIB,
-            "compacted",
-            60,
-        )
+    scene = start(quota=8, arguments=JOIN_BY_SNAPSHOT)
+    scene.fill(history, 1.0 if full else 0.85)
+    scene.cluster.add_member()
+    if not full:
+        scene.drop_history()
     scene.diagnose()
     assert "member promote" not in scene.text
     scene.follow(skip="Or, if|Turn on|Keep history")
-    gateway.put(b"probe", b"")
+    scene.first.gateway.put(b"probe", b"")
     assert max(member.status().db_size for member in scene.cluster.members) < MIB
     assert scene.diagnose() == "WORKS"
 
@@ -230,13 +217,9 @@ def test_a_learner_is_promoted_where_that_gives_an_odd_number(start):
 
 
 def test_what_was_not_counted_is_measured_first(start, monkeypatch):
-    scene = start()
-    plant(scene.cluster, [(b"/mill/orders/%d" % n, b"x" * 60_000) for n in range(113)])
-    # The small quota comes last, because the free pages that these writes leave could exceed it.
-    scene.etcdctl("defrag")
-    scene.restart(scene.first, f"--quota-backend-bytes={8 * MIB}")
-    assert 0.8 < scene.first.status().db_size_in_use / (8 * MIB) < 0.9, "The scene is not set up."
-    monkeypatch.setattr(diagnose, "COUNTING_SECONDS", 0)
+    scene = start(quota=8)
+    scene.fill(orders, 0.85)
+    monkeypatch.setattr("etcdmaint.cli.commands.diagnose.COUNTING_SECONDS", 0)
     assert scene.diagnose() == "AT RISK"
     assert re.findall(r"etcdmaint (\w+)", scene.text) == ["storage"]
     scene.step("Count what etcd holds")
@@ -244,49 +227,42 @@ def test_what_was_not_counted_is_measured_first(start, monkeypatch):
 
 def test_without_all_the_defragmentation_takes_what_the_compaction_has_freed(start):
     """An idle etcd counts freed pages as in use until its next commit."""
-    scene = start(quota=64, arguments=["--backend-batch-limit=1"])
-    while scene.first.status().db_size < 53 * MIB:
-        scene.first.gateway.put(b"/mill/state", b"x" * 500_000)
+    scene = start(quota=64)
+    scene.fill(rewrite(500_000, 1), 0.83)
     assert (scene.diagnose(), "--all" in scene.text) == ("AT RISK", False)
     scene.follow(skip="(?!Drop|Give)")
     assert scene.first.status().db_size < 5 * MIB
 
 
 @pytest.mark.parametrize("exported", [False, True])
-def test_a_command_of_etcdctl_runs_as_it_is_printed(start, exported):
+def test_a_command_of_etcdctl_runs_as_it_is_printed(start, diagnose, exported):
     scene = start()
     with closing(Ports()) as ports:
         scene.etcdctl(f"member add new --learner --peer-urls=http://127.0.0.1:{ports.take()}")
         variables = {"ETCDCTL_ENDPOINTS": scene.first.client_url} if exported else {}
         flags = [] if exported else scene.flags
-        said = scene.etcdmaint("diagnose", "-ojson", *flags, environment=variables)
-        words = shlex.split(re.search("`([^`]*etcdctl member remove .*?)`", said.out)[1])
+        screen = diagnose("-ojson", *flags, environment=variables).screen
+        words = shlex.split(re.search("`([^`]*etcdctl member remove .*?)`", screen)[1])
         words[words.index("etcdctl")] = str(build.program("etcdctl"))
         subprocess.run(words, env=os.environ | variables, check=True)
     assert len(scene.etcdctl("member list").splitlines()) == 1
 
 
-def test_what_was_given_is_told_as_it_is(start, tmp_path):
+def test_what_was_given_is_told_as_it_is(start, diagnose, tmp_path):
     """An endpoint of no member, a missing kubeconfig, endpoints from the environment, a damaged file."""
     scene = start(quota=2)
-    with pytest.raises(GatewayError, match="space exceeded"):
-        all(scene.first.gateway.put(b"/registry/configmaps/a/b", b"x" * 200_000) for _ in count())
+    scene.fill(lambda gateway, _: gateway.put(b"/registry/configmaps/a/b", b"x" * 200_000))
     with closing(Ports()) as ports:
         stray, alias = (
             f"http://127.0.0.1:{ports.take()}",
             scene.first.client_url.replace("127.0.0.1", "localhost"),
         )
         environment = {"ETCDCTL_ENDPOINTS": f"{scene.first.client_url},{alias},{stray}"}
-        said = scene.etcdmaint(
-            "diagnose", "-ojson", f"--kubeconfig={tmp_path}/misspelt", environment=environment
-        )
-    found = json.loads(said.out)
-    assert any(
-        f"answers at {stray}, and the member list" in each["summary"] for each in found["findings"]
-    )
-    assert f"rescue {endpoints(scene.cluster)}," in said.out
-    assert "misspelt" in str(found["unknown"])
-    assert "Where this etcd is" not in said.out
+        found = diagnose("-ojson", f"--kubeconfig={tmp_path}/misspelt", environment=environment)
+    assert f"answers at {stray}, and the member list" in found.about("no member of")["summary"]
+    assert f"rescue {endpoints(scene.cluster)}," in found.screen
+    assert "misspelt" in str(found.document["unknown"])
+    assert "Where this etcd is" not in found.screen
 
     scene.cluster.etcdctl("snapshot", "save", str(snapshot := tmp_path / "db"))
     snapshot.write_bytes(snapshot.read_bytes()[:-32] + bytes(32))
@@ -310,6 +286,7 @@ def test_a_slow_login_gets_the_command_timeout(start):
 
 
 def test_a_member_that_has_missed_the_rescue_is_defragmented(start):
+    """etcd fills while it runs, because `diagnose` gives other advice for members that have just started."""
     scene = start(quota=16, size=3)
     scene.write(rewrite(100_000, keys=2), 30)
     wait_until(lambda: scene.load.refused_at, "etcd is full", 120)

@@ -14,6 +14,7 @@ from etcdmaint.cli.source.etcdctl_options import target_from
 from etcdmaint.diagnosis.findings import Facts
 from tests.controlplane.gateway import GatewayError
 from tests.controlplane.processes import wait_until
+from tests.diagnosing import NEARLY_FULL
 from tests.unit.diagnosis.diagnosing import FULL, member
 
 from .advised import MIB
@@ -23,7 +24,8 @@ pytestmark = [pytest.mark.etcd, pytest.mark.timeout(600)]
 
 
 def test_a_backup_that_holds_pages_is_named_and_stopped(start):
-    scene = start(quota=24, size=2, arguments=["--backend-batch-limit=1"])
+    """etcd fills while it runs, because a restart would end the backup. Each compaction is a commit."""
+    scene = start(quota=24, size=2)
     scene.cluster.fill(bytes_live=5 * MIB)
     gateway = scene.first.gateway
 
@@ -37,7 +39,9 @@ def test_a_backup_that_holds_pages_is_named_and_stopped(start):
     with scene.cluster.hold_snapshot(scene.first):
         wait_until(lambda: churn() > 0.82 * 24 * MIB, "a nearly full member", 300)
         assert scene.diagnose() == "AT RISK"
-        assert scene.findings[0]["cause"].startswith("a snapshot is being read from etcd-0")
+        assert scene.found.about(NEARLY_FULL)["cause"].startswith(
+            "a snapshot is being read from etcd-0"
+        )
         assert "etcdmaint" not in scene.text
         wait_until(lambda: churn() is None, "NOSPACE", 300)
         assert scene.diagnose() == "READ-ONLY"

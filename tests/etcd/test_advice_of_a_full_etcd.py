@@ -5,31 +5,18 @@ from contextlib import ExitStack
 
 import pytest
 
-from etcdmaint.health.quota import HEADROOM_LIMIT
-from tests.controlplane.gateway import GatewayError
 from tests.controlplane.ports import Ports
 from tests.controlplane.processes import Server, wait_until
 from tests.sampling import soak
 
+from .advised import history
 from .advised import start as start
 
 pytestmark = [pytest.mark.etcd, pytest.mark.timeout(600)]
 
 
 def filled(scene):
-    """Large values can raise NOSPACE while a file still has room. A rescue may then only disarm it."""
-
-    def is_full():
-        try:
-            for _ in range(10):
-                scene.first.gateway.put(b"/mill/state", b"x" * 20_000)
-        except GatewayError as error:
-            return "space exceeded" in error.message
-
-    wait_until(is_full, "NOSPACE", 120)
-    members = scene.cluster.members
-    limit = HEADROOM_LIMIT * scene.first.metric("etcd_server_quota_backend_bytes")
-    wait_until(lambda: all(each.status().db_size > limit for each in members), "no headroom", 30)
+    scene.fill(history)
     return scene
 
 

@@ -207,7 +207,7 @@ DAMAGE = {
 
 
 @pytest.mark.parametrize("kind", DAMAGE)
-def test_every_command_gives_what_it_can_and_exits_10(saved, kept, etcdmaint, kind):
+def test_every_command_gives_what_it_can_and_exits_10(saved, kept, etcdmaint, diagnose, kind):
     damage, told = DAMAGE[kind]
     flag = kept(damage(saved.snapshot))
     for command in COMMANDS:
@@ -217,8 +217,7 @@ def test_every_command_gives_what_it_can_and_exits_10(saved, kept, etcdmaint, ki
             said.err,
         )
     assert etcdmaint("storage", "get", "cm/absent", flag).code == 10
-    finding = json.loads(etcdmaint("diagnose", flag, "-ojson").out)["findings"][0]
-    assert (finding["state"], told in finding["summary"]) == ("DAMAGED", True)
+    assert diagnose(flag, code=10).about(told)["state"] == "DAMAGED"
 
 
 @pytest.mark.parametrize("kind", ["changed", "a byte short", "a line end more"])
@@ -288,10 +287,11 @@ def test_a_damaged_archive_is_reported_or_harmless(saved, kept, tmp_path, form):
             assert file.damage() or os.pread(file._descriptor, 1 << 22, 0) == saved.snapshot
 
 
-def test_the_commands_in_a_diagnosis_keep_the_prefix(etcd_cluster_factory, etcdmaint, tmp_path):
+def test_the_commands_in_a_diagnosis_keep_the_prefix(etcd_cluster_factory, diagnose, tmp_path):
     cluster = etcd_cluster_factory(size=1)
     event = objects.event("e", "noisy", 30_000)
     plant(cluster, [(b"/kubernetes.io/events/default/e%d" % n, event) for n in range(30)])
+    cluster.etcdctl("defrag")
     cluster.etcdctl("snapshot", "save", str(tmp_path / "db"))
-    said = etcdmaint("diagnose", f"--file={tmp_path / 'db'}", "--quota-backend-bytes=1Mi")
-    assert "--storage-prefix=/kubernetes.io" in said.out
+    found = diagnose(f"--file={tmp_path / 'db'}", "--quota-backend-bytes=1Mi")
+    assert "--storage-prefix=/kubernetes.io" in found.screen

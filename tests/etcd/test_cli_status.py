@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import json
 import threading
-import time
 from collections.abc import Callable, Iterator, Mapping
 from pathlib import Path
 from typing import Any, TypeVar
@@ -20,7 +19,7 @@ from tests.controlplane.stalling import hold_snapshot
 from tests.controlplane.tls import ClusterTls
 from tests.unit.cli.commandline import CommandLine, one_sentence
 
-from .commandline import LOCK, endpoints
+from .commandline import LOCK, PATIENCE, endpoints
 
 pytestmark = pytest.mark.etcd
 
@@ -120,7 +119,7 @@ def test_a_learner_is_told_as_one(
 def test_a_member_that_hangs_is_named_in_time(
     who: str, cluster: EtcdCluster, etcdmaint: CommandLine
 ) -> None:
-    """It answers within its timeout when a member hangs."""
+    """Its flags end the wait. Without them, it would outlast the test."""
     hanging = cluster.followers()[0]
     urls = [member.client_url for member in cluster.members]
     urls.sort(key=lambda url: (url == hanging.client_url) == (who != "the one asked first"))
@@ -128,14 +127,10 @@ def test_a_member_that_hangs_is_named_in_time(
     timeouts = ("--dial-timeout=2s", "--command-timeout=2s")
     hanging.pause()
     try:
-        began = time.monotonic()
-        said = etcdmaint(*asked, *timeouts)
-        took = time.monotonic() - began
+        said = etcdmaint(*asked, *timeouts, environment=dict.fromkeys(PATIENCE, "24h"))
     finally:
         hanging.resume()
         cluster.wait_healthy()
-    # Without the flags, each timeout is 20 s here.
-    assert took < 15
     assert said.code == 1
     rows = {row["name"]: row for row in json.loads(said.out)["members"]}
     assert rows.pop(hanging.name)["dbSize"] is None

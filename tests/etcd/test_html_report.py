@@ -1,14 +1,12 @@
 """`diagnose --report`: the page of a real cluster and of its snapshot, as a browser shows it."""
 
-import json
-
 import pytest
 
 from tests import browser
 from tests.controlplane.etcd import EtcdCluster
 from tests.unit.compression import objects
 
-from .commandline import PatientCommandLine, endpoints
+from .commandline import endpoints
 from .planting import plant
 
 pytestmark = pytest.mark.etcd
@@ -47,12 +45,6 @@ def cluster(tmp_path_factory):
 
 
 @pytest.fixture
-def etcdmaint(capsys, monkeypatch):
-    monkeypatch.setattr("etcdmaint.cli.commands.diagnose.WATCHING_SECONDS", 0.2)
-    return PatientCommandLine(capsys, monkeypatch)
-
-
-@pytest.fixture
 def snapshot(cluster, tmp_path):
     cluster.etcdctl("snapshot", "save", str(tmp_path / "db"), member=cluster.members[0])
     return tmp_path / "db"
@@ -60,13 +52,12 @@ def snapshot(cluster, tmp_path):
 
 @pytest.mark.parametrize("live", [True, False])
 @pytest.mark.platform
-def test_the_picture_has_the_proportions_of_the_data(cluster, snapshot, etcdmaint, tmp_path, live):
+def test_the_picture_has_the_proportions_of_the_data(cluster, snapshot, diagnose, tmp_path, live):
     page = tmp_path / "report.html"
     source = (
         [endpoints(cluster)] if live else [f"--file={snapshot}", f"--quota-backend-bytes={QUOTA}"]
     )
-    said = etcdmaint("diagnose", *source, f"--report={page}", "-ojson")
-    assert said.code == 0, said.everything
+    diagnosis = diagnose(*source, f"--report={page}").document
     seen = browser.evaluate(page, MEASURE)
     assert seen["tiles"] == pytest.approx({" in ".join(at): n for at, n in SHARES.items()}, abs=0.5)
     assert len(seen["bars"]) == (3 if live else 1)
@@ -74,7 +65,6 @@ def test_the_picture_has_the_proportions_of_the_data(cluster, snapshot, etcdmain
         assert bar["quota"] == 1
         assert bar["live"] * QUOTA == pytest.approx(4e6, rel=0.1)
     assert seen["bars"][0]["history"] * QUOTA == pytest.approx(2e6, rel=0.1)
-    diagnosis = json.loads(said.out)
     for text in (
         MARKUP,
         *diagnosis["unknown"],
@@ -87,21 +77,20 @@ def test_the_picture_has_the_proportions_of_the_data(cluster, snapshot, etcdmain
         assert absent not in page.read_text("utf-8")
 
 
-def test_the_page_of_a_damaged_file_claims_no_free_pages(snapshot, etcdmaint):
+def test_the_page_of_a_damaged_file_claims_no_free_pages(snapshot, diagnose):
     snapshot.write_bytes(snapshot.read_bytes()[:3_000_000])
-    said = etcdmaint("diagnose", f"--file={snapshot}", "--report=-")
-    assert said.code == 10
-    assert said.out.startswith("<!doctype html>")
+    page = diagnose(f"--file={snapshot}", "--report=-", code=10).screen
+    assert page.startswith("<!doctype html>")
     for text in (
         "diagnosis: DAMAGED",
         "Free pages not known",
         "quota not known",
         "may be incomplete",
     ):
-        assert text in said.out
+        assert text in page
 
 
-def test_a_report_replaces_only_another_page(snapshot, etcdmaint, tmp_path):
+def test_a_report_replaces_only_another_page(snapshot, diagnose, tmp_path):
     before = snapshot.read_bytes()
     for name, code, told in (
         ("db", 2, "is no HTML page"),
@@ -109,17 +98,17 @@ def test_a_report_replaces_only_another_page(snapshot, etcdmaint, tmp_path):
         ("a.html", 0, "wrote"),
         ("a.html", 0, "wrote"),
     ):
-        said = etcdmaint("diagnose", f"--file={snapshot}", f"--report={tmp_path / name}")
-        assert (said.code, told in said.err) == (code, True), said.err
+        assert (
+            told in diagnose(f"--file={snapshot}", f"--report={tmp_path / name}", code=code).errors
+        )
     assert snapshot.read_bytes() == before
 
 
-def test_there_is_a_page_when_members_are_down(etcd_cluster_factory, etcdmaint):
+def test_there_is_a_page_when_members_are_down(etcd_cluster_factory, diagnose):
     cluster = etcd_cluster_factory(size=3)
     cluster.followers()[0].kill()
-    assert etcdmaint("diagnose", endpoints(cluster), "--report=-").out.count("not measured") == 1
+    assert diagnose(endpoints(cluster), "--report=-").screen.count("not measured") == 1
     for member in cluster.members:
         member.kill()
-    said = etcdmaint("diagnose", endpoints(cluster), "--report=-", "--dial-timeout=1s")
-    assert said.code == 1
-    assert "diagnosis: UNKNOWN" in said.out
+    page = diagnose(endpoints(cluster), "--report=-", "--dial-timeout=1s", code=1).screen
+    assert "diagnosis: UNKNOWN" in page

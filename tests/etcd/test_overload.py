@@ -10,7 +10,6 @@ from urllib.parse import urlsplit
 
 import pytest
 
-from etcdmaint.cli.commands import diagnose as command
 from etcdmaint.etcd.access import Access
 from etcdmaint.etcd.cluster import ClusterClient
 from etcdmaint.etcd.endpoint import Endpoint
@@ -29,13 +28,8 @@ def accepts(port):
         return probe.connect_ex(("127.0.0.1", port)) == 0
 
 
-@pytest.fixture(autouse=True)
-def short_watch(monkeypatch):
-    monkeypatch.setattr(command, "WATCHING_SECONDS", 0.3)
-
-
 @pytest.mark.parametrize("version", ["3.7", *soak("3.4", "3.5", "3.6")])
-def test_leaked_watches_are_named(etcd_cluster_factory, etcdmaint, monkeypatch, version):
+def test_leaked_watches_are_named(etcd_cluster_factory, diagnose, monkeypatch, version):
     """With few streams, and no allowance for the process."""
     monkeypatch.setattr("etcdmaint.health.symptoms._BASE_BYTES", 0)
     monkeypatch.setattr("etcdmaint.health.load._MANY_STREAMS", 500)
@@ -49,13 +43,12 @@ def test_leaked_watches_are_named(etcd_cluster_factory, etcdmaint, monkeypatch, 
         wait_until(
             lambda: member.metric("etcd_debugging_mvcc_watcher_total") == 500, "watchers", 60
         )
-        diagnosis = json.loads(etcdmaint("diagnose", "-ojson", endpoints(cluster)).out)
-    (finding,) = (each for each in diagnosis["findings"] if "large in memory" in each["summary"])
+        found = diagnose(endpoints(cluster), of_the_machine=True)
+    finding = found.about("large in memory")
     assert finding["state"] == "AT RISK"
     assert re.search(r"50[01] watchers on 50[01] watch streams", finding["cause"])
-    results = {check["name"]: check["result"] for check in diagnosis["checks"]}
     assert "not checked" not in {
-        results[name] for name in ("SlowRequests", "WatchLag", "OpenFiles")
+        found.checks[name] for name in ("SlowRequests", "WatchLag", "OpenFiles")
     }
 
 
@@ -71,7 +64,7 @@ async def test_a_read_that_is_not_answered_counts_as_slow(etcd_cluster_factory):
 
 
 @pytest.mark.parametrize("version", ["3.7", *soak("3.4", "3.5", "3.6")])
-def test_a_survivor_that_restarted_without_a_majority(etcd_cluster_factory, etcdmaint, version):
+def test_a_survivor_that_restarted_without_a_majority(etcd_cluster_factory, diagnose, version):
     # Without fsync, a killed member of 3.4 loses its log.
     cluster = etcd_cluster_factory(version=version, metrics_urls=True, unsafe_no_fsync=False)
     survivor, *lost = cluster.members
@@ -84,9 +77,10 @@ def test_a_survivor_that_restarted_without_a_majority(etcd_cluster_factory, etcd
     port = urlsplit(survivor.metrics_url).port
     wait_until(lambda: accepts(port), "its metrics are served", 60)
 
-    flags = ["diagnose", "-ojson", "--dial-timeout=3s"]
+    flags = ["-ojson", "--dial-timeout=3s"]
+    # Only a process of its own shows what gRPC writes. No member answers, so nothing is watched or measured.
     done = subprocess.run(
-        [sys.executable, "-m", "etcdmaint", *flags, endpoints(cluster)],
+        [sys.executable, "-m", "etcdmaint", "diagnose", *flags, endpoints(cluster)],
         capture_output=True,
         text=True,
         check=False,
@@ -97,8 +91,8 @@ def test_a_survivor_that_restarted_without_a_majority(etcd_cluster_factory, etcd
     assert all(each.client_url in finding["summary"].partition("cannot")[0] for each in lost)
 
     alone = [*flags, f"--endpoints={survivor.client_url}", f"--metrics-port={port}"]
-    (finding,) = json.loads(etcdmaint(*alone).out)["findings"]
-    assert (finding["state"], "has no leader" in finding["summary"]) == ("NO MAJORITY", True)
+    finding = diagnose(*alone, code=1).about("has no leader")
+    assert finding["state"] == "NO MAJORITY"
     # A member that is cut off from a healthy majority looks the same.
     assert "other members" in finding["steps"][0]["text"]
 

@@ -11,7 +11,6 @@ from urllib.parse import urlsplit
 
 import pytest
 
-from etcdmaint.cli.commands import diagnose
 from etcdmaint.compression.frame import encode
 from etcdmaint.compression.gateway_policy import GatewayRecord, markers_prefix, records_prefix
 from etcdmaint.health import _compacted, versions
@@ -22,7 +21,7 @@ from tests.controlplane.processes import wait_until
 from tests.controlplane.stalling import hold_snapshot
 from tests.controlplane.tls import ClusterTls
 
-from .advised import MIB
+from .advised import JOIN_BY_SNAPSHOT, MIB, history, orders
 from .advised import start as start
 from .commandline import held_defrag
 from .diverging import change_value
@@ -30,22 +29,11 @@ from .gateways import policy, publish
 
 pytestmark = [pytest.mark.etcd, pytest.mark.soak, pytest.mark.timeout(600)]
 
-EACH_WRITE = ["--backend-batch-limit=1"]
 SOON = "--dial-timeout=5s", "--command-timeout=5s"
-
-
-@pytest.fixture(autouse=True)
-def short_watch(monkeypatch):
-    monkeypatch.setattr(diagnose, "WATCHING_SECONDS", 0.3)
 
 
 def at(*members):
     return ["--endpoints=" + ",".join(each.client_url for each in members)]
-
-
-def fill(scene, key=lambda _: b"/mill/state", size=30_000):
-    with pytest.raises(GatewayError, match="space exceeded"):
-        all(scene.first.gateway.put(key(n), b"x" * size) for n in count())
 
 
 def save(scene, path, member=None):
@@ -227,9 +215,12 @@ def test_a_member_that_advertises_a_wrong_address_is_reached_and_corrected(start
 
 
 def test_space_is_given_back_while_a_member_is_down_or_restarts(start):
-    scene = start(quota=64, size=3, arguments=EACH_WRITE)
+    """The second time, etcd fills while it runs: a member is down, and a restart changes the advice."""
+    scene = start(quota=64, size=3)
     restarting, gone = scene.cluster.members[1:]
-    scene.cluster.fill(bytes_deleted=52 * MIB)
+    scene.fill(history, 0.82)
+    history(scene.first.gateway, 0)
+    scene.drop_history()
     gone.stop()
     scene.cluster.wait_healthy()
     scene.refused("defrag --all", "--accept-down MEMBER goes on without a member that is down")
@@ -237,7 +228,8 @@ def test_space_is_given_back_while_a_member_is_down_or_restarts(start):
     scene.step("cannot be brought back first.* etcdmaint defrag --accept-down=etcd-2")
     assert scene.first.status().db_size < MIB
 
-    fill(scene)
+    with pytest.raises(GatewayError, match="space exceeded"):
+        all(scene.first.gateway.put(b"/mill/state", b"x" * 60_000) for _ in count())
     assert scene.diagnose() == "READ-ONLY"
     probe = scene.step(r"Change the probe to (\S+)\.")[1]
     assert [scene.first.gateway.get(path)[0] for path in ("/health", probe)] == [503, 200]
@@ -252,9 +244,10 @@ def test_space_is_given_back_while_a_member_is_down_or_restarts(start):
 
 
 def test_a_learner_is_promoted_and_then_defragmented(start):
-    scene = start(quota=16, size=2, arguments=EACH_WRITE)
+    scene = start(quota=16, size=2, arguments=JOIN_BY_SNAPSHOT)
+    scene.fill(history, 0.85)
     learner = scene.cluster.add_member()
-    scene.cluster.fill(bytes_deleted=13 * MIB)
+    scene.drop_history()
     scene.diagnose()
     scene.step("Give free space back to the disk")
     scene.etcdctl(f"member promote {learner.id_hex}")
@@ -314,16 +307,16 @@ def test_releases_are_upgraded_and_a_downgrade_is_cancelled(start):
 
 def test_a_release_that_can_lose_data_is_rescued_with_consent(start, monkeypatch):
     """No such release is at hand, so this one is called one."""
-    scene = start(quota=2, arguments=EACH_WRITE)
+    scene = start(quota=2)
     with monkeypatch.context() as patch:
         hazard = versions.Hazard(versions.Action.REFUSE, "it eats data", fixed=((3, 7, 99),))
         patch.setattr(versions, "HAZARDS", (hazard,))
-        fill(scene)
+        scene.fill(history)
         scene.run(
             "rescue --yes",
             *scene.refused("rescue --yes", r"again with (--allow\S+ [\d.]*\d)")[1].split(),
         )
-        fill(scene)
+        scene.fill(history)
         scene.diagnose()
         scene.step("accept that with --allow-unsafe-version")
         scene.step("etcdmaint rescue --allow-unsafe-version=")
@@ -346,20 +339,16 @@ def test_what_is_in_progress_is_waited_for(start, tmp_path):
     scene.assert_works()
 
 
-def test_a_leak_is_stopped_and_its_keys_are_deleted(start, monkeypatch):
-    scene = start(quota=16, arguments=EACH_WRITE)
-    monkeypatch.setattr(diagnose, "WATCHING_SECONDS", 5.0)
+def test_a_leak_is_stopped_and_its_keys_are_deleted(start):
+    scene = start(quota=16)
     scene.write(lambda gateway, n: gateway.put(b"/mill/orders/%d" % n, b"x" * 1500), 8)
     assert (scene.diagnose(), "burst" in scene.text) == ("AT RISK", False)
     scene.step("See who writes what")
     scene.step("Find out who writes /mill/orders/")
     scene.load.close()
-    monkeypatch.setattr(diagnose, "WATCHING_SECONDS", 0.3)
     scene.assert_works()
 
-    numbers = count()
-    while scene.first.status().db_size_in_use < 0.87 * 16 * MIB:
-        scene.first.gateway.put(b"/mill/orders/%d" % next(numbers), b"x" * 32_000)
+    scene.fill(orders, 0.87)
     assert scene.diagnose() == "AT RISK"
     scene.step("Have the application that owns /mill/orders/ remove")
     scene.first.gateway.delete(b"/mill/orders/", b"/mill/orders0")
@@ -369,9 +358,8 @@ def test_a_leak_is_stopped_and_its_keys_are_deleted(start, monkeypatch):
 
 
 def test_a_quota_that_a_file_does_not_tell_is_doubled(start, tmp_path):
-    scene = start(quota=4, arguments=EACH_WRITE)
-    # Large values would leave so many free pages that a rescue is enough.
-    fill(scene, lambda n: b"/mill/orders/%d" % n, 3000)
+    scene = start(quota=4)
+    scene.fill(orders)
     scene.diagnose(at=[f"--file={save(scene, tmp_path / 'db')}"])
     scene.step("double their --quota-backend-bytes")
     scene.restart(scene.first, f"--quota-backend-bytes={8 * MIB}")
@@ -399,7 +387,8 @@ def test_a_denied_user_gets_the_role_root_and_then_compacts(start, monkeypatch):
     scene.cluster.enable_auth(users={"shop": ("shop", ["shop"])})
     scene.flags += ["--user=shop:shop", "--allow-plaintext-password"]
     scene.diagnose()
-    assert scene.findings[0]["steps"][0]["text"].startswith("Give the etcd user the role root")
+    first, *_ = scene.found.about("never been compacted")["steps"]
+    assert first["text"].startswith("Give the etcd user the role root")
     scene.step("the role root")
     scene.etcdctl("--user=root:root user grant-role shop root")
     scene.diagnose()
@@ -409,13 +398,12 @@ def test_a_denied_user_gets_the_role_root_and_then_compacts(start, monkeypatch):
     assert "never been compacted" not in scene.text
 
 
-def test_a_busy_writer_is_looked_at(start, monkeypatch):
-    monkeypatch.setattr(diagnose, "WATCHING_SECONDS", 2.0)
+def test_a_busy_writer_is_looked_at(start):
     scene = start(quota=2048)
     puts = [{"request_put": {"key": text(b"/mill/%d" % n)}} for n in range(100)]
     scene.write(lambda gateway, _: gateway.post("/v3/kv/txn", {"success": puts}), 5)
     scene.diagnose()
-    scene.findings = [each for each in scene.findings if "by one writer" in each["summary"]]
+    scene.findings = [scene.found.about("by one writer")]
     scene.step("See who writes what")
     scene.load.close()
     scene.assert_works()

@@ -12,6 +12,7 @@ from etcdmaint.compression import frame
 from tests.controlplane.etcd import EtcdCluster
 from tests.controlplane.fixtures import EtcdClusterFactory
 from tests.controlplane.processes import wait_until
+from tests.controlplane.quota import fill_exactly
 from tests.unit.cli.commandline import CommandLine, one_sentence
 from tests.unit.compression import objects
 
@@ -101,7 +102,10 @@ def test_a_nearly_full_etcd_is_told_how_many_batches(
 ) -> None:
     cluster = etcd_cluster_factory(size=1, version=version, quota_backend_bytes=16 << 20)
     value = b'{"' + random.randbytes(30_000).hex().encode() + b"}"
-    plant(cluster, ((b"/registry/a.b/c/d/%04d" % number, value) for number in range(200)))
+    gateway = cluster.members[0].gateway
+    fill_exactly(
+        cluster, lambda number: gateway.put(b"/registry/a.b/c/d/%04d" % number, value), 0.75
+    )
     found = estimate(etcdmaint, cluster)
     assert not found["fits"]
     assert found["file"]["batches"] > 1

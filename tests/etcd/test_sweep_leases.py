@@ -1,12 +1,10 @@
 """A defragmentation beside keys that expire, and beside leases that are kept alive."""
 
-import json
 import shlex
 from contextlib import closing
 
 import pytest
 
-from etcdmaint.cli.commands import diagnose
 from etcdmaint.clock import SystemClock
 from etcdmaint.defrag._checks import quota as quota_rules
 from etcdmaint.defrag.record import Phase
@@ -16,8 +14,9 @@ from etcdmaint.etcd.client import MemberClient
 from etcdmaint.etcd.cluster import ClusterClient
 from etcdmaint.health._lease_sample import TRANSFER_KEY, LeaseSampler
 from etcdmaint.health.observation import observe
-from tests.controlplane.gateway import GatewayError
 from tests.controlplane.processes import wait_until
+from tests.controlplane.quota import fill_exactly
+from tests.diagnosing import NEARLY_FULL
 from tests.sampling import soak
 
 from . import sweeping
@@ -31,9 +30,8 @@ EVENTS = "/registry/events/shop"
 
 
 @pytest.fixture(autouse=True)
-def short_watches(monkeypatch):
+def short_watch_of_the_file(monkeypatch):
     monkeypatch.setattr(quota_rules, "_WATCH_FILE", 0.5)
-    monkeypatch.setattr(diagnose, "WATCHING_SECONDS", 0.5)
 
 
 @pytest.fixture
@@ -60,9 +58,8 @@ def kept_alive(cluster, leases):
     return closing(Load(cluster.members[1].gateway, renew, 2 * len(leases)))
 
 
-def overfill(member):
-    for _ in range(2000):
-        member.gateway.put(b"/hot", VALUE)
+def fill_with_history(cluster, share):
+    fill_exactly(cluster, lambda _: cluster.members[0].gateway.put(b"/peak", 3 * VALUE), share)
 
 
 async def sampled(cluster):
@@ -174,33 +171,26 @@ def test_a_person_is_warned_before_the_first_member_and_goes_on(cluster, etcdmai
 )
 def test_a_rescue_keeps_the_leader_unless_a_lease_is_short(cluster, etcdmaint, short, flags, stays):
     leased(cluster, 0.55)
-    leader = cluster.leader()
     with kept_alive(cluster, [grant(cluster, 9 if short else 600)]):
-        with pytest.raises(GatewayError, match="space exceeded"):
-            overfill(leader)
+        fill_with_history(cluster, 1.0)
+        leader = cluster.leader()
         said = etcdmaint("rescue", endpoints(cluster), "--yes", *flags)
     assert said.code == 0, said.everything
     assert (cluster.leader() is leader, sweeping.counts(cluster)) == (stays, [1, 1, 1])
 
 
 @pytest.mark.parametrize("short", [False, True])
-def test_the_advice_of_diagnose_keeps_the_leader(cluster, etcdmaint, short):
+def test_the_advice_of_diagnose_keeps_the_leader(cluster, etcdmaint, diagnose, short):
     leased(cluster, 0.55)
+    fill_with_history(cluster, 0.83)
     leader, gateway = cluster.leader(), cluster.leader().gateway
-
-    def grown():
-        gateway.put(b"/peak", 3 * VALUE)
-        return leader.status().db_size > 0.82 * QUOTA
-
-    wait_until(grown, "the file has grown", 120)
     gateway.compact(gateway.put(b"/peak", b""))
     wait_until(
         lambda: gateway.put(b"/peak", b"") and leader.status().db_size_in_use < 0.65 * QUOTA,
         "the pages are free",
     )
     with kept_alive(cluster, [grant(cluster, 9 if short else 600)]):
-        found = json.loads(etcdmaint("diagnose", endpoints(cluster), "-o", "json").out)
-        steps = [step for each in found["findings"] for step in each["steps"]]
+        steps = diagnose(endpoints(cluster)).about(NEARLY_FULL)["steps"]
         (command,) = {each["command"] for each in steps if " defrag " in each["command"]}
         said = etcdmaint(*shlex.split(command)[1:])
     assert said.code == 0, said.everything
