@@ -1,20 +1,60 @@
-"""`diagnose` checks its estimates against what runs have recorded."""
+"""`diagnose` checks its estimates against what etcd has counted and what runs have recorded."""
 
+import json
 import re
+import shlex
+from contextlib import closing
 from datetime import UTC, datetime
 
 import pytest
 
 from etcdmaint.defrag._duration.turn_limit import Turn
 from etcdmaint.defrag._member.turns import TURNS_KEY, encode
+from etcdmaint.storage import activity
 from tests.controlplane.processes import wait_until
 
+from .advised import Load
 from .commandline import endpoints
 from .planting import plant
 
 pytestmark = pytest.mark.etcd
 
 MIB = 1 << 20
+
+
+def test_a_watch_that_misses_the_writer_blames_nobody_and_top_finds_it(
+    etcd_cluster_factory, etcdmaint, diagnose, monkeypatch
+):
+    cluster = etcd_cluster_factory(size=1, quota_backend_bytes=256 * MIB)
+    gateway, present_revision = cluster.members[0].gateway, activity.present_revision
+
+    def beat(gateway, number):
+        gateway.put(b"/fleet/beats/%d" % (number % 10), b"up")
+
+    def report(gateway, _):
+        gateway.put(b"/reports/daily", bytes(400_000))
+
+    async def report_during_the_rest(member):
+        report(gateway, 0)
+        return await present_revision(member)
+
+    with closing(Load(gateway, beat, 20)):
+        with monkeypatch.context() as patch:
+            # As under thousands of writes, the watch rests after each batch, and skips what it has missed.
+            patch.setattr(activity, "_CPU_SHARE", 0.0)
+            patch.setattr(activity, "affordable_revisions", lambda: 0)
+            patch.setattr(activity, "present_revision", report_during_the_rest)
+            found = diagnose(endpoints(cluster), still=False)
+        finding = found.about("fill")
+        assert finding["cause"].startswith("not known")
+        assert "/fleet" not in json.dumps([finding, found.document["plan"]])
+        assert "% of the writes were seen" in str(found.document["unknown"])
+        (search,) = (
+            each for each in finding["steps"] if each["text"].startswith("Find the client")
+        )
+        with closing(Load(gateway, report, 5)):
+            said = etcdmaint(*shlex.split(search["command"])[1:], "--for=3s", "-ojson")
+    assert json.loads(said.out)["rows"][0]["resource"].startswith("/reports")
 
 
 def test_the_announced_block_is_the_one_that_a_dry_run_expects(
