@@ -131,8 +131,11 @@ def _shortage(member_disk: MemberDisk, values: ValueSizes | None) -> str:
         copied = min(copied, copied_by_compaction(values, math.inf, snapshot=snapshot))
     if (need := disk.copy_of(copied)) <= disk.free:
         return ""
+    remedy = "Enlarge the volume, or delete large objects"
+    if disk.leftovers:
+        remedy = f"Delete {disk.leftover_names}, which a failed defragmentation has left"
     return (
         f"a compaction can need up to {format_size(need)} for the pages that it copies, and the "
         f"disk of member {member_disk.member} has about {format_size(disk.free)} free. "
-        "A full disk stops the member. Enlarge the volume, or delete large objects"
+        f"A full disk stops the member. {remedy}"
     )

@@ -88,14 +88,13 @@ def _room(usage: QuotaUsage, free: int, beside: ValueSizes | None) -> Compaction
     )
 
 
-def _no_room(usage: QuotaUsage) -> ClusterNotHealthy:
-    rescue = "" if usage.disk else "run `etcdmaint rescue --without-alarm`, or "
-    return ClusterNotHealthy(
-        "NoRoom",
-        f"etcd has no room for the pages that a compaction copies. {usage.shortage}. Run "
-        f"`etcdmaint defrag --all`. If that is not enough, {rescue}{usage.enlarge}. "
-        "Then run this command again.",
-    )
+class NoStepFits(ClusterNotHealthy):
+    """Not even one revision has room for its copies. The command adds what to do."""
+
+    def __init__(self, usage: QuotaUsage) -> None:
+        super().__init__(
+            "NoRoom", f"etcd has no room for the pages that a compaction copies. {usage.shortage}."
+        )
 
 
 class Store(Protocol):
@@ -170,8 +169,7 @@ class SteppedCompaction:
     async def run(self) -> None:
         """Take steps until the revision is compacted, and the members that answer have freed the pages.
 
-        It can be called again after an error. Raises EtcdError, and ClusterNotHealthy with the reason NoRoom if
-        no step fits.
+        It can be called again after an error. Raises EtcdError and NoStepFits.
         """
         while True:
             voters = await self._answering_voters()
@@ -188,7 +186,7 @@ class SteppedCompaction:
                 elif verdict.revisions:
                     await self._take_step(voters, history, verdict.revisions)
                 else:
-                    raise _no_room(self._usage)
+                    raise NoStepFits(self._usage)
 
     async def preview(self, *, is_sure: bool = False, may_scan: bool = False) -> RoomVerdict:
         """Return how far the first step would go, by a sample. It only reads. Raises EtcdError.

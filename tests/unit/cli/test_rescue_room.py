@@ -6,6 +6,8 @@ import json
 import pytest
 
 from etcdmaint.etcd._local_disk import LocalDisks, MeasuredDisk
+from etcdmaint.storage.footprint import ByteRange, Footprint
+from tests.life.virtual.etcd import QUOTA
 from tests.unit.cli.modelled_etcd import ModelledEtcd
 
 MIB = 1 << 20
@@ -23,7 +25,7 @@ def free(monkeypatch):
 
     disks = [None]
     monkeypatch.setattr(LocalDisks, "measure", lambda *_: disks[-1])
-    return lambda size: disks.append(MeasuredDisk(size))
+    return lambda size, **more: disks.append(MeasuredDisk(size, **more))
 
 
 def state(model):
@@ -49,6 +51,36 @@ def test_copies_that_may_not_fit_are_refused_before_the_question(model, free, fl
     assert model.run("rescue", flag).code == 0
 
 
+def test_the_refusal_names_the_copy_that_a_failed_defragmentation_has_left(model, free):
+    model.fill(1.01)
+    free(0, leftovers=(("/etcd/member/snap/db.tmp.1", 900 * MIB),))
+    assert "Delete /etcd/member/snap/db.tmp.1" in " ".join(model.run("rescue").err.split())
+
+
+def compact_by_hand(model):
+    fill_with_live_values(model)
+    model.compact()
+    model.loop.run_until_complete(asyncio.sleep(60))
+
+
+def test_a_compaction_without_history_is_not_refused(model, free):
+    compact_by_hand(model)
+    free(100 * MIB)
+    assert model.run("rescue", "--dry-run").code == 0
+
+
+@pytest.mark.parametrize("has_shrunk", [True, False])
+def test_a_member_that_needs_no_defragmentation_does_not_keep_etcd_full(model, free, has_shrunk):
+    compact_by_hand(model)
+    model.fill(0.01)
+    if has_shrunk:
+        model.members[0].file = model.members[0].in_use
+    free(100 * MIB)
+    said = " ".join(model.run("rescue").err.split())
+    assert OF_THE_DISK in said
+    assert ("`etcdmaint compact --interval=1s --endpoints=" in said) is has_shrunk
+
+
 def test_a_disk_that_fills_during_the_question_stops_the_rescue(model, free, monkeypatch):
     fill_with_live_values(model)
     free(4096 * MIB)
@@ -71,11 +103,14 @@ def test_an_alarm_that_only_has_to_be_disarmed_needs_no_disk(model, free):
     assert (said.code, bool(model.etcd.alarms)) == (0, False), said.everything
 
 
-@pytest.mark.parametrize(("measured", "is_kept"), [(4096 * MIB, True), (None, False)])
+@pytest.mark.parametrize(
+    ("measured", "is_kept"), [(4096 * MIB, True), (1700 * MIB, False), (None, False)]
+)
 def test_history_is_kept_if_free_pages_suffice_on_a_measured_disk(model, free, measured, is_kept):
-    model.fill(0.9)
+    """1,700 MiB hold the usual copy of the 1,044 MiB in use, but not a loosely packed one."""
+    model.fill(0.5)
     compacted = model.etcd.store.revision
-    model.fill(0.11)
+    model.fill(0.51)
     model.etcd.compact(compacted)
     model.loop.run_until_complete(asyncio.sleep(60))
     if measured:
@@ -114,6 +149,24 @@ def test_without_alarm_compacts_nothing_if_no_defragmentation_can_follow(model, 
     turn = "1s" if obstacle == "turn" else "1h"
     said = model.run("rescue", "--without-alarm", "--yes", f"--max-turn={turn}")
     assert (bool(said.code), state(model)) == (True, before), said.everything
+
+
+@pytest.mark.parametrize(
+    ("quotas", "measured", "why"),
+    [(1.07, None, "would refuse writes"), (0.9, 1900 * MIB, "its copy")],
+)
+def test_without_alarm_counts_on_a_copy_that_is_larger_than_the_bytes_in_use(
+    model, free, monkeypatch, quotas, measured, why
+):
+    model.fill(0.7)
+    size = int(quotas * QUOTA)
+    monkeypatch.setattr(Footprint, "estimate", lambda _: ByteRange(size, size, size))
+    if measured:
+        free(measured)
+    before = state(model)
+    said = model.run("rescue", "--without-alarm", "--yes")
+    assert (said.code, state(model)) == (1, before), said.everything
+    assert why in " ".join(said.err.split())
 
 
 def test_without_alarm_says_how_to_go_on_beside_a_member_that_is_down(model):

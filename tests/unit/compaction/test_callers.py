@@ -69,7 +69,7 @@ async def purge(stage):
     try:
         await compact_until_now(stage.connection, INTERVAL)
     except ClusterNotHealthy as refusal:
-        stage.said.append(refusal.reason)
+        stage.said.append(f"{refusal.reason} {refusal}")
 
 
 async def early_compaction(stage):
@@ -156,10 +156,16 @@ TABLE = {
     purge: {
         "room": ("all", 1),
         "tight quota": ("steps", 1),
-        "no step fits": ("nothing", 0, "NoRoom"),
+        "no step fits": (
+            "nothing",
+            0,
+            "NoRoom",
+            "`etcdmaint defrag --all --profile=k3s`",
+            WAY_OUT,
+        ),
         "snapshot": ("steps", 1, WAITS),
         "NOSPACE": ("all", 0),
-        "tight disk": ("nothing", 0, "NoDiskSpace"),
+        "tight disk": ("nothing", 0, "NoDiskSpace", DISK),
         "unknown quota": ("all", 1, "warning:", UNCHECKED),
     },
     early_compaction: {

@@ -11,7 +11,7 @@ from __future__ import annotations
 import shlex
 import sys
 from collections.abc import Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from fractions import Fraction
 from typing import TYPE_CHECKING, Any
 
@@ -27,6 +27,7 @@ from etcdmaint.cli.reports._certificates import for_wrong_name
 from etcdmaint.cli.reports.refusals import BREAK_LOCK, next_step
 from etcdmaint.diagnosis._meaning.quotas import Files, raised_quota, shared_has_room, shared_quota
 from etcdmaint.diagnosis._remedies.cures import where_flags_are
+from etcdmaint.errors import NoDiskSpace
 from etcdmaint.etcd import offline_commands
 from etcdmaint.health.quota import HEADROOM_LIMIT
 from etcdmaint.host._installers import INSTALLER_BY_PROFILE
@@ -182,6 +183,25 @@ def refused(
     # A run's message may end with "nothing was touched". Cut that off, because the advice says it.
     why = stored_text.cause_of_refusal(why)
     return RescueResult(CODES[refusal.ending], refusal.reason, f"not now: {why}", advice)
+
+
+def refused_for_room(refusal: RunOver, findings: Findings, flags: str) -> RescueResult:
+    """Return the result of a rescue that a disk or the quota has no room for. `flags` are as for `refused`."""
+    advice = "nothing was touched"
+    if refusal.reason == NoDiskSpace.reason:
+        advice += "; run this again then, with the new --volume-size, if any"
+    # The rescue assumes that live values are copied, as its defragmentation does. A small file needs none.
+    if findings.full and any(
+        row.db_size_before and row.db_size_before <= HEADROOM_LIMIT * (row.quota_bytes or 0)
+        for row in findings.rows
+    ):
+        compact = f"etcdmaint compact --interval=1s {flags}".strip()
+        defrag = f"etcdmaint defrag --quota-usage-above=90% --min-reclaim=1Mi {flags}".strip()
+        advice += (
+            ". If that member's file is below 90 % of its quota, you can instead run "
+            f"`{compact}`, which measures the copies more closely, and then `{defrag}`"
+        )
+    return replace(refused(refusal), advice=advice)
 
 
 def result_of(

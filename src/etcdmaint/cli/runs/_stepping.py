@@ -29,7 +29,12 @@ from etcdmaint.cli.source.scanning import Scope, reading_cluster, watched
 from etcdmaint.clock import SystemClock
 from etcdmaint.compaction._decision import RoomLimit, RoomVerdict
 from etcdmaint.compaction._step_size import keys_lost
-from etcdmaint.compaction._steps import SteppedCompaction, needs_no_steps, read_voter_history
+from etcdmaint.compaction._steps import (
+    NoStepFits,
+    SteppedCompaction,
+    needs_no_steps,
+    read_voter_history,
+)
 from etcdmaint.compaction.election import State
 from etcdmaint.compression.resources import Keyspace
 from etcdmaint.defrag._locking.lock import ClusterLockObserver
@@ -110,6 +115,9 @@ async def compact_after(
                 if compaction.compacted < revision:
                     await require_disk()
                 return await compaction.run()
+            except NoStepFits as error:
+                way_out = _way_to_room(connection, interval, store.last)
+                raise CompactionRefused(NO_ROOM, f"{error} {way_out}") from None
             except ClusterNotHealthy:
                 raise
             except PASSING:
@@ -118,6 +126,17 @@ async def compact_after(
                 if failures > MOST_FAILURES:
                     raise
             await clock.sleep(1.0)
+
+
+def _way_to_room(connection: ConnectionOptions, interval: float, usage: QuotaUsage) -> str:
+    """Return what to do if no step of a purge's or a rewrite's compaction fits."""
+    if usage.disk:
+        return f"First {usage.enlarge}. Then run this command again."
+    defrag = f"etcdmaint defrag --all {connection.flags}".strip()
+    return (
+        f"Run `{defrag}`. If that is not enough, run `{rescue_command(connection, interval)}`, or "
+        f"{usage.enlarge}. Then run this command again."
+    )
 
 
 class _DiskGuard:

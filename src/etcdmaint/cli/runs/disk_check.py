@@ -1,4 +1,4 @@
-"""Keeps a command from compacting if that could fill a member's disk.
+"""Keeps a command from compacting if that could fill a member's disk, or if no defragmentation can follow.
 
 A compaction copies the live values next to the revisions that it deletes, so etcd's file can grow. A member
 whose disk is full exits, and may not start again. Only known disks are checked: those of a stated size, and
@@ -14,6 +14,7 @@ from dataclasses import replace
 from etcdmaint.cli.progress import working
 from etcdmaint.clock import SystemClock
 from etcdmaint.compaction._decision import CompactionRoom, decide_room
+from etcdmaint.compaction._steps import read_voter_history
 from etcdmaint.defrag._copy_room import why_copy_does_not_fit
 from etcdmaint.defrag.members import member_sizes
 from etcdmaint.errors import RevisionCompacted
@@ -21,8 +22,10 @@ from etcdmaint.etcd.cluster import ClusterClient, ask_any
 from etcdmaint.health._backups import BackupState, backup_of
 from etcdmaint.health._member_room import known_disks, read_members
 from etcdmaint.health.observation import Observation
-from etcdmaint.health.room import ValueSizes, copied_by_compaction
+from etcdmaint.health.room import ValueSizes, copied_by_compaction, largest_copy
 from etcdmaint.protection._rescue.live_data import LiveData
+from etcdmaint.quantities import format_size
+from etcdmaint.storage.quota_usage import quota_usage
 from etcdmaint.target import Target
 
 
@@ -48,6 +51,7 @@ class DiskCheck:
         self._revision = revision
         self._find_neighbors = find_neighbors
         self._live: ValueSizes | None = None
+        self._defragmented_bytes = 0
         self._neighbors: ValueSizes | None = None
 
     async def why_copies_may_not_fit(
@@ -65,7 +69,8 @@ class DiskCheck:
         def shortage(values: ValueSizes | None) -> str:
             return decide_room(CompactionRoom(is_full=True, disks=disks, values=values)).reason
 
-        if not shortage(None):
+        # Without history, as after `etcdctl compact`, nothing is copied.
+        if not shortage(None) or not (await read_voter_history(cluster, self._timeout)).kept:
             return ""
         reason = shortage(await self.live_values(cluster))
         if not reason or self._find_neighbors is None:
@@ -81,11 +86,12 @@ class DiskCheck:
         def shortage(values: ValueSizes | None) -> str:
             for each in known_disks(self._target, survey):
                 disk = each.disk
-                live = copied = disk.status.db_size_in_use
+                copied = disk.status.db_size_in_use
+                live = largest_copy(copied)
                 if values is not None:
                     snapshot = backup_of(disk.metrics) is not BackupState.NO
-                    live = min(live, values.bytes)
-                    copied = min(live, copied_by_compaction(values, math.inf, snapshot=snapshot))
+                    live = self._defragmented_bytes
+                    copied = min(copied, copied_by_compaction(values, math.inf, snapshot=snapshot))
                 sizes = replace(
                     member_sizes(self._target, survey, each.member.id),
                     db_size=disk.status.db_size + copied,
@@ -98,6 +104,22 @@ class DiskCheck:
             return ""
 
         return shortage(None) and shortage(await self.live_values(cluster))
+
+    async def why_copy_exceeds_quota(self, cluster: ClusterClient) -> str:
+        """Return why a defragmentation would stop the writes of an etcd that takes them, or ""."""
+        if (await read_members(cluster, self._timeout)).is_full:
+            return ""
+        usage = await quota_usage(cluster, self._target.quota_bytes)
+        if largest_copy(usage.in_use) < usage.quota:
+            return ""
+        await self.live_values(cluster)
+        if self._defragmented_bytes < usage.quota:
+            return ""
+        return (
+            f"the live data takes about {format_size(self._defragmented_bytes)} in a defragmented file, and "
+            f"the quota is {format_size(usage.quota)}, so etcd would refuse writes. Raise "
+            "--quota-backend-bytes or delete objects, and run this command again"
+        )
 
     async def _survey(self, cluster: ClusterClient) -> Observation:
         if not (self._target.volume_size or self._target.measure_disk):
@@ -117,4 +139,5 @@ class DiskCheck:
                 except RevisionCompacted:
                     # Another client has compacted further meanwhile.
                     self._live = await live_data.count_values(member)
+                self._defragmented_bytes = live_data.bytes_after_rescue
         return self._live

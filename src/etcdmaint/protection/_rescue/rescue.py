@@ -64,7 +64,7 @@ from etcdmaint.health.availability import ArmedAlarm
 from etcdmaint.health.consistency import MembersDiffer
 from etcdmaint.health.observation import Observation
 from etcdmaint.health.quota import HEADROOM_LIMIT, NEARLY_FULL
-from etcdmaint.health.room import disk_need, wal_of_history
+from etcdmaint.health.room import disk_need, largest_copy, wal_of_history
 from etcdmaint.health.versions import refused_releases
 from etcdmaint.protection._floods.late_brake import LateBrake, NotBraked
 from etcdmaint.protection._rescue.history_cut import HistoryCompactor as HistoryCompactor
@@ -675,10 +675,12 @@ def _heals_without_compaction(row: MemberRow, volume: int | None, disk: Disk | N
     in_use = row.db_size_in_use_before or 0
     if row.reason != "WouldDefragment":
         return _is_small(row)
+    # A copy that does not fit can stop the member. Keeping the history is not worth that risk.
+    copy = largest_copy(in_use)
     if volume:
-        # The history that filled the member may all be in its WAL, and a copy that does not fit stops it.
-        fits = disk_need(file, in_use, volume, wal_of_history(file)).total <= volume
+        # The history that filled the member may all be in its WAL.
+        fits = disk_need(file, copy, volume, wal_of_history(file)).total <= volume
     else:
-        fits = disk is not None and disk_need(file, in_use, disk.size, disk.wal).total <= disk.size
+        fits = disk is not None and disk_need(file, copy, disk.size, disk.wal).total <= disk.size
     # Where the quota is not known, the alarm is disarmed at half the size of the full file.
     return fits and in_use <= (NEARLY_FULL * row.quota_bytes if row.quota_bytes else file / 2)
