@@ -100,8 +100,8 @@ def reference(owner):
     return {"apiVersion": owner["apiVersion"], "kind": owner["kind"], **names}
 
 
-def _steps_in(said):
-    return [step for each in json.loads(said.out)["findings"] for step in each["steps"]]
+def _steps_in(diagnosed):
+    return [step for each in diagnosed.findings for step in each["steps"]]
 
 
 @contextmanager
@@ -252,14 +252,14 @@ class Site:
             or ()
         ]
 
-    def printed_purges(self, etcdmaint, *flags, is_full):
+    def printed_purges(self, diagnose, *flags, is_full):
         """Return those of the `printed_steps` that purge."""
-        steps = self.printed_steps(etcdmaint, *flags, is_full=is_full)
+        steps = self.printed_steps(diagnose, *flags, is_full=is_full)
         purges = [each for each in steps if " storage purge " in each["command"]]
         assert purges, steps
         return purges
 
-    def printed_steps(self, etcdmaint, *flags, is_full):
+    def printed_steps(self, diagnose, *flags, is_full):
         """Return the steps of `diagnose`, under NOSPACE or just before it.
 
         NOSPACE stays until `make_room`. Otherwise the quota is large again: at a few MiB, the room for a
@@ -276,19 +276,19 @@ class Site:
             if is_full:
                 with pytest.raises(GatewayError, match="space exceeded"):
                     gateway.put(b"/probe", b"")
-            said = etcdmaint("diagnose", "-ojson", endpoints(self.plane.etcd), *flags)
+            diagnosed = diagnose(endpoints(self.plane.etcd), *flags)
         finally:
             if not is_full:
                 self._set_quota(_QUOTA)
             self.plane.resume()
         self.settle()
-        return _steps_in(said)
+        return _steps_in(diagnosed)
 
-    def steps_for_a_snapshot(self, etcdmaint, file):
+    def steps_for_a_snapshot(self, diagnose, file):
         """Return the steps of `diagnose --file`, for a quota that the file nearly fills."""
         self.plane.etcd.etcdctl("snapshot", "save", str(file))
         quota = f"--quota-backend-bytes={int(file.stat().st_size / 0.9)}"
-        return _steps_in(etcdmaint("diagnose", "-ojson", f"--file={file}", quota))
+        return _steps_in(diagnose(f"--file={file}", quota))
 
     def delete(self, obj):
         metadata = obj["metadata"]

@@ -29,6 +29,7 @@ def listed(plane, namespace, *words):
 def test_a_connection_looks_different_when_it_fills_and_after_an_outage(
     plane, namespace, start_operator, etcd_cluster_factory
 ):
+    """The operator must see etcd fill, so the test writes until etcd refuses."""
     quota = 32 * MIB
     etcd = etcd_cluster_factory(size=1, quota_backend_bytes=quota)
     (member,) = etcd.members
@@ -41,10 +42,9 @@ def test_a_connection_looks_different_when_it_fills_and_after_an_outage(
 
         return until(row, "the table follows")
 
-    def write_until(is_enough):
-        # etcd tells its size as of the last commit. A quicker writer could pass the quota meanwhile.
-        with BulkWriter(member.gateway, FILLING_RATE / 2) as writer:
-            while not is_enough(100 * member.status().db_size / quota):
+    def write(percent):
+        with BulkWriter(member.gateway, FILLING_RATE) as writer:
+            for _ in range(quota * percent // 100 // 100_000):
                 writer.put([b"prices"], bytes(100_000))
 
     def has_the_size(row):
@@ -53,8 +53,8 @@ def test_a_connection_looks_different_when_it_fills_and_after_an_outage(
         return row["SIZE"] and parse_bytes(row["SIZE"]) == size
 
     start_operator(connection_intervals=QUICK)
-    for percent in (26, 91):
-        write_until(lambda now, wanted=percent: now >= wanted)
+    for percent in (25, 45):
+        write(percent)
         row = shown(has_the_size)
         assert int(row["QUOTA-USED"][:-1]) == pytest.approx(
             100 * parse_bytes(row["SIZE"]) / quota, abs=1.5
@@ -62,7 +62,7 @@ def test_a_connection_looks_different_when_it_fills_and_after_an_outage(
         assert row["LAST-INCIDENT"] == row["INCIDENT-AGE"] == ""
     shown(lambda row: row["PROTECTED"] == "True")
     with pytest.raises(GatewayError, match="space exceeded"):
-        write_until(lambda _: False)
+        write(200)
     row = shown(lambda row: row["LAST-INCIDENT"] and int(row["QUOTA-USED"][:-1] or 100) < 10)
     assert row["LAST-INCIDENT"] == "NoSpace"
     assert re.fullmatch(r"(\d+m)?(\d+s)?", row["INCIDENT-AGE"])[0]

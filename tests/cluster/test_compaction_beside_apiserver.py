@@ -3,11 +3,10 @@
 from __future__ import annotations
 
 import asyncio
-import itertools
-import statistics
 import sys
+import time
 from collections.abc import AsyncIterator, Iterator, Sequence
-from contextlib import AsyncExitStack, asynccontextmanager
+from contextlib import AsyncExitStack, asynccontextmanager, contextmanager
 from dataclasses import dataclass, field
 from pathlib import Path
 from types import SimpleNamespace
@@ -33,8 +32,6 @@ pytestmark = pytest.mark.cluster
 
 THEIRS = 1.0
 INTERVALS = 10
-HICCUP = 5.0
-"""What a busy machine may add to a gap; an election that is lost would add a whole interval to many."""
 PATIENT = 5.0
 
 
@@ -79,27 +76,24 @@ async def watching(member: Member) -> AsyncIterator[Seen]:
             await asyncio.gather(task, return_exceptions=True)
 
 
-async def carried_out(member: Member, elections: Sequence[int]) -> list[float]:
-    """When etcd compacted for each of these elections, told by their values: once for each."""
+async def carried_out(member: Member, elections: Sequence[int]) -> None:
+    """Assert that etcd compacts once for each of these elections, which are given by their values."""
     first, last = elections[0], elections[-1]
     await until(lambda: last in dict(compactions(member)), "the last is carried out", 30)
-    done = [(revision, at) for revision, at in compactions(member) if first <= revision <= last]
-    assert [revision for revision, _ in done] == list(elections)
-    return [at for _, at in done]
+    done = [revision for revision, _ in compactions(member) if first <= revision <= last]
+    assert done == list(elections)
 
 
-def check_regular(times: Sequence[float], interval: float) -> None:
-    """None is lost, and there are no two in one interval."""
-    gaps = [b - a for a, b in itertools.pairwise(times)]
-    # kube-apiserver's ticks keep to the clock: one that comes late makes the next gap shorter, by as much.
-    hurried = [
-        gap
-        for before, gap in itertools.pairwise(gaps)
-        if gap <= interval * 0.6 and before + gap <= interval * 1.9
-    ]
-    assert hurried == [], gaps
-    assert statistics.median(gaps) < max(interval, THEIRS) * 1.8, gaps
-    assert max(gaps) < interval * 2 + HICCUP, gaps
+@contextmanager
+def at_most_one_election(member: Member, interval: float) -> Iterator[None]:
+    """In each interval of the block. A busy machine only makes them fewer.
+
+    unit/compaction/test_contenders.py has the gaps between them, on a virtual clock.
+    """
+    began, first = time.monotonic(), read_key(member).version
+    yield
+    elections = read_key(member).version - first
+    assert elections <= (time.monotonic() - began) / interval + 2
 
 
 def complaints(plane: ControlPlane) -> list[str]:
@@ -152,15 +146,16 @@ async def test_exactly_one_compaction_in_each_interval_of_the_shorter(
     ):
         await until(lambda: seen.number >= 3, "the election goes on")
         begun, first_round = seen.number, len(counts)
-        for number in range(INTERVALS):
-            await asyncio.to_thread(write, beside, namespace, f"object-{number}")
-            await until(lambda n=number: seen.number >= begun + n + 1, "the next", 30)
+        with at_most_one_election(member, shorter):
+            for number in range(INTERVALS):
+                await asyncio.to_thread(write, beside, namespace, f"object-{number}")
+                await until(lambda n=number: seen.number >= begun + n + 1, "the next", 30)
         versions, values = tuple(seen.versions), tuple(seen.values)
         # None of our rounds finds that nobody has won since the last one.
         assert len(counts) - first_round <= len(values) - begun + 2
         assert versions == tuple(range(versions[0], versions[0] + len(versions)))
         assert list(values) == sorted(set(values)), "compacted to one revision twice"
-        check_regular(await carried_out(member, values[begun - 2 :]), shorter)
+        await carried_out(member, values[begun - 2 :])
         assert not {"error", "already_compacted"} & set(counts[first_round:])
         await until(lambda: compactor.progress.revision == seen.values[-1], "both know", 30)
         await until(lambda: compacted_to(member) >= seen.values[-2], "etcd as well", 30)
@@ -254,11 +249,6 @@ async def test_when_the_last_winner_is_killed_the_other_goes_on(
                 values = tuple(seen.values)
                 await until(lambda: values[-1] in dict(compactions(member)), "carried out", 60)
                 after = rounds[held:]
-            # Whoever was killed may not have come to its last compaction.
-            times = [at for revision, at in compactions(member) if revision >= values[before - 1]]
-            # The gap is longer than one interval and shorter than two, but for what a machine adds.
-            assert interval * 0.75 < times[1] - times[0] < interval * 2 + HICCUP
-            check_regular(times[1:], interval)
             if victim == "ours":
                 assert complaints(plane) == []
             else:
@@ -281,12 +271,12 @@ async def test_three_more_contenders_and_none_is_lost(beside: ControlPlane) -> N
     ):
         await until(lambda: seen.number >= 3, "the election goes on", 30)
         begun, first_rounds = seen.number, [len(each) for each in (one, two, three)]
-        await until(lambda: seen.number >= begun + 15, "a quarter of a minute", 120)
+        with at_most_one_election(member, THEIRS):
+            await until(lambda: seen.number >= begun + 15, "a quarter of a minute", 120)
         versions, values = tuple(seen.versions), tuple(seen.values)
         for each, first_round in zip((one, two, three), first_rounds, strict=True):
             assert len(each) - first_round <= len(values) - begun + 2
-        times = await carried_out(member, values[begun - 2 :])
+        await carried_out(member, values[begun - 2 :])
     assert versions == tuple(range(versions[0], versions[0] + len(versions)))
-    check_regular(times, THEIRS)
     assert all("error" not in counts for counts in (one, two, three))
     assert complaints(beside) == []

@@ -8,8 +8,7 @@ import shlex
 import pytest
 
 from etcdmaint._purge.disposable import ROWS, TABLE
-from etcdmaint.cli.commands import diagnose
-from tests.etcd.commandline import PatientCommandLine, endpoints
+from tests.etcd.commandline import endpoints
 from tests.unit.diagnosis.owner_trees import Forest, follow
 
 from . import incidents
@@ -50,25 +49,23 @@ def site(shared_site):
 
 
 @pytest.fixture
-def etcdmaint(capsys, monkeypatch):
-    monkeypatch.setattr(diagnose, "WATCHING_SECONDS", 0.3)
-    return PatientCommandLine(capsys, monkeypatch)
+def cure(site, etcdmaint, diagnose):
+    def cure(kinds, *flags, is_full):
+        """Paste the printed purges, which must be deletions of these kinds. Return the paths that are gone."""
+        before = site.settle()
+        steps = site.printed_purges(diagnose, *flags, is_full=is_full)
+        commands = [shlex.split(step["command"])[1:] for step in steps]
+        purged = [words[2].partition(".")[0] for words in commands]
+        assert purged == [KINDS[kind].plural for kind in kinds.split()], steps
+        for words in commands:
+            has = [flag in words for flag in ("--disposable", "--dry-run", "--in-etcd")]
+            assert has == [True, False, is_full], steps
+            said = site.paste(etcdmaint, words)
+            assert said.code == 0, said.everything
+        site.make_room()
+        return before - site.settle()
 
-
-def cure(site, etcdmaint, kinds, *flags, is_full):
-    """Paste the printed purges, which must be deletions of these kinds. Return the paths that are gone."""
-    before = site.settle()
-    steps = site.printed_purges(etcdmaint, *flags, is_full=is_full)
-    commands = [shlex.split(step["command"])[1:] for step in steps]
-    purged = [words[2].partition(".")[0] for words in commands]
-    assert purged == [KINDS[kind].plural for kind in kinds.split()], steps
-    for words in commands:
-        has = [flag in words for flag in ("--disposable", "--dry-run", "--in-etcd")]
-        assert has == [True, False, is_full], steps
-        said = site.paste(etcdmaint, words)
-        assert said.code == 0, said.everything
-    site.make_room()
-    return before - site.settle()
+    return cure
 
 
 def test_each_row_of_the_table_has_an_incident():
@@ -78,10 +75,10 @@ def test_each_row_of_the_table_has_an_incident():
 
 @pytest.mark.parametrize(("write", "is_full", "kinds"), INCIDENTS)
 def test_the_printed_purge_deletes_an_ordinary_flood_and_leaves_what_is_needed(
-    site, etcdmaint, write, is_full, kinds
+    site, cure, write, is_full, kinds
 ):
     flood = set(map(path_of, write(site)))
-    assert cure(site, etcdmaint, kinds, is_full=is_full) == flood
+    assert cure(kinds, is_full=is_full) == flood
 
 
 @pytest.mark.parametrize(
@@ -93,21 +90,21 @@ def test_the_printed_purge_deletes_an_ordinary_flood_and_leaves_what_is_needed(
     ],
 )  # fmt: skip
 def test_the_submitter_of_runs_is_stopped_and_a_snapshot_names_the_same(
-    site, etcdmaint, tmp_path, write, who, setting
+    site, diagnose, tmp_path, write, who, setting
 ):
     write(site)
-    texts = [each["text"] for each in site.printed_steps(etcdmaint, is_full=True)]
-    of_file = [each["text"] for each in site.steps_for_a_snapshot(etcdmaint, tmp_path / "db")]
+    texts = [each["text"] for each in site.printed_steps(diagnose, is_full=True)]
+    of_file = [each["text"] for each in site.steps_for_a_snapshot(diagnose, tmp_path / "db")]
     for told in (texts, of_file):
         (stop,) = (each for each in told if "Stop " in each)
         assert re.search(f"Stop {who}.* controller running", stop), told
         assert any(setting in each for each in told), told
 
 
-def test_a_snapshot_tells_that_superseded_requests_are_disposable(site, etcdmaint, tmp_path):
+def test_a_snapshot_tells_that_superseded_requests_are_disposable(site, diagnose, tmp_path):
     incidents.issuances(site)
-    site.printed_steps(etcdmaint, is_full=False)
-    steps = site.steps_for_a_snapshot(etcdmaint, tmp_path / "db")
+    site.printed_steps(diagnose, is_full=False)
+    steps = site.steps_for_a_snapshot(diagnose, tmp_path / "db")
     (purge,) = (each["command"] for each in steps if " storage purge " in each["command"])
     assert re.search("purge certificaterequests.* --disposable (?!.*--dry-run)", purge), steps
 
@@ -134,12 +131,12 @@ def test_finished_requests_go_once_their_certificate_is_deleted_and_others_stay(
     assert path_of(current) in site.settle()
 
 
-def test_the_collector_follows_a_kind_in_lowercase_and_so_does_the_purge(site, etcdmaint):
+def test_the_collector_follows_a_kind_in_lowercase_and_so_does_the_purge(site, etcdmaint, cure):
     flood = incidents.jobs_of_a_client(site)
     job, pod, *others = flood
     owners = [reference(job) | {"kind": "job"}]
     claim = site.create("PersistentVolumeClaim", "scratch", "script", ownerReferences=owners)
-    assert cure(site, etcdmaint, "Job", is_full=False) == set(map(path_of, others))
+    assert cure("Job", is_full=False) == set(map(path_of, others))
     words = [
         "storage",
         "purge",
@@ -152,7 +149,7 @@ def test_the_collector_follows_a_kind_in_lowercase_and_so_does_the_purge(site, e
 
 
 def test_helms_encrypted_history_is_deleted_with_the_key_and_the_release_still_upgrades(
-    site, etcdmaint, tmp_path
+    site, cure, tmp_path
 ):
     def run(*words):
         where = f"--namespace={site.namespace}"
@@ -163,7 +160,7 @@ def test_helms_encrypted_history_is_deleted_with_the_key_and_the_release_still_u
     (chart / "prices").write_bytes(random.randbytes(250_000))
     for _ in range(9):
         run("upgrade", "--install", "till", str(chart))
-    gone = cure(site, etcdmaint, "Secret", f"--encryption-config={site.keys}", is_full=False)
+    gone = cure("Secret", f"--encryption-config={site.keys}", is_full=False)
     assert gone == {f"secrets/{site.namespace}/sh.helm.release.v1.till.v{n}" for n in range(1, 9)}
     run("upgrade", "till", str(chart))
     assert [each["revision"] for each in json.loads(run("history", "till", "-ojson"))] == [9, 10]
@@ -173,7 +170,7 @@ def test_helms_encrypted_history_is_deleted_with_the_key_and_the_release_still_u
     ("kind", "is_full"), [("Pod", True), ("Job", False), ("PipelineRun", False)]
 )
 def test_the_real_collector_takes_nothing_of_a_drawn_store_that_is_not_disposable(
-    site, etcdmaint, kind, is_full
+    site, etcdmaint, diagnose, kind, is_full
 ):
     namespaces = site.namespace, site.new_namespace()
     forests = (Forest(random, kind, namespaces, is_real=True) for _ in range(100))
@@ -187,6 +184,6 @@ def test_the_real_collector_takes_nothing_of_a_drawn_store_that_is_not_disposabl
         left = site.settle()
         return {each for each in objects if each.path not in left}
 
-    (step,) = site.printed_purges(etcdmaint, is_full=is_full)
+    (step,) = site.printed_purges(diagnose, is_full=is_full)
     gone = follow(step["text"], step["command"], objects, run)
     assert any(each.name.startswith("part-") for each in gone)
