@@ -12,6 +12,8 @@ from .kubeapi import ApiError
 from .processes import wait_until
 
 _LIFTED = f"--quota-backend-bytes={8 << 30}"
+# A member that is alone cannot lose an election, so it need not wait a second for it.
+_ELECTED_AT_ONCE = ("--heartbeat-interval=10", "--election-timeout=50")
 
 
 def fill_exactly(cluster, write, share=1.0):
@@ -19,10 +21,11 @@ def fill_exactly(cluster, write, share=1.0):
 
     Return how many writes were stored. From a share of 1 on, one more is refused, which arms NOSPACE.
     The members restart twice, so their counters and logs begin anew, and leases get their whole time again.
+    A learner keeps its free pages, since etcd does not defragment it.
     """
     first = cluster.members[0]
     wanted = share * first.metric("etcd_server_quota_backend_bytes")
-    _restart(cluster, lambda arguments: arguments.append(_LIFTED))
+    _restart(cluster, _LIFTED, *(_ELECTED_AT_ONCE if len(cluster.members) == 1 else ()))
     numbers, written = itertools.count(), 0
     empty = size = _dense_size(first)
     while size < wanted:
@@ -34,8 +37,9 @@ def fill_exactly(cluster, write, share=1.0):
         size = _dense_size(first)
     for member in cluster.members[1:]:
         wait_until(partial(_has_caught_up, member, first), f"{member.name} has caught up")
-        _dense_size(member)
-    _restart(cluster, lambda arguments: arguments.remove(_LIFTED))
+        if not member.status().is_learner:
+            _dense_size(member)
+    _restart(cluster)
     if share >= 1:
         _arm_nospace(partial(write, written))
     return written
@@ -50,14 +54,17 @@ def _dense_size(member):
     return member.status().db_size
 
 
-def _restart(cluster, change_arguments):
+def _restart(cluster, *flags):
+    """The flags hold for this start only."""
     for member in cluster.members:
         member.kill()
     for member in cluster.members:
-        change_arguments(member.server.arguments)
         # Tests count the defragmentations in a log.
         member.log.write_bytes(b"")
+        own = member.server.arguments
+        member.server.arguments = [*own, *flags]
         member.server.start()
+        member.server.arguments = own
     for member in cluster.members:
         member.wait_serving()
     cluster.wait_healthy()

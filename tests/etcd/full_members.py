@@ -1,17 +1,27 @@
-"""Fills real members to their quota, and reads their history."""
+"""Two kinds of data with which `fill_exactly` brings real members to their quota, and arms NOSPACE."""
 
-from __future__ import annotations
-
-from collections.abc import Callable
-
-from tests.controlplane.etcd import EtcdCluster
-from tests.etcd import protecting
+from tests.controlplane.bulk import BulkWriter
+from tests.controlplane.quota import fill_exactly
 
 
-def fill(cluster: EtcdCluster, key: Callable[[int], bytes]) -> None:
-    """With small values, so that the files of all members are about equally full."""
-    protecting.fill(cluster, key, 20_000)
+def fill_with_history(cluster, key=b"/registry/events/default/k"):
+    """Old revisions of one key."""
+    gateway = cluster.members[0].gateway
+    fill_exactly(cluster, lambda _: gateway.put(key, b"x" * 60_000))
 
 
-def history(number: int) -> bytes:
-    return b"/registry/events/default/k%d" % (number % 3)
+def fill_with_values(cluster, key, size=6000):
+    """Transactions of 48 kB. `key` gets the number of the transaction, and that of the value in it.
+
+    Return the stored keys.
+    """
+
+    def keys(batch):
+        return [key(batch, number) for number in range(48_000 // size)]
+
+    def write(batch):
+        # A connection would not outlast the restarts.
+        with BulkWriter(cluster.members[0].gateway) as writer:
+            writer.put(keys(batch), b"x" * size)
+
+    return {each for batch in range(fill_exactly(cluster, write)) for each in keys(batch)}

@@ -18,7 +18,11 @@ QUOTA = 16 << 20
 
 
 async def fill(cluster, share, *, between=True):
-    """Secrets of 100 KB, with the old revisions of a small value between them or after them."""
+    """Secrets of 100 KB, with the old revisions of a small value between them or after them.
+
+    The amount is fixed, and `settle` removes the free pages. A larger share needs `fill_exactly`.
+    """
+    assert share <= 0.7, "with its free pages, the burst could fill etcd"
     number = int(share * QUOTA / 104_000)
     secrets = [(b"/registry/secrets/a/%d" % n, b"x" * 100_000) for n in range(number)]
     pulses = [(b"/registry/leases/a/pulse", b"")] * number

@@ -11,14 +11,13 @@ import shutil
 import subprocess
 from contextlib import ExitStack
 
-import pytest
 import yaml
 
 from etcdmaint.etcd.endpoint import AddressMap, Endpoint
 from tests.controlplane import build
 from tests.controlplane.certificates import LOOPBACK
 from tests.controlplane.etcd import EtcdCluster
-from tests.controlplane.gateway import Gateway, GatewayError
+from tests.controlplane.gateway import Gateway
 from tests.controlplane.ports import Ports
 from tests.controlplane.programs import named
 from tests.controlplane.tls import ClusterTls
@@ -131,14 +130,6 @@ class Host(ExitStack):
             hosts = {NODE: [node], "127.0.0.1": ["127.0.0.1"]}.get(url.host, [node, "127.0.0.1"])
             for host in hosts:
                 self.routes.setdefault(f"{host}:{url.port}", Endpoint.parse(real).port)
-
-
-def overfill(cluster, prefix="/registry"):
-    """Write one key until its history fills the quota."""
-    door = cluster.leader().gateway
-    with pytest.raises(GatewayError, match="space exceeded"):  # noqa: PT012  # any put may be the last
-        for _ in range(1000):
-            door.put(f"{prefix}/configmaps/a/b".encode(), b"x" * 200_000)
 
 
 def static_pod(name, command, *, failures=8, labels=None, **container):

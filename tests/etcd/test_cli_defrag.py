@@ -21,7 +21,7 @@ from tests.controlplane.tls import ClusterTls
 from tests.unit.cli.commandline import CommandLine, one_sentence
 
 from .commandline import LOCK, endpoints, held_defrag
-from .live_data import fill_with_live_data
+from .full_members import fill_with_values
 
 pytestmark = pytest.mark.etcd
 
@@ -245,13 +245,13 @@ def test_exit_4_when_the_alarm_stays_armed(
     """D41: everything is in use, so the file stays over 90 % of its quota."""
     cluster = etcd_cluster_factory(size=1, quota_backend_bytes=8 * MIB)
     (member,) = cluster.members
-    fill_with_live_data(cluster, lambda n: member.gateway.put(b"brim/%d" % n, b"x" * 20_000))
-    before = member.defrag_count()
+    fill_with_values(cluster, lambda batch, n: b"brim/%d-%d" % (batch, n))
     assert any("NOSPACE" in error for error in member.status().errors)
     said = etcdmaint("defrag", endpoints(cluster), "--all")
     assert said.code == 4, said.everything
     assert "NOSPACE stays armed" in said.err
-    assert member.defrag_count() == before + 1
+    assert "over 90 %" in said.everything
+    assert member.defrag_count() == 1
     assert any("NOSPACE" in error for error in member.status().errors)
 
 

@@ -205,7 +205,7 @@ async def test_a_defragmentation_is_not_sent_to_a_member_that_is_not_the_one_exp
 
 
 async def fill(client: MemberClient) -> None:
-    """Write more than the quota holds. etcd notices that only at its next commit."""
+    """Write until etcd refuses, since the refusal is the subject. It comes only after a commit."""
     for _ in range(300):
         await client.put(b"k", b"x" * 1_000_000)
 

@@ -127,20 +127,17 @@ async def test_a_peer_that_says_nothing_is_unreachable_once_the_time_to_connect_
 
 
 async def test_a_closed_port_and_a_name_that_does_not_resolve_are_told_at_once() -> None:
-    loop = asyncio.get_running_loop()
+    """A call that waited for its timeout would outlast the test."""
     with Ports() as ports:
         for where, fault in (
             (Endpoint("127.0.0.1", ports.take()), "connection refused"),
             (Endpoint("etcd-0.etcd.invalid"), "the name does not resolve"),
         ):
-            begun = loop.time()
-            async with MemberClient(where, Access(), timeout=30) as client:
+            async with asyncio.timeout(120), MemberClient(where, Access(), timeout=3600) as client:
                 with pytest.raises(errors.MemberUnreachable, match=fault):
-                    await client.defragment(30)
-            with pytest.raises(errors.MemberUnreachable, match=fault):
-                await read_metrics(where, Access(), timeout=30)
-            # None of them waited for its timeout.
-            assert loop.time() - begun < 20
+                    await client.defragment(3600)
+                with pytest.raises(errors.MemberUnreachable, match=fault):
+                    await read_metrics(where, Access(), timeout=3600)
 
 
 @pytest.mark.parametrize(

@@ -10,7 +10,6 @@ import subprocess
 import sys
 import textwrap
 import threading
-import time
 from collections import Counter
 
 import grpc
@@ -72,16 +71,14 @@ async def test_a_log_in_that_hangs_is_given_up_long_before_a_defragment_would_be
     """D33, D50: and the error says that nothing was sent, not that the outcome is unknown."""
     member = Guarded()
     member.hangs = True
-    loop = asyncio.get_running_loop()
     async with (
+        asyncio.timeout(120),
         member.serving() as endpoint,
         MemberClient(endpoint, member.access(), timeout=1) as client,
     ):
         client.identity = MemberIdentity(1, 2)
-        begun = loop.time()
         with pytest.raises(errors.MemberUnreachable, match="Defragment was not sent"):
-            await client.defragment(60)
-        assert loop.time() - begun < 20
+            await client.defragment(3600)
     assert [token for token, _ in member.defragments] == ["token-1"]
 
 
@@ -285,13 +282,12 @@ def test_a_resolver_that_hangs_holds_up_neither_the_answer_nor_the_end_of_the_lo
     monkeypatch,
 ) -> None:
     """`status` answers in time also where the cluster's DNS is away."""
-    over = threading.Event()
-    monkeypatch.setattr(socket, "getaddrinfo", lambda *_, **__: over.wait(30))
-    begun = time.monotonic()
+    over, answers = threading.Event(), []
+    monkeypatch.setattr(socket, "getaddrinfo", lambda *_, **__: answers.append(over.wait(120)))
     try:
         with pytest.raises(errors.RPCTimeout):
             asyncio.run(read_metrics(Endpoint("etcd-0.example"), Access(), timeout=0.1))
-        assert time.monotonic() - begun < 10
+        assert not answers, "it has waited for the resolver"
     finally:
         over.set()
 

@@ -167,22 +167,17 @@ async def test_a_member_that_advertises_plain_http_is_not_dialled_where_tls_is_c
             assert await client.metrics(member.id) is None
 
 
-async def test_a_hung_seed_and_a_hung_member_cost_half_a_timeout_and_not_more(
+async def test_a_hung_seed_and_a_hung_member_are_named_and_found_again(
     etcd_cluster_factory: EtcdClusterFactory,
 ) -> None:
-    """D11: connect and statuses answer within their timeouts and say who hangs."""
+    """D11: life/test_silent_members.py has the times, on the virtual clock."""
     cluster = etcd_cluster_factory()
     hung = cluster.members[1]
-    loop = asyncio.get_running_loop()
     cluster.leader()
     known = ids(cluster)
     await freeze(hung)
-    begun = loop.time()
     async with await ClusterClient.connect(seeds(cluster), Access(), timeout=4.0) as client:
-        assert loop.time() - begun < 7.0
-        begun = loop.time()
         statuses = await client.statuses(2.0)
-        assert loop.time() - begun < 3.8
         assert answered(statuses) == known - {hung.id}
         assert isinstance(statuses[hung.id], errors.MemberUnreachable)
         assert hung.client_url in str(statuses[hung.id])
@@ -193,9 +188,7 @@ async def test_a_hung_seed_and_a_hung_member_cost_half_a_timeout_and_not_more(
         # One that hangs later keeps its channel: a Defragment may be waiting on it.
         kept = client.client(hung.id)
         await freeze(hung)
-        begun = loop.time()
         statuses = await client.statuses(2.0)
-        assert loop.time() - begun < 3.8
         assert isinstance(statuses[hung.id], errors.RPCTimeout)
         await client.refresh()
         assert client.client(hung.id) is kept

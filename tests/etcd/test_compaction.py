@@ -223,7 +223,8 @@ async def test_three_foreign_compactors_at_once_and_rubbish_and_a_deleted_key(
         for value in (b"abc", b"99999999999999", b""):
             for _ in range(3):
                 member.gateway.put(KEY, value)
-            await asyncio.sleep(0.2)
+            held = len(rounds)
+            await until(lambda held=held: len(rounds) > held, "a round with this value")
         member.gateway.delete(KEY)
         known = compactor.progress.revision
         await until(lambda: compactor.progress.revision > known, "goes on")

@@ -16,6 +16,7 @@ from tests.controlplane import scale
 from tests.controlplane.etcd import EtcdCluster
 from tests.controlplane.fixtures import EtcdClusterFactory
 from tests.controlplane.processes import wait_until
+from tests.controlplane.quota import fill_exactly
 from tests.etcd.commandline import patient
 from tests.etcd.compact_command import PROGRAM, command, run
 from tests.etcd.compacting import KEY, compacted_to, compactions, read_key
@@ -104,9 +105,12 @@ def test_compact_returns_when_the_pages_are_free(etcd_cluster_factory, version):
 def test_compact_refuses_beside_a_long_snapshot_and_works_after_it(etcd_cluster_factory):
     cluster = etcd_cluster_factory(size=1, quota_backend_bytes=16 << 20)
     (member,) = cluster.members
-    for number in range(200):
+
+    def write(number):
         member.gateway.put(b"%d" % number, bytes(50_000))
         member.gateway.put(b"lease", b"")
+
+    fill_exactly(cluster, write, 0.65)
     with cluster.hold_snapshot(member):
         arguments = command(cluster, "compact", "--interval", "10ms")
         arguments[:1] = sys.executable, "-c", IMPATIENT

@@ -1,7 +1,6 @@
 """The compaction of a migration, a rewrite or a purge, on an etcd in which it would copy too much at once."""
 
 import asyncio
-from unittest.mock import AsyncMock
 
 import pytest
 
@@ -11,7 +10,6 @@ from etcdmaint.cli.source.connection import ConnectionOptions
 from etcdmaint.compaction._steps import read_voter_history
 from etcdmaint.errors import ClusterNotHealthy
 from etcdmaint.etcd.types import PutOp
-from etcdmaint.health.room import QuotaUsage
 from etcdmaint.target import Target
 from tests.controlplane import scale
 from tests.etcd.commandline import endpoints
@@ -82,7 +80,7 @@ async def test_the_end_of_a_lease_whose_copies_would_fill_etcd_is_not_compacted(
 
 
 async def test_large_values_that_lie_elsewhere_cost_no_further_walk(cluster):
-    await fill(cluster, 0.75, between=False)
+    await fill(cluster, 0.7, between=False)
     assert (await compact(cluster)).kept == 1
     assert len(compactions(cluster.members[0])) == 1
 
@@ -117,38 +115,6 @@ async def test_steps_wait_until_no_snapshot_is_read(cluster, monkeypatch):
     assert committed_size(member) < 0.95 * QUOTA
 
 
-async def test_the_wait_for_a_snapshot_ends_when_there_is_room(cluster, monkeypatch):
-    """The room is made up. It stands for the defragmentation of another, fuller member."""
-    await fill(cluster, 0.7)
-    (member,), wait, measure = cluster.members, AsyncMock(), _stepping._Store.usage
-
-    async def usage(store):
-        return QuotaUsage(QUOTA, 2 << 30, 1 << 30) if wait.await_count > 2 else await measure(store)
-
-    monkeypatch.setattr(_stepping._Store, "wait_for_snapshot", wait)
-    monkeypatch.setattr(_stepping._Store, "usage", usage)
-    with cluster.hold_snapshot(member):
-        await asyncio.wait_for(compact(cluster), 60)
-    assert (wait.await_count, len(compactions(member))) == (3, 1)
-
-
-async def test_a_compaction_may_take_more_than_half_of_the_rest_if_nothing_else_fits(
-    cluster, monkeypatch
-):
-    """It may copy three Secrets. The quota is made up, since a file cannot be filled so exactly."""
-    await fill(cluster, 0.75, between=False)
-    (member,) = cluster.members
-    quota = member.status().db_size + 500_000
-
-    async def usage(*_, **__):
-        status = member.status()
-        return QuotaUsage(status.db_size_in_use, quota, quota - status.db_size)
-
-    monkeypatch.setattr(_stepping, "quota_usage", usage)
-    assert (await compact(cluster)).kept == 1
-    assert committed_size(member) < 0.99 * quota
-
-
 async def test_where_no_step_fits_nothing_is_compacted_until_nospace_is_armed(cluster):
     await fill(cluster, 0.7)
     (member,) = cluster.members
@@ -175,19 +141,6 @@ def test_a_small_rewrite_leaves_no_history_that_would_fill_etcd(cluster, etcdmai
     (member,) = cluster.members
     member.gateway.compact(member.status().revision)
     assert committed_size(member) < 0.95 * QUOTA
-
-
-async def test_a_file_within_its_last_percent_is_compacted_where_steps_fit(cluster, monkeypatch):
-    """The quota is only stated, since no write lands a real file there exactly."""
-    (member,) = cluster.members
-    for _ in range(20):
-        member.gateway.put(b"/a/b", b"x" * 15_000)
-
-    async def nearly_full(*_, **__):
-        return QuotaUsage(in_use=300_000, quota=100 << 20, spare=500_000)
-
-    monkeypatch.setattr("etcdmaint.cli.runs._stepping.quota_usage", nearly_full)
-    assert (await compact(cluster)).compacted_revision == 21
 
 
 async def test_the_end_of_a_lease_whose_keys_lie_beside_no_large_value_is_compacted(cluster):

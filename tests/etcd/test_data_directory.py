@@ -1,6 +1,5 @@
 """`diagnose --file` on a member's data directory. etcd itself decides whether it can start on each."""
 
-import json
 import shutil
 from types import SimpleNamespace
 
@@ -9,7 +8,6 @@ import pytest
 from tests.controlplane.etcd import EtcdCluster
 from tests.controlplane.processes import wait_until
 from tests.sampling import soak
-from tests.unit.cli.commandline import CommandLine
 
 pytestmark = pytest.mark.etcd
 
@@ -41,11 +39,11 @@ def directory(stopped):
 
 
 @pytest.fixture
-def diagnose(capsys, monkeypatch):
-    def run(path):
-        said = CommandLine(capsys, monkeypatch)("diagnose", f"--file={path}", "-ojson")
-        assert "WORKS" not in said.out
-        return SimpleNamespace(code=said.code, text=said.out, **json.loads(said.out))
+def examine(diagnose):
+    def run(path, code=0):
+        diagnosis = diagnose(f"--file={path}", "-ojson", code=code)
+        assert "WORKS" not in diagnosis.screen
+        return diagnosis
 
     return run
 
@@ -102,17 +100,17 @@ def lost_first_segment(directory, _):
     ],
 )
 def test_it_is_called_damaged_only_if_etcd_does_not_start(
-    stopped, directory, diagnose, harm, state, words
+    stopped, directory, examine, harm, state, words
 ):
     harm(directory, stopped)
-    diagnosis = diagnose(directory.parent)
-    assert (diagnosis.state, words in diagnosis.text) == (state, True), diagnosis.text
-    assert diagnosis.code == (10 if state == "DAMAGED" else 0)
+    diagnosis = examine(directory.parent, code=10 if state == "DAMAGED" else 0)
+    assert (diagnosis.state, words in diagnosis.screen) == (state, True), diagnosis.screen
     assert starts(stopped.member) is (state == "CHECKED")
 
 
-def test_it_says_what_was_checked_and_lists_the_members(stopped, directory, diagnose):
-    checked, members = diagnose(directory.parent).findings
+def test_it_says_what_was_checked_and_lists_the_members(stopped, directory, examine):
+    subjects = "no fault was found", "the database lists"
+    checked, members = map(examine(directory.parent).about, subjects)
     assert (
         "the raft snapshot and the write-ahead log. The database is at revision 52"
         in checked["summary"]
@@ -121,35 +119,35 @@ def test_it_says_what_was_checked_and_lists_the_members(stopped, directory, diag
         f"the database lists 1 member: etcd-0 ({stopped.own}, http"
     )
     assert members["summary"].endswith(", this directory).")
-    checked, members = diagnose(stopped.old).findings
+    checked, members = map(examine(stopped.old).about, subjects)
     assert "its checksum" in checked["summary"]
     assert "write-ahead log" not in checked["summary"]
     assert "this directory" not in members["summary"]
 
 
-def test_a_missing_log_is_no_all_clear(directory, diagnose):
+def test_a_missing_log_is_no_all_clear(directory, examine):
     shutil.rmtree(directory / "wal")
-    diagnosis = diagnose(directory / "snap/db")
-    assert (diagnosis.state, "Unless --wal-dir" in diagnosis.text) == ("AT RISK", True)
+    diagnosis = examine(directory / "snap/db")
+    assert (diagnosis.state, "Unless --wal-dir" in diagnosis.screen) == ("AT RISK", True)
 
 
 def test_a_member_whose_log_is_elsewhere_is_not_sent_to_a_restore(
-    etcd_cluster_factory, diagnose, tmp_path
+    etcd_cluster_factory, examine, tmp_path
 ):
     cluster = etcd_cluster_factory(size=1, extra_arguments=[f"--wal-dir={tmp_path / 'log'}"])
     (member,) = cluster.members
     member.gateway.put(b"/shop/first", b"kept")
     member.stop()
-    plan = diagnose(member.data_dir).plan
+    plan = examine(member.data_dir).document["plan"]
     assert plan[0]["text"].endswith("start the member as usual.")
     member.start()
     assert member.gateway.get_value(b"/shop/first") == b"kept"
 
 
-def test_a_removed_member_is_told_from_its_own_files(etcd_cluster_factory, diagnose):
+def test_a_removed_member_is_told_from_its_own_files(etcd_cluster_factory, examine):
     cluster = etcd_cluster_factory(size=2, extra_arguments=["--strict-reconfig-check=false"])
     gone = cluster.leader()
     own = gone.id_hex.lstrip("0")
     cluster.etcdctl("member", "remove", own, member=gone, check=False)
     wait_until(lambda: not gone.server.running, "the member stops by itself", 30)
-    assert f"member {own} was removed" in diagnose(gone.data_dir).findings[0]["summary"]
+    assert examine(gone.data_dir).about(f"member {own} was removed")

@@ -22,11 +22,11 @@ from etcdmaint.etcd.types import AlarmKind, KeyValue
 from tests.controlplane import build
 from tests.controlplane.etcd import EtcdCluster
 from tests.controlplane.fixtures import EtcdClusterFactory
-from tests.controlplane.gateway import GatewayError
 from tests.controlplane.ports import Ports
 from tests.controlplane.processes import wait_until
 from tests.unit.cli.commandline import CommandLine, one_sentence
 
+from .full_members import fill_with_history
 from .planting import TRUTH, plant, told, values
 
 pytestmark = pytest.mark.etcd
@@ -195,9 +195,7 @@ def test_a_file_that_ends_early_gives_what_is_left(files: Files, tmp_path: Path)
         assert "the file ends after" in file.fault()
 
 
-def test_a_changed_snapshot_has_another_checksum(
-    files: Files, tmp_path: Path, etcdmaint: CommandLine
-) -> None:
+def test_a_changed_snapshot_has_another_checksum(files: Files, tmp_path: Path, diagnose) -> None:
     changed = tmp_path / "changed.db"
     data = bytearray(files.snapshot.read_bytes())
     at = data.index(b"some words again") + 3
@@ -205,8 +203,8 @@ def test_a_changed_snapshot_has_another_checksum(
     changed.write_bytes(data)
     with DatabaseFile.open(changed) as file:
         assert "checksum" in file.checksum_fault()
-    said = etcdmaint("diagnose", f"--file={changed}")
-    assert said.out.startswith("DAMAGED: the checksum of the snapshot does not match")
+    said = diagnose(f"--file={changed}", code=10)
+    assert said.screen.startswith("DAMAGED: the checksum of the snapshot does not match")
 
 
 def test_no_damage_makes_it_fail_or_go_on_for_ever(files: Files, tmp_path: Path) -> None:
@@ -298,14 +296,8 @@ def test_an_etcd_that_starts_while_its_file_is_read_is_noticed(
 def test_an_armed_alarm_is_in_the_file(
     etcd_cluster_factory: EtcdClusterFactory, tmp_path: Path
 ) -> None:
-    cluster = etcd_cluster_factory(size=1, quota_backend_bytes=16 << 20)
-
-    def fill() -> None:
-        while True:
-            cluster.members[0].gateway.put(b"large", bytes(1_000_000))
-
-    with pytest.raises(GatewayError, match="space exceeded"):
-        fill()
+    cluster = etcd_cluster_factory(size=1, quota_backend_bytes=1 << 20)
+    fill_with_history(cluster)
     snapshot = tmp_path / "snapshot.db"
     cluster.etcdctl("snapshot", "save", str(snapshot))
     with DatabaseFile.open(snapshot) as file:
@@ -313,7 +305,7 @@ def test_an_armed_alarm_is_in_the_file(
 
 
 def test_the_commands_read_files_as_they_read_an_etcd(
-    files: Files, etcdmaint: CommandLine, tmp_path: Path
+    files: Files, etcdmaint: CommandLine, diagnose, tmp_path: Path
 ) -> None:
     """The same code, and so the same counts, of values in every form."""
     file = f"--file={files.db}"
@@ -344,9 +336,7 @@ def test_the_commands_read_files_as_they_read_an_etcd(
     said = etcdmaint("storage", "estimate", file, "--quota-backend-bytes=64Mi", "-o", "json")
     assert said.code == 0, said.everything
     assert json.loads(said.out)["file"]["fill"]["used"] == files.db.stat().st_size
-    said = etcdmaint("diagnose", file, "--quota-backend-bytes=1Gi")
-    assert said.code == 0, said.everything
-    assert "Who writes now" in said.out
+    assert "Who writes now" in diagnose(file, "--quota-backend-bytes=1Gi").screen
 
 
 def test_a_file_and_an_etcd_are_not_both_meant(files: Files, etcdmaint: CommandLine) -> None:

@@ -14,7 +14,7 @@ from etcdmaint.etcd.client import MemberClient
 from etcdmaint.etcd.endpoint import Endpoint
 from tests.etcd.advised import MIB
 from tests.etcd.advised import start as start
-from tests.etcd.full_members import fill, history
+from tests.etcd.full_members import fill_with_history
 
 pytestmark = pytest.mark.etcd
 
@@ -56,7 +56,7 @@ def test_a_directory_counts_only_for_the_member_that_runs_on_it(
 def test_a_failed_copy_is_deleted_and_the_volume_enlarged(start, monkeypatch):
     """D24: the member and its files are real. The free space is a fake, since only root can mount a volume."""
     scene = start(quota=4)
-    fill(scene.cluster, history)
+    fill_with_history(scene.cluster)
     (leftover := scene.first.db_file.with_name("db.tmp.7")).write_bytes(random.randbytes(MIB))
     with monkeypatch.context() as patch:
         full = SimpleNamespace(f_blocks=50_000, f_frsize=4096, f_bfree=0, f_bavail=0)

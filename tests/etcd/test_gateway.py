@@ -306,7 +306,7 @@ async def test_compressed_values_count_towards_the_quota(
         async with MemberClient(Endpoint.parse(gateway.urls[0]), Access()) as client:
 
             async def fill() -> None:
-                # etcd notices that it is full only at its next commit.
+                # The refusal is the subject. etcd notices that it is full only at its next commit.
                 for number in range(150):
                     value = b"{" + base64.b64encode(random.randbytes(500_000))
                     await client.txn([], [PutOp(Writers.key(number), value)])

@@ -234,11 +234,9 @@ def test_status_needs_no_kubernetes_api_and_prints_the_flags_for_all_resources(
     assert (said.code, etcd.leader().status().revision) == (1, revision)
 
 
-def test_diagnose_names_compressed_values_and_their_risk(etcd, door, etcdmaint, monkeypatch):
-    monkeypatch.setattr("etcdmaint.cli.commands.diagnose.WATCHING_SECONDS", 0.1)
-
+def test_diagnose_names_compressed_values_and_their_risk(etcd, door, diagnose):
     def diagnosis():
-        return " ".join(etcdmaint("diagnose", endpoints(etcd)).everything.split())
+        return " ".join(diagnose(endpoints(etcd)).screen.split())
 
     door.put(MARKER, b"")
     assert "AT RISK: pods have compressed values, and gateways have stopped" in diagnosis()
@@ -250,12 +248,10 @@ def test_diagnose_names_compressed_values_and_their_risk(etcd, door, etcdmaint, 
     assert "compressed values" not in diagnosis()
 
 
-def test_diagnose_counts_the_live_compressed_objects_of_a_snapshot(etcd, door, etcdmaint, tmp_path):
+def test_diagnose_counts_the_live_compressed_objects_of_a_snapshot(etcd, door, diagnose, tmp_path):
     def diagnosis():
         etcd.etcdctl("snapshot", "save", str(tmp_path / "db"))
-        said = etcdmaint("diagnose", "-owide", f"--file={tmp_path / 'db'}")
-        assert said.code == 0, said.everything
-        return " ".join(said.out.split())
+        return " ".join(diagnose("-owide", f"--file={tmp_path / 'db'}").screen.split())
 
     door.put(b"/app/a", encode(PLAIN))
     door.put(KEY + b"-zeroed", bytes(100))

@@ -5,7 +5,6 @@ import shlex
 import shutil
 import subprocess
 import threading
-from contextlib import suppress
 
 import pytest
 import yaml
@@ -15,20 +14,22 @@ from etcdmaint.diagnosis.file_examination import facts_of_member
 from etcdmaint.errors import InvalidInput
 from etcdmaint.host.known_places import known_place
 from etcdmaint.quantities import format_size
-from tests.controlplane.gateway import GatewayError
 from tests.controlplane.processes import wait_until
+from tests.controlplane.quota import fill_exactly
 
 from . import installations
-from .hosts import QUOTA, Host, overfill
+from .full_members import fill_with_history
+from .hosts import QUOTA, Host
 
 pytestmark = pytest.mark.etcd
 
 DIRECTORY = "/var/lib/rancher/k3s/server/db/etcd"
+REWRITTEN = b"/registry/configmaps/a/b"
 
 
 class Scene:
-    def __init__(self, host, etcdmaint, profile, directory):
-        self.host, self.etcdmaint = host, etcdmaint
+    def __init__(self, host, etcdmaint, diagnose, profile, directory):
+        self.host, self.etcdmaint, self._diagnose = host, etcdmaint, diagnose
         self.flags = (f"--profile={profile}", f"--root={host.root}")
         self.cluster = host.clusters[0]
         self.member = self.cluster.members[0]
@@ -36,11 +37,10 @@ class Scene:
         host.path(f"{directory}/member").symlink_to(self.member.data_dir / "member")
         self.database = host.path(f"{directory}/member/snap/db")
 
-    def diagnose(self, *flags):
-        self.said = self.etcdmaint("diagnose", "-ojson", *(flags or self.flags))
-        self.found = json.loads(self.said.out)
-        self.commands = [step["command"] for step in self.found["plan"] if step["command"]]
-        return self.found["state"]
+    def diagnose(self, *flags, **how):
+        self.said = self._diagnose("-ojson", *(flags or self.flags), **how)
+        self.commands = self.said.commands
+        return self.said.state
 
     def command(self, words):
         return next(each for each in self.commands if words in each)
@@ -51,17 +51,18 @@ class Scene:
         assert said.code == 0, said.everything
 
     def fill_with_events(self):
-        with suppress(GatewayError):
-            for number in range(10_000):
-                event = {
-                    "apiVersion": "v1",
-                    "kind": "Event",
-                    "metadata": {"name": f"work-{number}", "namespace": "batch"},
-                    "source": {"component": "node-maker"},
-                    "message": "x" * 30_000,
-                }
-                key = b"/registry/events/batch/work-%d" % number
-                self.member.gateway.put(key, json.dumps(event).encode())
+        def write(number):
+            event = {
+                "apiVersion": "v1",
+                "kind": "Event",
+                "metadata": {"name": f"work-{number}", "namespace": "batch"},
+                "source": {"component": "node-maker"},
+                "message": "x" * 30_000,
+            }
+            key = b"/registry/events/batch/work-%d" % number
+            self.member.gateway.put(key, json.dumps(event).encode())
+
+        fill_exactly(self.cluster, write)
 
     def assert_takes_writes(self):
         self.member.gateway.put(b"/bootstrap/other", b"x" * 12_000)
@@ -75,21 +76,21 @@ def host(tmp_path, monkeypatch):
 
 
 @pytest.fixture
-def k3s(host, etcdmaint):
+def k3s(host, etcdmaint, diagnose):
     installations.k3s(host)
-    return Scene(host, etcdmaint, "k3s", DIRECTORY)
+    return Scene(host, etcdmaint, diagnose, "k3s", DIRECTORY)
 
 
 def test_a_full_k3s_without_a_stored_alarm_gets_a_larger_quota(k3s):
     k3s.host.write("/etc/rancher/k3s/config.yaml", {"etcd-arg": "snapshot-count=7"})
-    overfill(k3s.cluster)
+    fill_with_history(k3s.cluster, REWRITTEN)
     k3s.cluster.etcdctl("alarm", "disarm")
     k3s.member.stop()
     before = k3s.database.stat().st_mtime_ns
-    assert (k3s.diagnose(), k3s.said.code) == ("READ-ONLY", 1)
-    assert f"no member answers: reading {k3s.database}" in k3s.said.err
+    assert k3s.diagnose(code=1) == "READ-ONLY"
+    assert f"no member answers: reading {k3s.database}" in k3s.said.errors
     assert k3s.database.stat().st_mtime_ns == before
-    assert "old revisions of configmaps/a/b" in k3s.found["findings"][0]["cause"]
+    assert "old revisions of configmaps/a/b" in k3s.said.about("quota")["cause"]
 
     drop_in = k3s.command("etcd-arg+").replace("/etc/", f"{k3s.host.root}/etc/")
     subprocess.run(["sh", "-c", drop_in], check=True)
@@ -106,7 +107,7 @@ def test_a_full_k3s_keeps_its_quota_by_the_printed_purge(k3s):
     k3s.member.stop()
     assert k3s.diagnose(f"--file={k3s.database}", *k3s.flags) == "READ-ONLY"
     assert k3s.command("--config-file") == f"etcd --config-file={DIRECTORY}/config"
-    assert "You need etcd 3.7," in k3s.said.out
+    assert "You need etcd 3.7," in k3s.said.screen
     k3s.member.start()
     k3s.run("--in-etcd")
     k3s.run("rescue")
@@ -114,11 +115,11 @@ def test_a_full_k3s_keeps_its_quota_by_the_printed_purge(k3s):
 
 
 def test_a_full_k3s_without_an_alarm_keeps_its_quota_too(k3s):
-    overfill(k3s.cluster)
+    fill_with_history(k3s.cluster, REWRITTEN)
     k3s.cluster.etcdctl("alarm", "disarm")
     k3s.member.stop()
-    k3s.diagnose()
-    assert "If it says that NOSPACE is not armed" in k3s.said.out
+    k3s.diagnose(code=1)
+    assert "If it says that NOSPACE is not armed" in k3s.said.screen
     k3s.member.start()
     told = k3s.etcdmaint("rescue", "--yes", *k3s.flags).everything
     k3s.diagnose(*shlex.split(told.partition("`etcdmaint diagnose")[2].partition("`")[0]))
@@ -129,7 +130,7 @@ def test_a_full_k3s_without_an_alarm_keeps_its_quota_too(k3s):
 
 
 def test_a_copy_of_the_directory_tells_its_quota_and_no_hosts_commands(k3s, tmp_path):
-    overfill(k3s.cluster)
+    fill_with_history(k3s.cluster, REWRITTEN)
     k3s.cluster.etcdctl("alarm", "disarm")
     k3s.member.stop()
     copy = tmp_path / "copy"
@@ -142,9 +143,9 @@ def test_a_copy_of_the_directory_tells_its_quota_and_no_hosts_commands(k3s, tmp_
     ):
         (copy / "config").write_text(yaml.safe_dump(config) if config else "")
         assert k3s.diagnose(f"--file={copy}") == state
-        assert ("No configuration of etcd could be read" not in k3s.said.out) == is_known
-        assert ("quota of 2Gi" in k3s.said.out) == (config == {"data-dir": DIRECTORY})
-        assert "systemctl" not in k3s.said.out
+        assert ("No configuration of etcd could be read" not in k3s.said.screen) == is_known
+        assert ("quota of 2Gi" in k3s.said.screen) == (config == {"data-dir": DIRECTORY})
+        assert "systemctl" not in k3s.said.screen
 
 
 @pytest.mark.parametrize("name", ["copy.db", "snapshot.db"])
@@ -154,21 +155,21 @@ def test_a_full_copy_gets_no_command_for_the_hosts_own_member(k3s, tmp_path, nam
     k3s.member.stop()
     shutil.copy(k3s.database, tmp_path / "copy.db")
     assert k3s.diagnose(f"--file={tmp_path / name}", *k3s.flags) == "READ-ONLY"
-    assert f"quota of {format_size(QUOTA)}" in k3s.said.out
-    assert "--profile=k3s may reach another etcd" in k3s.said.err
+    assert f"quota of {format_size(QUOTA)}" in k3s.said.screen
+    assert "--profile=k3s may reach another etcd" in k3s.said.errors
     for words in ("systemctl", "etcd-arg", "--profile"):
         assert words not in " ".join(k3s.commands)
 
 
 def test_a_file_with_room_does_not_explain_the_outage(k3s):
     k3s.member.stop()
-    assert k3s.diagnose() == "UNKNOWN"
-    assert "no fault was found" in k3s.found["findings"][1]["summary"]
+    assert k3s.diagnose(code=1) == "UNKNOWN"
+    assert k3s.said.about("no fault was found")
     assert not k3s.commands
 
 
 def test_a_member_that_exits_during_the_diagnosis_is_read_from_its_file(k3s):
-    overfill(k3s.cluster)
+    fill_with_history(k3s.cluster, REWRITTEN)
 
     def exit_when_watched():
         wait_until(lambda: k3s.member.metric("etcd_debugging_mvcc_watcher_total"), "a watch", 60)
@@ -176,18 +177,18 @@ def test_a_member_that_exits_during_the_diagnosis_is_read_from_its_file(k3s):
 
     exiting = threading.Thread(target=exit_when_watched)
     exiting.start()
-    assert k3s.diagnose() == "READ-ONLY"
+    assert k3s.diagnose(still=False) == "READ-ONLY"
     exiting.join()
     assert "etcd-arg+" in k3s.commands[0]
 
 
-def test_a_full_member_of_kubeadm_is_started_and_rescued(host, etcdmaint):
+def test_a_full_member_of_kubeadm_is_started_and_rescued(host, etcdmaint, diagnose):
     installations.kubeadm(host)
-    scene = Scene(host, etcdmaint, "kubeadm", "/var/lib/etcd")
-    overfill(scene.cluster)
+    scene = Scene(host, etcdmaint, diagnose, "kubeadm", "/var/lib/etcd")
+    fill_with_history(scene.cluster, REWRITTEN)
     scene.member.stop()
-    assert scene.diagnose() == "READ-ONLY"
-    assert scene.found["plan"][0]["text"].startswith("Start the member")
+    assert scene.diagnose(code=1) == "READ-ONLY"
+    assert scene.said.document["plan"][0]["text"].startswith("Start the member")
     scene.member.start()
     scene.run("rescue")
     scene.member.gateway.put(b"/probe", b"")

@@ -13,7 +13,8 @@ from etcdmaint.api.connection import EtcdConnectionSpec
 from etcdmaint.api.schema import parse
 
 from . import installations
-from .hosts import NODES, QUOTA, Host, overfill
+from .full_members import fill_with_history
+from .hosts import NODES, QUOTA, Host
 
 pytestmark = pytest.mark.etcd
 
@@ -73,9 +74,8 @@ TABLE = [
 
 @pytest.mark.parametrize("row", TABLE, ids=lambda row: row.install.__name__)
 def test_an_installation_is_connected_diagnosed_defragmented_and_rescued(
-    row, etcdmaint, tmp_path, monkeypatch
+    row, etcdmaint, diagnose, tmp_path, monkeypatch
 ):
-    monkeypatch.setattr("etcdmaint.cli.commands.diagnose.WATCHING_SECONDS", 0.1)
     profile = row.install.__name__.partition("_")[0]
     with Host(tmp_path, monkeypatch, version=row.version, size=row.size) as host:
         row.install(host)
@@ -101,9 +101,8 @@ def test_an_installation_is_connected_diagnosed_defragmented_and_rescued(
         assert ("after 1m11s" in told) == row.probe
         assert ("/metrics of" in told) == ("metricsPort" in row.unknown)
 
-        overfill(etcd, row.prefix)
-        report = json.loads(etcdmaint("diagnose", *flags, "-o", "json").out)
-        checks = {check["name"]: check for check in report["checks"]}
+        fill_with_history(etcd, f"{row.prefix}/configmaps/a/b".encode())
+        checks = {check["name"]: check for check in diagnose(*flags).document["checks"]}
         assert checks["Alarms"]["result"] == "failed"
         assert "of 8Mi" in checks["Space"]["message"]
         members = json.loads(etcdmaint("status", *flags, "-o", "json").out)["members"]

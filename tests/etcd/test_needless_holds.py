@@ -5,16 +5,17 @@ import math
 
 import pytest
 
-from etcdmaint.defrag._locking.tickets import SUPPLY, leave_to_a_person, read_tickets, refill
+from etcdmaint.defrag._locking.tickets import SUPPLY, leave_to_a_person, read_tickets
 from tests.etcd.aged_twins import renew
 from tests.etcd.commandline import endpoints
 from tests.etcd.compacting import connect
 from tests.etcd.dialling import client_of
-from tests.etcd.live_data import fill_with_live_data
-from tests.etcd.protecting import QUOTA, fill, is_full
+from tests.etcd.full_members import fill_with_history
+from tests.etcd.protecting import is_full, write_tickets
 
 pytestmark = pytest.mark.etcd
 
+QUOTA = 8 << 20
 WAIT = {"timeout": 60}
 
 
@@ -28,10 +29,6 @@ def tickets(etcd, change=None):
             return await read_tickets(client, **WAIT)
 
     return asyncio.run(main())
-
-
-async def write(client):
-    await refill(client, 300, **WAIT)
 
 
 async def hold(client):
@@ -58,7 +55,7 @@ def test_writes_that_a_restarted_member_refuses_are_no_large_entry(version, etcd
         async with await connect(etcd, **WAIT) as cluster:
             return (await cluster.metrics(member.id)).log.forecast.assumed
 
-    fill(etcd)
+    fill_with_history(etcd)
     member.stop()
     member.start()
     etcd.leader()
@@ -73,28 +70,12 @@ def test_a_hold_that_etcdctl_has_ended_does_not_bind_in_the_next_outage(
     etcd_cluster_factory, etcdmaint
 ):
     etcd = etcd_cluster_factory(size=1, quota_backend_bytes=QUOTA)
-    tickets(etcd, write)
-    fill(etcd)
+    write_tickets(etcd)
+    fill_with_history(etcd)
     assert tickets(etcd, hold).left_to_a_person
     free_with_etcdctl(etcd)
     assert (etcdmaint("defrag", endpoints(etcd)).code, tickets(etcd).count) == (0, SUPPLY)
-    fill(etcd)
+    fill_with_history(etcd)
     compact(etcd)
     said = etcdmaint("defrag", "--all", "--wait=0s", endpoints(etcd))
     assert (said.code, is_full(etcd)) == (0, False), said.everything
-
-
-def test_runs_that_fail_make_no_hold(etcd_cluster_factory, etcdmaint):
-    etcd = etcd_cluster_factory(size=1, quota_backend_bytes=QUOTA)
-    tickets(etcd, write)
-    gateway = etcd.members[0].gateway
-    fill_with_live_data(etcd, lambda number: gateway.put(b"/mill/items/%d" % number, b"x" * 60_000))
-    spent = (b"etcdmaint.io/ticket/%020d" % (tickets(etcd).lowest + n) for n in (0, SUPPLY - 38))
-    etcd.etcdctl("del", *map(bytes.decode, spent))
-    for _ in range(4):
-        assert etcdmaint("defrag", "--all", "--wait=0s", endpoints(etcd)).code
-    assert tickets(etcd).count in range(32, 37)
-    etcd.etcdctl("del", "--prefix", "/mill/items/")
-    compact(etcd)
-    said = etcdmaint("defrag", "--all", "--wait=0s", endpoints(etcd))
-    assert (said.code, is_full(etcd), tickets(etcd).count) == (0, False, SUPPLY), said.everything

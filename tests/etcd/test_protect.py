@@ -1,4 +1,7 @@
-"""`etcdmaint protect` on real etcd servers. tests/bench/bench_healer.py strikes at every step."""
+"""`etcdmaint protect` on real etcd servers. tests/bench/bench_healer.py strikes at every step.
+
+Where the running service must see etcd fill, `fill` writes until etcd refuses.
+"""
 
 import itertools
 import re
@@ -21,16 +24,16 @@ from etcdmaint.target import Target
 from tests.controlplane.processes import wait_until
 from tests.etcd.commandline import endpoints
 from tests.etcd.compacting import compacted_to, compactions, connect, read_key, rpcs
-from tests.etcd.live_data import require_no_room
+from tests.etcd.full_members import fill_with_history, fill_with_values
 from tests.etcd.planting import plant
 from tests.etcd.protecting import (
     QUOTA,
     fill,
-    fill_densely,
     heal_through,
     is_full,
     protect,
     wait_said,
+    write_tickets,
 )
 from tests.sampling import soak
 
@@ -103,14 +106,11 @@ def test_the_usage_of_a_stated_volume_includes_the_whole_log(etcd_cluster_factor
 
 @pytest.mark.parametrize("version", ["3.5", "3.6"])
 def test_live_data_stops_every_copy_until_it_fits(etcd_cluster_factory, version):
-    cluster = etcd_cluster_factory(size=1, version=version, quota_backend_bytes=QUOTA)
+    cluster = etcd_cluster_factory(size=1, version=version, quota_backend_bytes=SMALL)
     (member,) = cluster.members
+    write_tickets(cluster)
+    written = fill_with_values(cluster, lambda batch, n: b"/live/%d/%d-%d" % (n % 2, batch, n))
     with protect(cluster) as first:
-        wait_said(first, "The rescue is on")
-        written = fill_densely(
-            cluster, lambda batch, n: b"/live/%d/%d-%d" % (n % 2, batch, n), 6000
-        )
-        require_no_room(member)
         wait_said(first, "live data needs about")
     with protect(cluster) as restarted:
         wait_said(restarted, "live data needs about")
@@ -126,10 +126,9 @@ def test_live_data_beside_auto_compaction_waits_for_a_raised_quota(etcd_cluster_
     own = ["--auto-compaction-retention=300ms"]
     cluster = etcd_cluster_factory(size=1, quota_backend_bytes=QUOTA // 2, extra_arguments=own)
     (member,) = cluster.members
+    write_tickets(cluster)
+    fill_with_values(cluster, lambda batch, n: b"/live/%d-%d" % (batch, n))
     with protect(cluster) as service:
-        wait_said(service, "The rescue is on")
-        fill_densely(cluster, lambda batch, n: b"/live/%d-%d" % (batch, n), 6000)
-        require_no_room(member)
         wait_said(service, "live data needs about")
         assert member.defrag_count() == 0
         member.stop()
@@ -144,9 +143,10 @@ def test_a_rescue_that_stopped_after_its_compaction_is_finished(etcd_cluster_fac
     batches = ["--compaction-batch-limit=100", "--compaction-sleep-interval=1ms"]
     cluster = etcd_cluster_factory(size=1, quota_backend_bytes=QUOTA, extra_arguments=batches)
     gateway = cluster.members[0].gateway
-    with protect(cluster) as first:
-        wait_said(first, "The rescue is on")
-    fill_densely(cluster, lambda batch, n: b"by-dev/meta/%d/%d" % (batch if n % 4 else 0, n))
+    write_tickets(cluster)
+    fill_with_values(
+        cluster, lambda batch, n: b"by-dev/meta/%d/%d" % (batch if n % 4 else 0, n), 400
+    )
     tickets = cluster.etcdctl("get", "--prefix", "--keys-only", "etcdmaint.io/ticket/0").stdout
     take, release = tickets.encode().split()[:2]
     gateway.delete(take)
@@ -191,7 +191,7 @@ def test_it_refuses_another_etcd_than_that_of_the_flag(etcd_cluster_factory, etc
 
 def test_without_tickets_only_a_person_rescues(etcd_cluster_factory, etcdmaint):
     cluster = etcd_cluster_factory(size=1, quota_backend_bytes=SMALL)
-    fill(cluster)
+    fill_with_history(cluster)
     with protect(cluster) as service:
         wait_said(service, "Run `etcdmaint rescue`")
         assert service.log_text().count("etcd refused writes") == 1
@@ -202,7 +202,7 @@ def test_without_tickets_only_a_person_rescues(etcd_cluster_factory, etcdmaint):
 
 def test_its_tickets_do_not_raise_the_alarm_that_a_person_has_disarmed(etcd_cluster_factory):
     cluster = etcd_cluster_factory(size=1, quota_backend_bytes=SMALL)
-    fill(cluster)
+    fill_with_history(cluster)
     cluster.etcdctl("alarm", "disarm")
     with protect(cluster) as service:
         wait_said(service, "Run `etcdmaint defrag`")
@@ -212,9 +212,8 @@ def test_its_tickets_do_not_raise_the_alarm_that_a_person_has_disarmed(etcd_clus
 def test_with_authentication_root_heals_and_another_user_is_told(etcd_cluster_factory):
     cluster = etcd_cluster_factory(size=1, quota_backend_bytes=SMALL)
     cluster.etcdctl("user", "add", "app:hunter2")
-    with protect(cluster) as earlier:
-        wait_said(earlier, "The rescue is on")
-    fill(cluster)
+    write_tickets(cluster)
+    fill_with_history(cluster)
     cluster.enable_auth("hunter2")
     with protect(cluster, "--user=app:hunter2", "--allow-plaintext-password") as app:
         wait_said(app, "PermissionDenied")
@@ -255,9 +254,8 @@ def test_a_user_whom_an_older_etcd_lets_compact_needs_no_root_for_it(etcd_cluste
 @pytest.mark.parametrize("version", ["3.5.21", *soak("3.4")])
 def test_a_user_who_may_compact_but_not_defragment_drops_no_history(etcd_cluster_factory, version):
     cluster = etcd_cluster_factory(size=1, version=version, quota_backend_bytes=SMALL)
-    with protect(cluster) as earlier:
-        wait_said(earlier, "The rescue is on")
-    fill(cluster)
+    write_tickets(cluster)
+    fill_with_history(cluster)
     cluster.enable_auth("hunter2", {"app": ("hunter2", ["writer"])})
     with protect(cluster, "--user=app:hunter2", "--allow-plaintext-password") as app:
         wait_said(app, "needs an etcd user with the role root")
@@ -269,8 +267,7 @@ def test_a_full_learner_ends_the_promise_and_keeps_the_history(etcd_cluster_fact
     voter, learner = cluster.members[0], cluster.add_member()
     with protect(cluster) as earlier:
         wait_said(earlier, "A rescue cannot help: etcd does not defragment the learner")
-    fill(cluster, size=20_000)
-    # No write waits for a learner, so it may still have room when the voter raises NOSPACE.
+    fill_with_history(cluster)
     wait_until(lambda: learner.status().db_size > HEADROOM_LIMIT * SMALL, "a full learner", 60)
     with protect(cluster) as service:
         wait_said(service, "Not rescued: etcd does not defragment the learner")
@@ -295,6 +292,7 @@ def test_a_successor_finishes_the_record_of_a_healer_that_died_after_disarming(
 
 
 def test_live_data_that_grew_after_an_early_compaction_keeps_the_history(etcd_cluster_factory):
+    """The service remembers its compaction, so it must see etcd fill. Small values leave few free pages."""
     cluster = etcd_cluster_factory(size=1, quota_backend_bytes=QUOTA)
     (member,), numbers = cluster.members, itertools.count()
 
@@ -306,8 +304,8 @@ def test_live_data_that_grew_after_an_early_compaction_keeps_the_history(etcd_cl
     with protect(cluster, "--keep=1s") as service:
         wait_said(service, "The rescue is on")
         wait_until(create_until_compacted, "an early compaction", 120, pause=0.05)
-        fill_densely(cluster, lambda batch, n: b"/live/%d-%d" % (batch, n), 6000)
-        require_no_room(member)
+        fill(cluster, lambda n: b"/live/later-%d" % n, 6000)
+        assert member.status().db_size_in_use > HEADROOM_LIMIT * QUOTA, "The scene is not set up."
         wait_said(service, "Not rescued: live data needs about")
     assert member.defrag_count() == 0
 
@@ -329,7 +327,7 @@ def test_a_second_rescue_does_not_let_the_same_writer_fill_the_disk(etcd_cluster
 def test_etcd_3_4_is_judged_by_the_size_after_its_compaction(etcd_cluster_factory, etcdmaint):
     """The volume has room for the file and the WAL, and not for a copy of the history."""
     cluster = etcd_cluster_factory(size=1, version="3.4", quota_backend_bytes=QUOTA)
-    fill(cluster)
+    fill_with_history(cluster)
     said = etcdmaint("rescue", "--yes", "--volume-size=150Mi", endpoints(cluster))
     assert said.code == 0, said.everything
 

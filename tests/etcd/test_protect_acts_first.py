@@ -3,8 +3,8 @@
 import pytest
 
 from tests.etcd.compacting import compacted_to
-from tests.etcd.live_data import require_no_room
-from tests.etcd.protecting import QUOTA, fill_densely, is_full, protect, wait_said
+from tests.etcd.full_members import fill_with_values
+from tests.etcd.protecting import QUOTA, is_full, protect, wait_said, write_tickets
 
 pytestmark = pytest.mark.etcd
 
@@ -15,9 +15,8 @@ def key(namespace, batch, number):
 
 def filled(factory, key_of, size, **options):
     cluster = factory(size=1, quota_backend_bytes=QUOTA // 2, **options)
-    with protect(cluster) as earlier:
-        wait_said(earlier, "The rescue is on")
-    fill_densely(cluster, key_of, size)
+    write_tickets(cluster)
+    fill_with_values(cluster, key_of, size)
     return cluster, cluster.members[0]
 
 
@@ -25,7 +24,6 @@ def test_live_data_costs_the_history_once_and_no_defragmentation(etcd_cluster_fa
     cluster, member = filled(
         etcd_cluster_factory, lambda batch, n: key((b"kept", b"flood")[n % 2], batch, n), 6000
     )
-    require_no_room(member)
     with protect(cluster) as first:
         wait_said(first, "History was dropped up to revision")
     assert "Not rescued: live data needs about" in first.log_text()

@@ -21,6 +21,7 @@ from etcdmaint.target import Target
 from tests.cluster.operators import until
 from tests.controlplane import scale
 from tests.controlplane.bulk import BulkWriter
+from tests.controlplane.quota import fill_exactly
 from tests.etcd.compacting import compacted_to, compactions, connect, started_rpcs
 from tests.etcd.histories import expire_events_between_secrets
 from tests.etcd.protecting import QUOTA
@@ -90,12 +91,12 @@ class Store:
 async def started(factory, flags=(), old=0.4):
     """The share `old` of the quota is live data from before."""
     etcd = factory(size=1, quota_backend_bytes=QUOTA, extra_arguments=flags)
+    gateway = etcd.members[0].gateway
+    if old:
+        fill_exactly(etcd, lambda n: gateway.put(b"/registry/secrets/%d" % n, VALUE), old)
+    gateway.compact(gateway.status().revision)
     async with await connect(etcd) as cluster:
-        with BulkWriter(etcd.members[0].gateway) as writer:
-            for number in range(int(old * QUOTA / OBJECT)):
-                writer.put([b"/registry/secrets/%d" % number], VALUE)
-            etcd.members[0].gateway.compact(etcd.members[0].status().revision)
-            etcd.etcdctl("defrag", "--command-timeout=60s")
+        with BulkWriter(gateway) as writer:
             yield Store(etcd, cluster, writer)
 
 

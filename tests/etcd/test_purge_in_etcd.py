@@ -1,7 +1,6 @@
 """`etcdmaint storage purge --in-etcd` against etcd, without any API server."""
 
 import base64
-import itertools
 import json
 import signal
 import subprocess
@@ -11,9 +10,9 @@ import pytest
 
 from etcdmaint.cli import console
 from etcdmaint.compression.frame import encode
-from tests.controlplane.gateway import GatewayError
 from tests.controlplane.processes import wait_until
 from tests.etcd.commandline import endpoints, patient
+from tests.etcd.full_members import fill_with_history
 from tests.etcd.planting import plant
 from tests.unit.compression.objects import event, field, protobuf
 
@@ -31,12 +30,6 @@ def count(member, folder):
     key, end = (base64.b64encode(each).decode() for each in (folder, folder[:-1] + b"0"))
     answer = member.gateway.post("/v3/kv/range", {"key": key, "range_end": end, "count_only": True})
     return int(answer.get("count", 0))
-
-
-def fill_with_history(cluster):
-    with pytest.raises(GatewayError, match="space exceeded"):  # noqa: PT012  # any may be the last
-        for _ in itertools.count():
-            cluster.leader().gateway.put(b"history", bytes(200_000))
 
 
 def restart(member, quota):
@@ -88,7 +81,7 @@ def test_compressed_values_are_read_and_each_goes_in_a_revision_of_its_own(
     held = encode(protobuf(size=4000, more=field(14, b"example.com/hold")))
     plant(cluster, [(MAPS + b"%d" % n, encode(protobuf(size=4000))) for n in range(300)])
     plant(cluster, [(MAPS + b"held", held)])
-    fill_with_history(cluster)
+    fill_with_history(cluster, b"history")
     before = member.status().revision
     code, result = purge(etcdmaint, cluster, "configmaps")
     assert (code, result["deleted"], result["withFinalizers"]) == (0, 300, 1)
@@ -101,7 +94,7 @@ def test_it_outlasts_new_leaders_a_compaction_and_a_rescue_and_ends_with_true_co
 ):
     cluster = etcd_cluster_factory(size=3, quota_backend_bytes=16 << 20)
     plant(cluster, [(MAPS + b"%d" % n, protobuf()) for n in range(6000)])
-    fill_with_history(cluster)
+    fill_with_history(cluster, b"history")
     words = ["storage", "purge", "cm", "-A", "--in-etcd", "--yes", "--rate=30", endpoints(cluster)]
 
     def wait_for_deletions(member):
@@ -145,7 +138,7 @@ def test_an_old_release_that_refuses_to_compare_loses_nothing(
     cluster = etcd_cluster_factory(size=1, version=version, quota_backend_bytes=8 << 20)
     (member,) = cluster.members
     plant(cluster, [(MAPS + b"%d" % n, protobuf()) for n in range(100)])
-    fill_with_history(cluster)
+    fill_with_history(cluster, b"history")
     restart(member, member.status().db_size // 2)
     code, result = purge(etcdmaint, cluster, "cm")
     ((reason, failed),) = result["failed"].items()

@@ -26,10 +26,10 @@ from tests.controlplane.etcd import EtcdCluster
 from tests.controlplane.fixtures import EtcdClusterFactory
 from tests.controlplane.gateway import GatewayError, text
 from tests.controlplane.processes import wait_until
-from tests.etcd.commandline import patient
+from tests.etcd.commandline import endpoints
 from tests.etcd.compacting import all_rpcs, compacted_to, connect, read_key
-from tests.etcd.full_members import fill, history
-from tests.etcd.live_data import fill_with_live_data
+from tests.etcd.full_members import fill_with_history, fill_with_values
+from tests.etcd.protecting import fill
 from tests.unit.cli.commandline import Said
 
 pytestmark = pytest.mark.etcd
@@ -61,10 +61,6 @@ def rescue(etcdmaint, monkeypatch):
     return run
 
 
-def live(number: int) -> bytes:
-    return b"/registry/pods/default/k%d" % number
-
-
 def alarms(cluster: EtcdCluster) -> str:
     return cluster.etcdctl("alarm", "list").stdout
 
@@ -94,7 +90,7 @@ def test_an_etcd_full_of_history_is_healed_step_by_step(
     """D40, D64, C14: asked once, after the warnings; and it says what filled the database."""
     cluster = etcd_cluster_factory(quota_backend_bytes=QUOTA, version=version, size=size)
     cluster.leader().gateway.put(b"compact_rev_key", b"1")
-    fill(cluster, history)
+    fill_with_history(cluster)
     head = read_key(cluster.members[0]).head
     done = rescue(cluster, "--keep", "1s", answers="y\n")
     assert done.code == 0, done.err
@@ -126,7 +122,7 @@ def test_the_compactors_key_is_created_only_for_kubernetes(
 ) -> None:
     cluster = etcd_cluster_factory(size=1, quota_backend_bytes=QUOTA)
     (member,) = cluster.members
-    fill(cluster, lambda _: key)
+    fill_with_history(cluster, key)
     done = rescue(cluster, "--yes", "--keep=0s")
     assert (done.code, read_key(member).version) == (0, version), done.err
     member.gateway.put(key, b"again")
@@ -142,7 +138,7 @@ def test_where_defragmenting_is_enough_no_history_is_dropped(
 ) -> None:
     """D40: free pages alone: the alarm is left over from before somebody compacted."""
     cluster = etcd_cluster_factory(size=1, quota_backend_bytes=QUOTA)
-    fill(cluster, history)
+    fill_with_history(cluster)
     (member,) = cluster.members
     old = read_key(member).head - 2
     member.gateway.compact(old)
@@ -166,7 +162,7 @@ def test_where_defragmenting_is_enough_no_history_is_dropped(
 def test_nothing_is_touched_without_a_yes(rescue, etcd_cluster_factory: EtcdClusterFactory) -> None:
     """D8: it shows what it sees and what it would do, and asks."""
     cluster = etcd_cluster_factory(size=1, quota_backend_bytes=QUOTA)
-    fill(cluster, history)
+    fill_with_history(cluster)
     for command in ("status", "defrag"):
         told = subprocess.run(
             [sys.executable, "-m", "etcdmaint", command, "--endpoints", cluster.client_urls[0]],
@@ -194,7 +190,7 @@ def test_it_refuses_whatever_the_gate_refuses_but_nospace(
 ) -> None:
     """D10, D11, D13, D15: CORRUPT, a member away, no quorum; in a sentence, and touches nothing."""
     cluster = etcd_cluster_factory(quota_backend_bytes=QUOTA)
-    fill(cluster, history)
+    fill_with_history(cluster)
     corrupt = {"action": "ACTIVATE", "memberID": cluster.members[0].id, "alarm": "CORRUPT"}
     cluster.members[0].gateway.post("/v3/maintenance/alarm", corrupt)
     refused = rescue(cluster, "--yes")
@@ -218,7 +214,7 @@ def test_a_full_cluster_is_healed_without_the_member_that_is_down(
 ) -> None:
     """D28: by its name, and after the price was told; a name that is no member's is refused."""
     cluster = etcd_cluster_factory(quota_backend_bytes=QUOTA)
-    fill(cluster, history)
+    fill_with_history(cluster)
     cluster.members[2].kill()
     cluster.wait_healthy()
     refused = rescue(cluster, "--yes")
@@ -237,7 +233,7 @@ def test_a_full_cluster_is_healed_without_the_member_that_is_down(
 def test_a_member_that_runs_out_of_reach_is_named_and_stopped(etcdmaint, etcd_cluster_factory):
     """D28, D40: it applies every write, and checks it against its own quota."""
     cluster = etcd_cluster_factory(quota_backend_bytes=QUOTA)
-    fill(cluster, history)
+    fill_with_history(cluster)
     hidden, reached = cluster.members[2], ",".join(cluster.client_urls[:2])
     words = "rescue", "--yes", "--accept-down=etcd-2", f"--endpoints={reached}"
     with socket.socket() as closed:
@@ -271,7 +267,7 @@ def test_another_client_that_holds_the_cluster_is_respected(
     idle = rescue(cluster, "--yes", "--break-lock")
     assert "nothing to rescue" in idle.out
     assert lock_is_there()
-    fill(cluster, history)
+    fill_with_history(cluster)
     held = rescue(cluster, "--yes")
     assert held.code == 3
     assert "team-a/etcdmaint" in held.err
@@ -287,7 +283,7 @@ def test_another_client_that_holds_the_cluster_is_respected(
 def test_live_data_is_said_to_be_live(rescue, etcd_cluster_factory: EtcdClusterFactory) -> None:
     """D40, D41: nothing that it may drop: the alarm stays, with what to do."""
     cluster = etcd_cluster_factory(size=1, quota_backend_bytes=QUOTA)
-    fill_with_live_data(cluster, lambda n: cluster.members[0].gateway.put(live(n), b"x" * 20_000))
+    fill_with_values(cluster, lambda batch, n: b"/registry/pods/default/k%d-%d" % (batch, n))
     done = rescue(cluster, "--yes")
     assert done.code == 4
     assert "NOSPACE stays armed" in done.err
@@ -302,7 +298,7 @@ def test_a_client_that_watches_all_the_while_misses_nothing(
 ) -> None:
     """C14: so history is dropped at once unless --keep says otherwise.
 
-    The client reads slowly, and is far behind when etcd is full.
+    The client reads slowly, and is far behind when etcd is full. It must see etcd fill, without a restart.
     """
     cluster = etcd_cluster_factory(size=1, quota_backend_bytes=QUOTA)
     (member,) = cluster.members
@@ -324,7 +320,7 @@ def test_a_client_that_watches_all_the_while_misses_nothing(
     with ThreadPoolExecutor(1) as pool:
         watcher = pool.submit(asyncio.run, watch())
         assert watching.wait(30)
-        fill(cluster, history)
+        fill(cluster, size=20_000)
         done = rescue(cluster, "--yes")
         assert done.code == 0, done.err
         member.gateway.put(b"/last", b"")
@@ -337,7 +333,7 @@ def test_ctrl_c_while_it_counts_down_drops_nothing(
 ) -> None:
     """D7: and the same command heals it later."""
     cluster = etcd_cluster_factory(size=1, quota_backend_bytes=QUOTA)
-    fill(cluster, history)
+    fill_with_history(cluster)
     log = tmp_path / "rescue.log"
     with log.open("w") as output:
         running = subprocess.Popen(
@@ -361,7 +357,7 @@ def test_it_can_be_run_again_wherever_it_was_killed(
 ) -> None:
     """D2: nothing but etcd itself remembers where it stood."""
     cluster = etcd_cluster_factory(size=1, quota_backend_bytes=QUOTA)
-    fill(cluster, history)
+    fill_with_history(cluster)
     head = read_key(cluster.members[0]).head
     log = tmp_path / "rescue.log"
     with log.open("w") as output:
@@ -397,7 +393,7 @@ def test_a_volume_without_room_for_a_copy_of_the_history_is_not_filled(
         extra_arguments=[f"--wal-dir={tmp_path / 'wal'}"],
     ) as cluster:
         (member,) = cluster.members
-        fill(cluster, history)
+        fill_with_history(cluster)
         third = read_key(member).head // 3
         for revision in range(third, third + 3):
             member.gateway.compact(revision)
@@ -411,7 +407,7 @@ def test_a_password_goes_without_tls_only_after_consent(rescue, etcd_cluster_fac
     """D51."""
     cluster = etcd_cluster_factory(size=1, quota_backend_bytes=QUOTA)
     cluster.enable_auth("made-up")
-    fill(cluster, history)
+    fill_with_history(cluster)
     logins = all_rpcs(cluster, "Authenticate")
     refused = rescue(cluster, "--yes", "--user=root:made-up")
     assert (refused.code, all_rpcs(cluster, "Authenticate")) == (2, logins)
@@ -433,16 +429,15 @@ async def test_a_store_without_any_key_can_be_compacted(etcd_cluster_factory):
 
 
 def test_the_command_of_diagnose_works_beside_a_member_that_never_started(
-    rescue, etcd_cluster_factory
+    rescue, diagnose, etcd_cluster_factory
 ):
     """Such a member has no name, only an ID."""
     cluster = etcd_cluster_factory(
         quota_backend_bytes=QUOTA, size=2, extra_arguments=["--strict-reconfig-check=false"]
     )
-    fill(cluster, history)
+    fill_with_history(cluster)
     cluster.etcdctl("member", "add", "late", "--peer-urls=http://127.0.0.1:0")
-    diagnose = [*command(cluster)[:-1], "diagnose"]
-    said = subprocess.run(diagnose, capture_output=True, text=True, check=False, env=patient())
-    done = rescue(cluster, "--yes", re.search(r"rescue (--accept-down=\w+)", said.stdout)[1])
+    advised = " ".join(diagnose(endpoints(cluster)).commands)
+    done = rescue(cluster, "--yes", re.search(r"rescue (--accept-down=\w+)", advised)[1])
     assert done.code == 0, done.err
     cluster.leader().gateway.put(b"again", b"writable")

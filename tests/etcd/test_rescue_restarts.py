@@ -19,7 +19,8 @@ from etcdmaint.etcd.metrics import parse_metrics
 from etcdmaint.protection._rescue.rescue import Rescue
 from tests.controlplane.processes import wait_until
 from tests.etcd.dialling import seeds
-from tests.etcd.protecting import fill, is_full
+from tests.etcd.full_members import fill_with_history
+from tests.etcd.protecting import is_full
 from tests.etcd.sweeping import QUICK, World, request, target
 
 pytestmark = pytest.mark.etcd
@@ -30,7 +31,7 @@ async def test_etcd_heals_although_a_member_crashes_before_its_turn(
     etcd_cluster_factory, named, returns
 ):
     cluster = etcd_cluster_factory(quota_backend_bytes=8 << 20)
-    fill(cluster)
+    fill_with_history(cluster)
     last, world = cluster.leader(), World(target(cluster, seeds=tuple(seeds(cluster))))
     others = [member for member in cluster.members if member is not last]
 

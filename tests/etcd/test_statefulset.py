@@ -12,7 +12,7 @@ from etcdmaint.errors import ConnectionLost
 from etcdmaint.protection._rescue.rescue import Rescue
 from tests.controlplane.tls import ClusterTls
 from tests.etcd.commandline import PatientCommandLine
-from tests.node.fill import write_until_full
+from tests.etcd.full_members import fill_with_history
 from tests.unit.kube.hosting import BACKING_OFF, FLAG, RUNNING, Hosting, from_secret, variables
 
 LISTENS = "--listen-client-urls=http://0.0.0.0:2379"
@@ -67,7 +67,7 @@ def test_members_are_defragmented_through_tunnels_alone(secured, etcdmaint):
 
 
 def test_a_stopped_member_is_told_from_a_broken_tunnel_and_a_bad_certificate(
-    secured, hosting, etcdmaint
+    secured, hosting, etcdmaint, diagnose
 ):
     stopped, hidden = secured.followers()
     stopped.kill()
@@ -75,12 +75,12 @@ def test_a_stopped_member_is_told_from_a_broken_tunnel_and_a_bad_certificate(
     refusal = etcdmaint("defrag", "--all", FLAG)
     assert refusal.code == 3
     hosting.cut_off.add(hidden.name)
-    diagnosis = etcdmaint("diagnose", FLAG)
-    for said in (refusal.err, diagnosis.out):
+    diagnosis = diagnose(FLAG)
+    for said in (refusal.err, diagnosis.screen):
         assert f"etcd is stopped: Pod {stopped.name} is in CrashLoopBackOff" in said
         assert not any(flag in said for flag in ("--cacert", "--endpoints", "--etcd-address-map"))
-    assert f"Pod {hidden.name} is Running, and forwarding fails: error dialing" in diagnosis.out
-    assert f"etcdmaint status {FLAG}\n" in diagnosis.out
+    assert f"Pod {hidden.name} is Running, and forwarding fails: error dialing" in diagnosis.screen
+    assert f"etcdmaint status {FLAG}\n" in diagnosis.screen
     assert f"`etcdmaint diagnose {FLAG}`" in etcdmaint("status", FLAG).err
 
 
@@ -134,15 +134,13 @@ def test_only_the_operator_needs_consent_to_a_password_without_tls(
 
 @pytest.fixture
 def full(hosting, etcd_cluster_factory):
-    cluster = host(
-        hosting, etcd_cluster_factory(quota_backend_bytes=16 << 20), livenessProbe=HEALTH
-    )
-    write_until_full(cluster.leader().gateway)
+    cluster = host(hosting, etcd_cluster_factory(quota_backend_bytes=8 << 20), livenessProbe=HEALTH)
+    fill_with_history(cluster, b"fill/history")
     return cluster
 
 
 def test_a_rescue_waits_for_pods_that_all_back_off_at_its_start_and_in_its_middle(
-    full, hosting, etcdmaint
+    full, hosting, etcdmaint, diagnose
 ):
     tunnels, stops = Counter(), []
 
@@ -164,14 +162,14 @@ def test_a_rescue_waits_for_pods_that_all_back_off_at_its_start_and_in_its_middl
             stop()
 
     stop()
-    assert f"etcdmaint rescue {FLAG}\n" in etcdmaint("diagnose", FLAG).out
+    assert f"etcdmaint rescue {FLAG}\n" in diagnose(FLAG, code=1).screen
     hosting.before_tunnel = kubelet
     said = etcdmaint("rescue", "--yes", FLAG)
     assert (said.code, len(stops)) == (0, 2), said
     assert "for a majority to start: Pod etcd-0 is in CrashLoopBackOff" in said.err
     assert said.err.index("patch statefulset") < said.err.index("waiting up to")
     full.leader().gateway.put(b"after", b"x")
-    assert all(each.status().db_size < 8 << 20 for each in full.members)
+    assert all(each.status().db_size < 4 << 20 for each in full.members)
 
 
 @pytest.mark.parametrize(("state", "code"), [({"running": {}}, 0), (RUNNING, 1)])

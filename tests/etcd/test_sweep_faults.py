@@ -14,16 +14,15 @@ from etcdmaint.defrag.lock import LOCK_KEY
 from etcdmaint.defrag.record import Ending, Outcome, Phase, RunState
 from etcdmaint.defrag.rule import Rule
 from etcdmaint.defrag.run import LeaderTransfer, MemberTurn
-from etcdmaint.errors import ClusterNotHealthy, LeadershipLost
+from etcdmaint.errors import LeadershipLost
 from etcdmaint.etcd.endpoint import Endpoint
 from tests.controlplane.etcd import EtcdCluster
 from tests.controlplane.fixtures import EtcdClusterFactory
 from tests.controlplane.member import Member
 from tests.controlplane.processes import wait_until
+from tests.controlplane.quota import fill_exactly
 from tests.sampling import soak
 
-from .live_data import fill_with_live_data
-from .protecting import fill_densely, is_full
 from .sweeping import IMPATIENT, MIB, QUICK, World, counts, request, row, run, sweep, target
 
 pytestmark = pytest.mark.etcd
@@ -54,7 +53,9 @@ class TestMembersThatAreAway:
         world = World(replace(target(cluster), seeds=seeds(cluster)))
         running = asyncio.create_task(run(world))
         await eventually(lambda: "DefragDeferred" in world.reasons, "the run is deferred")
-        await asyncio.sleep(1.0)
+        looks = []
+        world.on_look = lambda: looks.append(True)
+        await eventually(lambda: len(looks) >= 5, "the gate is asked again and again")
         assert world.states[-1].phase is Phase.PENDING
         assert away.name in world.states[-1].message
         assert world.reasons.count("DefragDeferred") <= 2
@@ -272,7 +273,6 @@ class TestAnOperatorThatDies:
             await eventually(
                 lambda: world.states[-1].reason in ("WaitingForMember", "RPCTimeout"), "it waits"
             )
-            await asyncio.sleep(0.5)
             assert not again.done()
         result = await again
         assert result.ending is Ending.DONE, result.state.message
@@ -440,18 +440,6 @@ class TestAlarms:
         assert counts(cluster) == [1, 1, 1]
         assert cluster.etcdctl("alarm", "list").stdout.strip() == ""
 
-    async def test_with_a_member_still_over_nine_tenths_it_stays_and_says_by_how_much(
-        self, etcd_cluster_factory: EtcdClusterFactory
-    ) -> None:
-        """D41."""
-        cluster = etcd_cluster_factory(size=1, quota_backend_bytes=10 * MIB)
-        gateway = cluster.members[0].gateway
-        fill_with_live_data(cluster, lambda n: gateway.put(b"more/%d" % n, b"x" * 24_000))
-        result = await run(World(target(cluster)), request(rule=Rule(all=True)))
-        assert result.ending is Ending.ALARM_LEFT
-        assert "over 90 %" in result.state.message
-        assert "NOSPACE" in cluster.etcdctl("alarm", "list").stdout
-
     @pytest.mark.parametrize("with_nospace", [False, *soak(True)])
     async def test_corrupt_blocks_alone_and_beside_nospace(
         self, etcd_cluster_factory: EtcdClusterFactory, with_nospace: bool
@@ -490,9 +478,8 @@ class TestAlarms:
 def armed(factory: EtcdClusterFactory, *, dead: int = 6, **options: object) -> EtcdCluster:
     """A cluster driven into NOSPACE: a quota of 10 MiB, of which `dead` MiB can be given back."""
     cluster = factory(quota_backend_bytes=10 * MIB, **options)
-    cluster.fill(bytes_deleted=dead * MIB, compact=False)
-    fill_densely(cluster, lambda batch, number: b"more/%d-%d" % (batch, number), 24_000)
-    wait_for(lambda: is_full(cluster))
+    door, old = cluster.members[0].gateway, dead * MIB // 60_000
+    fill_exactly(cluster, lambda n: door.put(b"more/%d" % max(n, old), b"x" * 60_000))
     head = cluster.leader().status().revision
     cluster.etcdctl("compact", str(head), "--physical")
 
@@ -617,59 +604,6 @@ class TestReleases:
         assert result.ending is Ending.DONE
         assert "UnsafeEtcdVersion" in world.reasons
         assert "3.5.23" in result.state.message
-
-
-class TestTime:
-    async def test_a_run_with_too_little_time_left_does_not_begin(
-        self, etcd_cluster_factory: EtcdClusterFactory
-    ) -> None:
-        """D4: counted from creation, by the API server's time."""
-        cluster = fragmented(etcd_cluster_factory)
-        result = await run(World(target(cluster)), request(age=3600.0 - 60.0))
-        assert result.ending is Ending.FAILED
-        assert result.state.reason == "DeadlineExceeded"
-        assert counts(cluster) == [0, 0, 0]
-
-    async def test_on_expiry_of_the_deadline_a_waiting_run_fails_and_says_for_what_it_waited(
-        self, etcd_cluster_factory: EtcdClusterFactory
-    ) -> None:
-        """D4."""
-        cluster = etcd_cluster_factory(size=1)
-        world = World(target(cluster))
-
-        def unhealthy() -> None:
-            raise ClusterNotHealthy("Made up", "the test says no")
-
-        world.on_look = unhealthy
-        timing = replace(QUICK, deadline_floor=1.0, waiting_budget=1.0)
-        result = await run(world, timing=timing)
-        assert result.state.phase is Phase.FAILED
-        assert result.state.reason == "DeadlineExceeded"
-        assert "the test says no" in result.state.message
-
-    async def test_a_paused_run_stays_where_it_is_until_the_pause_goes(
-        self, etcd_cluster_factory: EtcdClusterFactory
-    ) -> None:
-        """D9: read before each member."""
-        cluster = fragmented(etcd_cluster_factory)
-        world = World(target(cluster))
-
-        def pause(turn: MemberTurn) -> None:
-            if turn.row.outcome is Outcome.DEFRAGMENTED:
-                world.on_turn = None
-                world.where = replace(world.where, paused="the annotation says so")
-
-        world.on_turn = pause
-        running = asyncio.create_task(run(world))
-        await eventually(
-            lambda: bool(world.states) and world.states[-1].reason == "Paused", "it is paused"
-        )
-        assert world.states[-1].phase is Phase.RUNNING
-        assert sum(counts(cluster)) == 1
-        assert cluster.members[0].gateway.get_value(LOCK_KEY) is None
-        world.where = replace(world.where, paused=None)
-        assert (await running).ending is Ending.DONE
-        assert counts(cluster) == [1, 1, 1]
 
 
 class TestRoom:

@@ -9,7 +9,8 @@ import pytest
 
 from tests.controlplane.processes import wait_until
 
-from .hosts import NODE, Host, overfill
+from .full_members import fill_with_history
+from .hosts import NODE, Host
 from .installations import member
 
 pytestmark = pytest.mark.etcd
@@ -33,7 +34,7 @@ def text(said):
 def test_the_size_of_the_full_file_stands_in_for_an_unknown_quota(etcd, run):
     """D21, D40."""
     assert "set spec.quotaBackendBytes" in run("connect", "-o", "yaml").err
-    overfill(etcd)
+    fill_with_history(etcd)
     said = run("rescue", "--yes")
     assert said.code == 0, said.everything
     assert "The quota is not known" in text(said)
@@ -44,7 +45,7 @@ def test_etcd_itself_refutes_that_where_its_quota_was_lowered(etcd, run):
     """D40: the file is less than half of what it was, and still too large."""
     (only,) = etcd.members
     etcd.fill(bytes_live=2_000_000)
-    overfill(etcd)
+    fill_with_history(etcd)
     only.stop()
     only.server.arguments.append("--quota-backend-bytes=1000000")
     only.start()

@@ -71,6 +71,24 @@ def test_no_step_is_taken_while_a_snapshot_of_any_member_is_read(scene, member, 
     assert 10 not in scene.compactions
 
 
+def test_the_wait_for_a_snapshot_ends_when_there_is_room(scene):
+    """Such room comes from the defragmentation of the fullest member."""
+    scene.shown, store = {"snapshot_streams": 1}, AsyncMock()
+
+    def usage():
+        waits = store.wait_for_snapshot.await_count
+        assert waits <= 3
+        spare = (1100 if waits == 3 else 300) * MIB
+        return QuotaUsage(QUOTA - spare, QUOTA, spare, LARGE)
+
+    async def main():
+        store.usage.side_effect, store.read_beside.return_value = usage, LARGE
+        await SteppedCompaction(await scene.connect(), GOAL, store, 5.0).run()
+
+    timeless(main())
+    assert (store.wait_for_snapshot.await_count, scene.compactions) == (3, [GOAL])
+
+
 @pytest.mark.parametrize("tells", [True, False])
 def test_without_metrics_the_steps_leave_room_for_a_snapshot_that_is_not_seen(scene, tells):
     """Beside a snapshot, no copy takes the place of an earlier one."""
@@ -132,6 +150,11 @@ def test_the_last_resort_is_one_step_that_leaves_a_hundredth_of_the_quota(scene)
     assert (refused.value.reason, scene.compactions) == ("NoRoom", [])
     compact(scene, spare=60 * MIB, values=ValueSizes.of([(MIB, 35)]))
     assert scene.compactions == [GOAL]
+
+
+def test_a_file_within_its_last_percent_is_compacted_where_steps_fit(scene):
+    compact(scene, spare=QUOTA // 200, values=SMALL)
+    assert scene.compacted == GOAL
 
 
 def test_room_for_all_that_is_in_use_outweighs_a_sample_that_is_too_large(scene):
