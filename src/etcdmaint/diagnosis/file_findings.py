@@ -31,7 +31,8 @@ _COMPARE = Step(
 )
 _RESTORE = Step(
     "Restore the newest backup, or this database with --skip-hash-check after FILE. Later writes are lost. "
-    "NAME and PEER_URL are the member's. Run this as root, and start the member on NEW_DIR:",
+    "NAME and PEER_URL are the member's. Run this as root, and start the member on NEW_DIR, without "
+    "--wal-dir:",
     offline_commands.RESTORE,
 )
 _FIND_LOG = Step(

@@ -26,8 +26,8 @@ _API_SERVERS = Step("If Kubernetes uses this etcd, restart the API servers.", ro
 WAYS_OUT = (
     Step(
         "No member can be removed without a majority. Only if the majority is lost for good, stop all "
-        "members and copy their data directories. Then take one of the next two steps. Run the commands as "
-        "root, with the member's data directory for DIR:",
+        "members and copy their data directories and any --wal-dir. Then take one of the next two steps. Run "
+        "the commands as root, with the member's data directory for DIR:",
         offline_commands.COPY,
         role=Role.ALTERNATIVE,
     ),
@@ -41,8 +41,8 @@ WAYS_OUT = (
         role=Role.SEQUEL,
     ),
     Step(
-        "Or restore a snapshot with one member's NAME and PEER_URL, and start that member on NEW_DIR. "
-        "All writes since the snapshot are lost:",
+        "Or restore a snapshot with one member's NAME and PEER_URL, and start that member on NEW_DIR, "
+        "without --wal-dir. All writes since the snapshot are lost:",
         offline_commands.RESTORE,
         role=Role.SEQUEL,
     ),

@@ -11,6 +11,7 @@ from typing import Final
 _OWNER: Final = "$(stat -c %u:%g DIR/member)"
 
 DEFRAGMENT: Final = f"etcdutl defrag --data-dir DIR && chown -R {_OWNER} DIR/member"
+# It writes a new log into NEW_DIR. A member that keeps its --wal-dir replays the old log over the snapshot.
 RESTORE: Final = (
     "etcdutl snapshot restore FILE --data-dir=NEW_DIR --name=NAME --initial-cluster=NAME=PEER_URL "
     "--initial-advertise-peer-urls=PEER_URL --bump-revision=1000000000 --mark-compacted "

@@ -10,6 +10,7 @@ from pathlib import Path
 
 import pytest
 
+from etcdmaint.diagnosis import file_findings, majority
 from etcdmaint.errors import InvalidInput
 from etcdmaint.etcd import offline_commands
 from etcdmaint.etcd.snapshot.backups import open_backup
@@ -126,3 +127,9 @@ def test_each_advised_defragmentation_and_restore_keeps_the_owner():
         for command in (offline_commands.DEFRAGMENT, offline_commands.RESTORE):
             text = text.replace(command, "")
         assert not re.search(r"etcdutl (defrag|snapshot restore) (--|FILE)", text), path
+
+
+def test_a_restored_member_is_not_started_on_its_old_log():
+    steps = (*majority.WAYS_OUT, file_findings._RESTORE)
+    restores = [each.text for each in steps if each.command == offline_commands.RESTORE]
+    assert ["without --wal-dir" in text for text in restores] == [True, True]
