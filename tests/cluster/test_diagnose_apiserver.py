@@ -28,10 +28,12 @@ pytestmark = pytest.mark.cluster
 CONFIG_MAPS = "/api/v1/namespaces/default/configmaps"
 
 
-def diagnosis_of(etcdmaint, plane, kubeconfig=None):
-    flags = endpoints(plane.etcd), f"--kubeconfig={kubeconfig or plane.kubeconfig()}"
-    diagnosis = json.loads(etcdmaint("diagnose", "-ojson", *flags).out)
-    return diagnosis, {check["name"]: check for check in diagnosis["checks"]}
+def flags_for(plane, kubeconfig=None):
+    return endpoints(plane.etcd), f"--kubeconfig={kubeconfig or plane.kubeconfig()}"
+
+
+def checks_of(diagnosed):
+    return {check["name"]: check for check in diagnosed.document["checks"]}
 
 
 def deployments_listed_from_etcd(plane):
@@ -46,17 +48,16 @@ def deployments_listed_from_etcd(plane):
 
 
 def test_a_restore_under_a_running_api_server(
-    etcdmaint, control_plane, etcd_cluster_factory, tmp_path, monkeypatch
+    diagnose, control_plane, etcd_cluster_factory, tmp_path, monkeypatch
 ):
     """This API server keeps its Leases in a second etcd, and has no cache of Deployments."""
-    monkeypatch.setattr(command, "WATCHING_SECONDS", 0.1)
     arguments = (
         f"--etcd-servers-overrides=coordination.k8s.io/leases#{etcd_cluster_factory(size=1).client_urls[0]}",
         "--watch-cache-sizes=deployments.apps#0",
     )
 
     def cache(kubeconfig=None):
-        check = diagnosis_of(etcdmaint, plane, kubeconfig)[1]["APIServerCache"]
+        check = checks_of(diagnose(*flags_for(plane, kubeconfig)))["APIServerCache"]
         return f"{check['result']}: {check['message']}"
 
     with ControlPlane(tmp_path / "plane", extra_arguments=arguments) as plane:
@@ -95,8 +96,7 @@ def test_a_restore_under_a_running_api_server(
 
         while member.gateway.put(b"/other", b"") < int(written["metadata"]["resourceVersion"]) + 50:
             pass
-        diagnosis, _ = diagnosis_of(etcdmaint, plane)
-        (finding,) = (each for each in diagnosis["findings"] if "restore" in each["summary"])
+        finding = diagnose(*flags_for(plane)).about("restore")
         assert "in a version that etcd does not have" in finding["summary"]
         assert finding["steps"][0]["text"].startswith("Restart every API server")
         plane.restart()
@@ -104,7 +104,7 @@ def test_a_restore_under_a_running_api_server(
 
 
 @pytest.mark.soak
-def test_a_busy_api_server_with_thousands_of_watches_gets_no_finding(etcdmaint, tmp_path):
+def test_a_busy_api_server_with_thousands_of_watches_gets_no_finding(diagnose, tmp_path):
     """Events have no watch cache, so each of their watches is a watcher in etcd."""
     resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)
     ended = threading.Event()
@@ -134,10 +134,10 @@ def test_a_busy_api_server_with_thousands_of_watches_gets_no_finding(etcdmaint, 
         pool = stack.enter_context(ThreadPoolExecutor())
         stack.callback(ended.set)
         workers = [pool.submit(work, number) for number in range(4)]
-        diagnosis, checks = diagnosis_of(etcdmaint, plane)
+        diagnosed = diagnose(*flags_for(plane), still=False, of_the_machine=True)
         assert not any(each.done() for each in workers)
-    (finding,) = diagnosis["findings"]
-    assert finding["summary"].startswith("nothing is wrong"), diagnosis
+    (finding,), checks = diagnosed.findings, checks_of(diagnosed)
+    assert finding["summary"].startswith("nothing is wrong"), diagnosed.screen
     new = ("SlowRequests", "Memory", "WatchLag", "OpenFiles", "ReadLatency", "APIServerCache")
     assert {checks[name]["result"] for name in new} == {"passed"}
     print(finding["summary"], *(checks[name]["message"] for name in new), sep="\n")
@@ -160,7 +160,7 @@ def test_the_cures_for_kubernetes_are_followed_and_not_advised_again(
         scene.flags = ["--connection=kube-system/kube-etcd", f"--kubeconfig={plane.kubeconfig()}"]
         scene.write(lambda gateway, _: gateway.put(b"/mill/state", b"x" * 50_000), 5)
         assert scene.diagnose() == "AT RISK"
-        advice = " ".join(step["text"] for step in scene.findings[0]["steps"])
+        advice = " ".join(step["text"] for step in scene.found.about("etcd is full in")["steps"])
         plane.kubectl(*shlex.split(re.search("`kubectl (.*?)`", advice)[1]))
         scene.diagnose()
         assert "Quota protection was set up" in scene.text

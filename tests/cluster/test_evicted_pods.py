@@ -2,9 +2,9 @@
 
 import pytest
 
-from etcdmaint.cli.commands import diagnose
 from tests.controlplane.apiserver import ControlPlane
 from tests.controlplane.processes import wait_until
+from tests.diagnosing import NEARLY_FULL
 from tests.etcd.advised import start as start
 
 pytestmark = [pytest.mark.cluster, pytest.mark.timeout(600)]
@@ -40,8 +40,7 @@ def set_quota(scene, plane, share):
     wait_until(lambda: not plane.kubectl("get", "pods", check=False).returncode, "served", 60)
 
 
-def test_complete_jobs_are_deleted_and_one_that_is_half_done_stays(start, tmp_path, monkeypatch):
-    monkeypatch.setattr(diagnose, "WATCHING_SECONDS", 0.3)
+def test_complete_jobs_are_deleted_and_one_that_is_half_done_stays(start, tmp_path):
     scene, path, at = (
         start(quota=64, arguments=["--compaction-batch-limit=6"]),
         "/apis/batch/v1/namespaces/default/jobs",
@@ -67,8 +66,7 @@ def test_complete_jobs_are_deleted_and_one_that_is_half_done_stays(start, tmp_pa
         assert left == list(needed)
 
 
-def test_evicted_pods_are_deleted_and_their_running_siblings_stay(start, tmp_path, monkeypatch):
-    monkeypatch.setattr(diagnose, "WATCHING_SECONDS", 0.3)
+def test_evicted_pods_are_deleted_and_their_running_siblings_stay(start, tmp_path):
     scene = start(quota=64, arguments=["--compaction-batch-limit=6"])
     with ControlPlane(tmp_path / "plane", etcd=scene.cluster, compaction_interval="1s") as plane:
         needed = [
@@ -81,7 +79,7 @@ def test_evicted_pods_are_deleted_and_their_running_siblings_stay(start, tmp_pat
         nearly_full(scene, plane)
 
         assert scene.diagnose(f"--kubeconfig={plane.kubeconfig()}") == "AT RISK"
-        assert "failed pods of Deployment/thumbs" in scene.findings[0]["cause"]
+        assert "failed pods of Deployment/thumbs" in scene.found.about(NEARLY_FULL)["cause"]
         set_quota(scene, plane, 0.1)
         needed.insert(0, create(plane, "thumbs", "later", "Running"))
         scene.step("etcdmaint storage purge pods ")
@@ -90,10 +88,7 @@ def test_evicted_pods_are_deleted_and_their_running_siblings_stay(start, tmp_pat
         assert (left, scene.etcdctl("alarm list").strip()) == (needed, "")
 
 
-def test_the_plan_for_a_full_etcd_deletes_evicted_pods_without_a_restart(
-    start, tmp_path, monkeypatch
-):
-    monkeypatch.setattr(diagnose, "WATCHING_SECONDS", 0.3)
+def test_the_plan_for_a_full_etcd_deletes_evicted_pods_without_a_restart(start, tmp_path):
     scene = start(quota=64)
     with ControlPlane(tmp_path / "plane", etcd=scene.cluster, compaction_interval="1s") as plane:
         needed = [create(plane, "thumbs", "runs", "Running"), create(plane, "till", "a", "Failed")]

@@ -5,7 +5,6 @@ import random
 
 import pytest
 
-from etcdmaint.cli.commands import diagnose
 from tests.controlplane.apiserver import ControlPlane
 from tests.controlplane.gateway import GatewayError
 from tests.controlplane.processes import wait_until
@@ -17,7 +16,6 @@ pytestmark = [pytest.mark.cluster, pytest.mark.timeout(600)]
 
 
 def test_helms_history_is_deleted_and_its_release_stays(start, tmp_path, monkeypatch):
-    monkeypatch.setattr(diagnose, "WATCHING_SECONDS", 0.3)
     scene = start(quota=64)
     (chart := tmp_path / "till").mkdir()
     (chart / "Chart.yaml").write_text("{apiVersion: v2, name: till, version: 1.0.0}")

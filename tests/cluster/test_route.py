@@ -3,6 +3,7 @@
 import asyncio
 import json
 from dataclasses import replace
+from unittest.mock import Mock
 
 import click
 import pytest
@@ -10,16 +11,16 @@ import yaml
 
 from etcdmaint.api.brake import BrakeScope
 from etcdmaint.cli._advice_checks import with_obstacles
-from etcdmaint.cli.commands import diagnose
 from etcdmaint.cli.options import Kubernetes
+from etcdmaint.cli.reports import conclusions
 from etcdmaint.cli.runs.braking import BrakeRequest, prepare_late_brake
 from etcdmaint.cli.source import _identity
 from etcdmaint.cli.source.connection import ConnectionOptions
 from etcdmaint.cli.source.etcdctl_options import target_from
-from etcdmaint.cli.source.scanning import Scope
 from etcdmaint.compression.resources import Keyspace
 from etcdmaint.diagnosis.findings import Evidence, Facts
 from etcdmaint.health._identity import ClusterIdentity
+from tests.etcd.commandline import endpoints
 from tests.unit.diagnosis.diagnosing import MIB, member
 from tests.unit.kube.identity import protobuf
 
@@ -50,13 +51,14 @@ def guest(etcd_cluster_factory, monkeypatch):
     return etcd
 
 
-def test_only_a_differing_uid_means_another_cluster(control_plane, guest, monkeypatch):
-    monkeypatch.setattr(diagnose, "WATCHING_SECONDS", 0.1)
-    kubeconfig = control_plane.kubeconfig()
+def test_only_a_differing_uid_means_another_cluster(control_plane, guest, diagnose, monkeypatch):
+    kubeconfig, conclude = control_plane.kubeconfig(), Mock(wraps=conclusions.conclude)
+    monkeypatch.setattr(conclusions, "conclude", conclude)
 
     def identity(etcd):
-        scope = Scope(Keyspace(), (), None, None)
-        return asyncio.run(diagnose.examine_cluster(reaching(etcd, kubeconfig), scope)).identity
+        diagnose(endpoints(etcd), f"--kubeconfig={kubeconfig}")
+        facts, _ = conclude.call_args.args
+        return facts.identity
 
     assert (identity(control_plane.etcd), identity(guest)) == (OWN, ANOTHER)
     guest.members[0].gateway.put(b"/registry/namespaces/kube-system", b"k8s:enc:aesgcm:v1:a:x")

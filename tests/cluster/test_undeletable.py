@@ -5,9 +5,9 @@ import shlex
 
 import pytest
 
-from etcdmaint.cli.commands import diagnose
 from tests.controlplane.apiserver import ControlPlane
 from tests.controlplane.processes import wait_until
+from tests.diagnosing import NEARLY_FULL
 from tests.etcd.advised import start as start
 
 pytestmark = [pytest.mark.cluster, pytest.mark.timeout(600)]
@@ -51,9 +51,8 @@ def names(plane):
 
 
 @pytest.fixture
-def held(start, tmp_path, monkeypatch):
+def held(start, tmp_path):
     """Deleted objects that wait for a finalizer take over 80 % of the quota. One more is in use."""
-    monkeypatch.setattr(diagnose, "WATCHING_SECONDS", 0.3)
     scene = start(quota=64)
     with ControlPlane(tmp_path / "plane", etcd=scene.cluster) as plane:
         define(plane)
@@ -74,7 +73,7 @@ def held(start, tmp_path, monkeypatch):
 def test_objects_that_wait_for_a_finalizer_are_released(held):
     scene, plane = held
     assert (diagnosis(scene, plane), "purge" in scene.text) == ("AT RISK", False)
-    assert "wait for the finalizer mill.example/seal" in scene.findings[0]["cause"]
+    assert "wait for the finalizer mill.example/seal" in scene.found.about(NEARLY_FULL)["cause"]
     patch = scene.step("`kubectl (patch .*)`")[1]
     plane.kubectl(*shlex.split(patch.replace("NAME", " ".join(set(names(plane)) - {"used"}))))
     scene.step("Drop all history")
@@ -96,7 +95,7 @@ def test_objects_whose_definition_is_gone_are_deleted(held):
             '--patch={"metadata":{"finalizers":null}}',
         )
         assert (diagnosis(scene, plane), "purge" in scene.text) == ("AT RISK", False)
-        assert "Their CustomResourceDefinition is gone" in scene.findings[0]["cause"]
+        assert "Their CustomResourceDefinition is gone" in scene.found.about(NEARLY_FULL)["cause"]
 
     force_away()
     scene.step("Install the CustomResourceDefinition sacks.mill.example again")
