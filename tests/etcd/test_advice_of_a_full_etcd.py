@@ -20,17 +20,21 @@ def filled(scene):
     return scene
 
 
-def test_a_member_that_hangs_behind_a_backup_is_freed_and_rescued(start):
+def test_a_member_that_hangs_behind_a_backup_is_freed_and_rescued(start, monkeypatch):
     """With a password, it is the login that hangs. test_cli_defrag.py has such a member without one."""
     scene = start(quota=8, size=3, arguments=["--bcrypt-cost=4"])
     scene.cluster.enable_auth()
     scene.flags += ["--user=root:root", "--allow-plaintext-password"]
     filled(scene)
-    hung, short = scene.cluster.followers()[0], "--command-timeout=3s"
-    with scene.cluster.hold_snapshot(hung):
-        scene.cluster.etcdctl("--dial-timeout=20s", short, "defrag", member=hung, check=False)
+    hung, short = scene.cluster.followers()[0], "--command-timeout=3s --dial-timeout=6s"
+    with scene.cluster.hold_snapshot(hung), monkeypatch.context() as patch:
+        # Each refusal comes only after the rescue has waited for the member.
+        patch.setattr("etcdmaint.cli.commands.rescue.PATIENCE", 1.0)
+        scene.cluster.etcdctl(
+            "--dial-timeout=20s", "--command-timeout=3s", "defrag", member=hung, check=False
+        )
         wait_until(hung.defragmenting, "the other client's defragmentation", 30)
-        scene.diagnose(short)
+        scene.diagnose(*short.split())
         scene.refused(f"rescue --yes {short}", "A backup is reading.*end the backup")
         assert "--accept-down" not in scene.text + scene.followed[-1]
         scene.refused(f"rescue --yes {short} --accept-down={hung.name}", "is being defragmented")
