@@ -5,11 +5,11 @@ import json
 
 import pytest
 
-from etcdmaint.cli.commands import diagnose
 from tests.cluster import chart
 from tests.cluster.flooding import PATHS, Client
 from tests.controlplane.apiserver import ControlPlane
 from tests.controlplane.processes import wait_until
+from tests.controlplane.quota import fill_exactly
 from tests.etcd.advised import start as start
 
 pytestmark = [pytest.mark.cluster, pytest.mark.soak, pytest.mark.timeout(900)]
@@ -22,9 +22,8 @@ def template(name):
     return {"metadata": {"name": name}, "template": pod}
 
 
-def test_objects_that_cannot_be_read_are_made_readable(start, tmp_path, monkeypatch):
+def test_objects_that_cannot_be_read_are_made_readable(start, tmp_path):
     """One object for each fault: no identity provider, a dropped key, a replaced secret, and damage."""
-    monkeypatch.setattr(diagnose, "WATCHING_SECONDS", 0.3)
     scene, file = start(), tmp_path / "encryption.yaml"
     scene.flags.append(f"--encryption-config={file}")
 
@@ -107,8 +106,7 @@ def test_a_flood_is_braked_and_a_full_etcd_is_rescued_with_a_brake(start, tmp_pa
 
         plane.kubectl("delete", "etcdbrakes", "--all")
         wait_until(lambda: create() == 201, "the brake is lifted", 120, pause=1)
-        while scene.first.status().db_size_in_use < 0.88 * (16 << 20):
-            assert create(size=30_000) == 201
+        fill_exactly(scene.cluster, lambda _: create(size=30_000), 0.88)
         alarm = {"action": "ACTIVATE", "memberID": scene.first.id, "alarm": "NOSPACE"}
         scene.first.gateway.post("/v3/maintenance/alarm", alarm)
         assert scene.diagnose() == "READ-ONLY"
@@ -128,10 +126,11 @@ def test_pods_that_fill_etcd_are_deleted_after_the_rescue(start, tmp_path):
     spec = {"containers": [{"name": "a", "image": "a", "args": ["x" * 100_000]}]}
     with ControlPlane(tmp_path / "plane", etcd=scene.cluster) as plane:
         plane.kubectl("create", "serviceaccount", "default", check=False)
-        for number in range(150):
+
+        def create(number):
             plane.api.request("POST", path, {"metadata": {"name": f"p{number}"}, "spec": spec})
-            if number % 10 == 0:
-                scene.etcdctl("defrag")
+
+        fill_exactly(scene.cluster, create, 0.95)
         alarm = {"action": "ACTIVATE", "memberID": scene.first.id, "alarm": "NOSPACE"}
         scene.first.gateway.post("/v3/maintenance/alarm", alarm)
         assert "space exceeded" in plane.kubectl("delete", "pod", "p0", check=False).stderr

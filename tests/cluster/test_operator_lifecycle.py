@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import re
 import shlex
-import time
 from collections.abc import Iterator
 from datetime import UTC, datetime, timedelta
 from pathlib import Path
@@ -63,16 +62,15 @@ def test_deleting_a_run_that_waits_returns_at_once(
     # Else the run may first wait for a leader: another reason, and another Event.
     etcd.leader()
     connect(plane, namespace, etcd)
-    start_operator(timing={"quick_interval": 60.0, "gate_interval": 60.0})
+    # Longer than the test waits for anything.
+    start_operator(timing={"quick_interval": 600.0, "gate_interval": 600.0})
     ask(plane, namespace)
 
     until(lambda: waits_for(plane, namespace) == "MemberUnreachable", "it waits")
     until(lambda: "DefragDeferred" in events_of(plane, namespace), "it is told")
     assert events_of(plane, namespace) == ["DefragDeferred"]
-    began = time.monotonic()
     plane.api.request("DELETE", path_of("etcddefrags", namespace, "now"))
     until(lambda: defrag(plane, namespace) is None, "it is gone")
-    assert time.monotonic() - began < 20.0
     assert [member.defrag_count() for member in etcd.members[1:]] == [0, 0]
 
 
@@ -494,14 +492,12 @@ def test_a_standby_that_is_told_to_stop_ends_at_once_and_leaves_the_leader_alone
     plane: ControlPlane, namespace: str, start_operator: OperatorFactory
 ) -> None:
     """A rollout stops standbys as well."""
-    # Long: neither is waited for.
+    # Longer than `terminate` waits for the exit.
     options = {"lease_duration": 200.0, "renew_deadline": 150.0, "drain": 120.0}
     leader = start_operator(**options)
     leader.wait_leading()
     standby = start_operator(**options)
-    began = time.monotonic()
     assert standby.terminate() == 0
-    assert time.monotonic() - began < 20.0
     assert leader.leads()
     assert leader.terminate() == 0
     heir = start_operator(**options)

@@ -4,14 +4,15 @@ from __future__ import annotations
 
 import subprocess
 import sys
+from functools import partial
 from pathlib import Path
 
 import pytest
 
 from tests.controlplane.apiserver import ControlPlane
 from tests.controlplane.etcd import EtcdCluster
-from tests.controlplane.kubeapi import ApiError
 from tests.controlplane.processes import wait_until
+from tests.controlplane.quota import fill_exactly
 from tests.etcd.commandline import patient
 from tests.etcd.compacting import read_key, rpcs
 
@@ -33,9 +34,8 @@ def config_map(number: int) -> dict[str, object]:
     }
 
 
-def rewrite(plane: ControlPlane, times: int) -> None:
-    for number in range(times):
-        plane.api.request("PUT", f"{MAPS}/rewritten", config_map(number))
+def rewrite(plane: ControlPlane, number: int) -> None:
+    plane.api.request("PUT", f"{MAPS}/rewritten", config_map(number))
 
 
 @pytest.mark.soak
@@ -49,8 +49,7 @@ def test_the_etcd_of_an_api_server_is_healed_while_the_api_can_write_nothing(
         try:
             plane.start()
             plane.api.request("POST", MAPS, config_map(0))
-            with pytest.raises(ApiError, match="database space exceeded"):
-                rewrite(plane, 1000)
+            fill_exactly(etcd, partial(rewrite, plane))
             before = read_key(member)
             refused = rpcs(member, "Txn", "ResourceExhausted")
             # Its own compactor is dead as well from here on: the swap is refused.
@@ -71,7 +70,7 @@ def test_the_etcd_of_an_api_server_is_healed_while_the_api_can_write_nothing(
             assert etcd.etcdctl("alarm", "list").stdout == ""
             assert member.status().db_size < QUOTA // 2
             assert int(read_key(member).value) >= before.head
-            rewrite(plane, 3)
+            rewrite(plane, 2)
             found = plane.api.request("GET", f"{MAPS}/rewritten")
             assert found["data"]["text"].startswith("2 ")
             plane.wait_ready()
