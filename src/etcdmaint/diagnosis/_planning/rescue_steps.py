@@ -47,7 +47,7 @@ def rescue_steps(facts: Facts, flood: Evidence | None, gain: int | None = None) 
     down_flags = facts.accept_down
     learners = full_learners(facts)
     # A member that is named as down, and comes back, would be left full.
-    call = advised_run(facts, Verb.RESCUE, accept_down=not (facts.restarted or facts.statefulset))
+    call = advised_run(facts, Verb.RESCUE, accept_down=not _awaits_members(facts))
     if facts.is_stopped:
         yield from _plain_etcd(facts)
     # A learner's file can shrink only once history is dropped. If the bytes in use leave room in the quota,
@@ -100,11 +100,17 @@ def without_alarm(facts: Facts) -> Iterator[Step]:
         )
 
 
+def _awaits_members(facts: Facts) -> bool:
+    """Return whether the missing members may be restarting. One that has never started is not."""
+    only_unstarted = {each.role for each in facts.silent} == {"unstarted"}
+    return bool(facts.statefulset or (facts.restarted and not only_unstarted))
+
+
 def _notes(facts: Facts) -> Iterator[str]:
     """Yield the notes that follow the rescue's command: on the writer, on missing members, and on the quota."""
     if facts.held:
         yield "Keep the writer stopped: a rescue does not shorten the raft log."
-    if (flags := facts.accept_down) and (facts.restarted or facts.statefulset):
+    if (flags := facts.accept_down) and _awaits_members(facts):
         yield f"The rescue waits for members that restart. If one stays down, add {' '.join(flags)}."
     elif flags:
         yield "Leave out --accept-down for each member that you can bring back first."
