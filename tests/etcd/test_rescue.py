@@ -319,12 +319,15 @@ def test_a_client_that_watches_all_the_while_misses_nothing(
     watching = threading.Event()
     with ThreadPoolExecutor(1) as pool:
         watcher = pool.submit(asyncio.run, watch())
-        assert watching.wait(30)
-        fill(cluster, size=20_000)
-        done = rescue(cluster, "--yes")
-        assert done.code == 0, done.err
-        member.gateway.put(b"/last", b"")
-        watcher.result(60)
+        try:
+            assert watching.wait(30)
+            fill(cluster, size=20_000)
+            done = rescue(cluster, "--yes")
+            assert done.code == 0, done.err
+            member.gateway.put(b"/last", b"")
+            watcher.result(60)
+        finally:
+            member.kill()  # After a failure, nothing else would end the watch.
     assert seen == list(range(seen[0], seen[-1] + 1))
 
 
@@ -437,7 +440,9 @@ def test_the_command_of_diagnose_works_beside_a_member_that_never_started(
     )
     fill_with_history(cluster)
     cluster.etcdctl("member", "add", "late", "--peer-urls=http://127.0.0.1:0")
-    advised = " ".join(diagnose(endpoints(cluster)).commands)
-    done = rescue(cluster, "--yes", re.search(r"rescue (--accept-down=\w+)", advised)[1])
+    diagnosis = diagnose(endpoints(cluster))
+    advised = re.search(r"rescue (--accept-down=\w+)", " ".join(diagnosis.commands))
+    assert advised, diagnosis.screen
+    done = rescue(cluster, "--yes", advised[1])
     assert done.code == 0, done.err
     cluster.leader().gateway.put(b"again", b"writable")
