@@ -52,7 +52,7 @@ from etcdmaint.etcd.cluster import ask_any
 
 # The reasons of a member's row in a dry run that only follow from the command's own selection.
 _NO_OBSTACLE = frozenset({"WouldDefragment", "BelowThreshold", "NotSelected", "Learner"})
-_TOO_LARGE = frozenset({NoDiskSpace.reason, "TurnTooLong"})
+_TOO_LARGE = frozenset({NoDiskSpace.reason, "LiveDataTooLarge", "TurnTooLong"})
 # The --interval of the `compact` that a plan advises, in seconds.
 _ADVISED_INTERVAL = 5.0
 

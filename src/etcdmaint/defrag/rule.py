@@ -6,7 +6,7 @@ above a threshold to exceed it. Runs, policies and `diagnose` all ask here. (D20
 
 from __future__ import annotations
 
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from fractions import Fraction
 
 # The defaults of an EtcdDefrag are re-exported for the users of `Rule`.
@@ -143,18 +143,23 @@ def effective_quota(status: int, *fallbacks: int | None) -> int | None:
 
 
 def lacking_room(
-    sizes: MemberSizes, volume_size: int, *, urgent: bool = False, wal: int = 0
+    sizes: MemberSizes, volume_size: int, *, urgent: bool = False, wal: int = 0, copy: int = 0
 ) -> str | None:
     """Return why the volume has too little room for the copy that Defragment writes, or None (D24).
 
     `wal` is the size of the write-ahead log. If it is `urgent`, the reserve is no larger than the data in use.
+    `copy` counts if it is larger than the usual one.
     """
     need = disk_need(sizes.db_size, sizes.db_size_in_use, volume_size, wal, urgent=urgent)
+    copied = f"{format_size(sizes.db_size_in_use)} in use and a tenth"
+    if copy > need.copy:
+        need = replace(need, copy=copy)
+        copied = f"{format_size(copy)} by a sample of its values"
     if need.total <= volume_size:
         return None
     log = f", the write-ahead log (about {format_size(need.wal)})" if need.wal else ""
     return (
-        f"the file ({format_size(need.file)}), its copy ({format_size(sizes.db_size_in_use)} in use "
-        f"and a tenth){log} and a reserve of {format_size(need.reserve)} need "
+        f"the file ({format_size(need.file)}), its copy ({copied}){log} "
+        f"and a reserve of {format_size(need.reserve)} need "
         f"{format_size(need.total)}, the volume has {format_size(volume_size)}"
     )

@@ -24,13 +24,16 @@ from etcdmaint.defrag._duration.turn_limit import Probes
 from etcdmaint.defrag._presence import Presence
 from etcdmaint.defrag.record import MemberRow, RunState
 from etcdmaint.defrag.rule import Rule
+from etcdmaint.etcd.metrics import MemberMetrics
 from etcdmaint.etcd.types import DesiredMember as DesiredMember
-from etcdmaint.etcd.types import Member
+from etcdmaint.etcd.types import Member, MemberStatus
 from etcdmaint.health.quota import HEADROOM_LIMIT
+from etcdmaint.health.room import CopySize
 from etcdmaint.target import Fields as Fields
 from etcdmaint.target import Target as Target
 
 if TYPE_CHECKING:
+    from etcdmaint.etcd.client import MemberClient
     from etcdmaint.etcd.cluster import ClusterClient
 
 
@@ -143,6 +146,15 @@ class EventRecorder(Protocol):
         """Report that a turn begins (its row is in flight) or has ended (its row has an outcome)."""
 
 
+class CopySampler(Protocol):
+    """Estimates the copy that a member's defragmentation writes. `storage/copy_size.py` has the function."""
+
+    async def __call__(
+        self, member: MemberClient, prefix: str, status: MemberStatus, metrics: MemberMetrics | None
+    ) -> CopySize | None:
+        """Return the estimate, or None if the values cannot be read."""
+
+
 class Instrumentation:
     """Receives a run's metrics. This base class drops them, which suits the command line."""
 
@@ -252,6 +264,8 @@ class RunDependencies:
     """Whether a run that has not begun must leave the CPU to the rescue of another etcd."""
     waits_for_writes: Callable[[], bool] = bool
     """Whether the run now waits as with `RunRequest.waits_for_room`. This skips no leader."""
+    sample_copy: CopySampler | None = None
+    """Without it, the copy is always expected to take the bytes in use and a tenth."""
 
     @property
     def is_rescue(self) -> bool:

@@ -255,7 +255,9 @@ _RUN_LEVEL_REASONS = frozenset(
     {NoDiskSpace.reason, PermissionDenied.reason, "MemberGone", "MemberRestarted"}
 )
 """A member that fails for one of these gives the run its reason. Any other gives it `MemberFailed`."""
-_FAILING_SKIP_REASONS = frozenset({NoDiskSpace.reason, "TurnTooLong", "MemberRestarted"})
+_FAILING_SKIP_REASONS = frozenset(
+    {NoDiskSpace.reason, "LiveDataTooLarge", "TurnTooLong", "MemberRestarted"}
+)
 """A member that is skipped for one of these needed a defragmentation, so the run fails."""
 
 

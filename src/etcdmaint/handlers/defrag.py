@@ -54,6 +54,7 @@ from etcdmaint.kube.client import Json, NotFound, Unavailable
 from etcdmaint.kube.finalizer import has_finalizer, set_finalizer
 from etcdmaint.kube.resources import ObjectRef
 from etcdmaint.observability._reclaimed import count_reclaimed
+from etcdmaint.storage.copy_size import sample_copy
 
 log = logging.getLogger(__name__)
 
@@ -275,6 +276,7 @@ class DefragController(Controller[SharedObject]):
             # While the process lacks CPU time, the start of a run waits for the rescue of a full etcd.
             yields_to_rescue=lambda: start_job.delay(key) > 0,
             waits_for_writes=lambda: waits_for_writes(tracked.obj["metadata"].get("annotations")),
+            sample_copy=sample_copy,
         )
         return Sweep(deps, queue=operator.queue, observer=operator.observer)
 

@@ -13,6 +13,14 @@ _LEAST_ITEMS = 2
 _ITEM = 16 + 17 + 24
 
 
+def tightest_bytes(size: int) -> int:
+    """Return the least that a key and value of this size take among their like, after a compaction."""
+    item = size + _ITEM
+    # bbolt splits no leaf that has at most four items, or that fits one page.
+    counts = (2, 3, 4, max(2, (PAGE - _PAGE_HEADER) // item))
+    return min(-(-(_PAGE_HEADER + count * item) // PAGE) * PAGE // count for count in counts)
+
+
 class Packer:
     """Fills pages of etcd's file with one revision after the other, as a defragmentation does.
 

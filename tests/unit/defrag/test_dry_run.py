@@ -119,3 +119,13 @@ def test_the_plan_of_a_rescue_warns_and_does_not_refuse(monkeypatch):
     told = " ".join(timeless(rescue.look()).warnings)
     assert "The rescue would fail to defragment: only an etcd user with the role root" in told
     assert "Unless dropping history makes it small enough, the rescue skips a member" in told
+
+
+def test_the_plan_has_no_guess_about_a_disk_that_the_rescue_checks_itself():
+    world = full(live=True)
+    rescue = replace(rescuing(world, FakeHistory(world)), warns=True)
+    environment = rescue.deps.environment
+    environment.target = replace(environment.target, volume_size=3000 * MIB)
+    for without_alarm in (False, True):
+        told = " ".join(timeless(replace(rescue, without_alarm=without_alarm).look()).warnings)
+        assert ("Unless dropping history" in told) is not without_alarm

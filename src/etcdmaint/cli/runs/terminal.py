@@ -31,6 +31,7 @@ from etcdmaint.etcd.types import Member
 from etcdmaint.health.consistency import Comparison
 from etcdmaint.host.static_pods import read_probes
 from etcdmaint.quantities import format_duration, format_size, rough_duration
+from etcdmaint.storage.copy_size import sample_copy
 from etcdmaint.target import Fields, Target
 
 T = TypeVar("T")
@@ -80,6 +81,7 @@ class TerminalRun:
             clock=self.clock,
             stop=self.asked_to_stop,
             timing=self.timing,
+            sample_copy=sample_copy,
         )
 
     async def finish(self, work: Coroutine[Any, Any, T]) -> T | None:

@@ -55,6 +55,7 @@ DUE: Checks[Candidate] = (
     member.selected_by_rule,  # or skip; also a learner, and a Pod that has restarted often
     member.defragmentation_wanted,  # or skip
     member.room_on_disk,  # or skip
+    member.room_in_quota,  # or skip
     member.read_earlier_turns,  # never refuses
     member.room_beside_leftover,  # or skip
     duration.within_time_limit,  # or skip

@@ -23,6 +23,7 @@ from etcdmaint.defrag._member.leadership import Leadership
 from etcdmaint.defrag._member.turns import Turns
 from etcdmaint.defrag.record import MemberRow, Outcome
 from etcdmaint.health.observation import Observation
+from etcdmaint.health.room import CopySize
 
 _Context = TypeVar("_Context")
 Check = Callable[[_Context], RunCheckResult | Awaitable[RunCheckResult]]
@@ -67,6 +68,28 @@ class Candidate(CheckContext):
         self.backups = BackupWaits(lock)
         self.expected = 0.0
         self.control_plane = ControlPlaneFinder(lock)
+        self._sample: tuple[int, CopySize | None] | None = None
+        """The bytes in use when the copy was last sampled, and the result."""
+
+    async def sampled_copy(self) -> CopySize | None:
+        """Return the size of the member's copy by a sample, or None if that cannot be read.
+
+        All members have the same values, so one sample serves until the bytes in use differ by a twentieth.
+        """
+        member_id = self.row.member_id
+        status = self.seen.status(member_id)
+        if status is None or self.deps.sample_copy is None:
+            return None
+        in_use = status.db_size_in_use
+        if self._sample is None or abs(in_use - self._sample[0]) > in_use / 20:
+            copy = await self.deps.sample_copy(
+                self.view.cluster.client(member_id),
+                self.view.target.kubernetes_prefix,
+                status,
+                self.seen.metrics.get(member_id),
+            )
+            self._sample = in_use, copy
+        return self._sample[1]
 
     def skip(self, reason: str, message: str) -> RunCheckResult:
         """Mark the member's row as Skipped, and return the verdict SKIP."""

@@ -14,6 +14,7 @@ from __future__ import annotations
 
 from dataclasses import replace
 from datetime import timedelta
+from functools import partial
 
 from etcdmaint.api.vocabulary import LeaderTransfer
 from etcdmaint.clock import wait_for_event
@@ -29,6 +30,8 @@ from etcdmaint.defrag.record import Outcome, Role
 from etcdmaint.errors import NoDiskSpace
 from etcdmaint.etcd.metrics import MemberMetrics
 from etcdmaint.health._backups import BackupState, backup_of
+from etcdmaint.health.quota import HEADROOM_LIMIT
+from etcdmaint.health.room import largest_copy
 from etcdmaint.health.versions import parse_version
 from etcdmaint.quantities import format_size
 from etcdmaint.target import Target
@@ -37,6 +40,8 @@ _NEVER_DUE = frozenset({"NotSelected", "Learner", "RestartCountTooHigh"})
 """The reasons for a skip that no compaction changes."""
 # How long a person's run or a dry run watches whether leases are kept alive, before it warns of expiring keys.
 _WATCH_LEASES_SECONDS = 5.0
+# A disk must hold so many times the copy that a sample predicts.
+_SAMPLE_MARGIN = 1.05
 
 
 def selected_by_rule(candidate: Candidate) -> RunCheckResult:
@@ -53,9 +58,31 @@ def selected_by_rule(candidate: Candidate) -> RunCheckResult:
     return GO if row.outcome is Outcome.PENDING else candidate.skip(row.reason, row.message)
 
 
-def room_on_disk(candidate: Candidate) -> RunCheckResult:
+async def room_on_disk(candidate: Candidate) -> RunCheckResult:
     """Skip the member if its disk is stated or measured, and has no room for the copy (D24)."""
-    return _copy_fits(candidate, candidate.view.target)
+    return await _copy_fits(candidate, candidate.view.target)
+
+
+async def room_in_quota(candidate: Candidate) -> RunCheckResult:
+    """Skip the member if its copy would be larger than its file, and nearly fill the quota or exceed it.
+
+    A full etcd has no writes to lose, and a rescue counts the live data itself.
+    """
+    sizes = member_sizes(candidate.view.target, candidate.seen, candidate.row.member_id)
+    if candidate.seen.is_full or candidate.deps.is_rescue or not sizes.quota:
+        return GO
+    if largest_copy(sizes.db_size_in_use) < sizes.quota:
+        return GO
+    copy = await candidate.sampled_copy()
+    if not copy or copy.least <= sizes.db_size or copy.likely <= HEADROOM_LIMIT * sizes.quota:
+        return GO
+    return candidate.skip(
+        "LiveDataTooLarge",
+        f"a defragmentation packs its values less tightly, and would grow the file from "
+        f"{format_size(sizes.db_size)} to about {format_size(copy.likely)}. The quota is "
+        f"{format_size(sizes.quota)}, so etcd might refuse writes. Raise etcd's --quota-backend-bytes, or "
+        "delete objects and compact",
+    )
 
 
 def defragmentation_wanted(candidate: Candidate) -> RunCheckResult:
@@ -73,7 +100,7 @@ async def read_earlier_turns(candidate: Candidate) -> RunCheckResult:
     return GO
 
 
-def room_beside_leftover(candidate: Candidate) -> RunCheckResult:
+async def room_beside_leftover(candidate: Candidate) -> RunCheckResult:
     """Skip the member if the copy does not fit next to one that its last restart may have left.
 
     That concerns etcd 3.7 and later, and a volume whose size is stated.
@@ -95,17 +122,21 @@ def room_beside_leftover(candidate: Candidate) -> RunCheckResult:
     if restart.presumed:
         leftover = f"its last defragmentation gave no answer, and may have left a copy of {size} ({RUNBOOK})"
     smaller = replace(candidate.view.target, volume_size=max(1, volume_size - restart.size))
-    return _copy_fits(candidate, smaller, f"{leftover}. Beside it, ")
+    return await _copy_fits(candidate, smaller, f"{leftover}. Beside it, ")
 
 
-def _copy_fits(candidate: Candidate, target: Target, preface: str = "") -> RunCheckResult:
+async def _copy_fits(candidate: Candidate, target: Target, preface: str = "") -> RunCheckResult:
     """Skip the member unless the copy fits on the disk of `target`. `preface` begins the message."""
     member_id = candidate.row.member_id
     urgent = candidate.deps.request.urgent
     status = candidate.seen.status(member_id)
     metrics = candidate.seen.metrics.get(member_id)
     sizes = member_sizes(target, candidate.seen, member_id)
-    lacking = why_copy_does_not_fit(target, status, metrics, sizes, urgent=urgent)
+    shortage = partial(why_copy_does_not_fit, target, status, metrics, sizes, urgent=urgent)
+    lacking = shortage()
+    is_in_doubt = not lacking and shortage(copy=largest_copy(sizes.db_size_in_use))
+    if is_in_doubt and (copy := await candidate.sampled_copy()):
+        lacking = shortage(copy=round(_SAMPLE_MARGIN * copy.likely))
     return candidate.skip(NoDiskSpace.reason, preface + lacking) if lacking else GO
 
 

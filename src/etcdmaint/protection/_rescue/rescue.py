@@ -279,7 +279,10 @@ class Rescue:
         """Return the notes of a dry run over all members, except those about the alarm."""
         dry_run = await self._run(dry_run=True, patience=0.0, defragment=True, rule=Rule(all=True))
         about_alarm = dry_run.state.noted(*ABOUT_ALARM)
-        return tuple(note for note in dry_run.state.notes if note not in about_alarm)
+        # With `without_alarm`, `before_compaction` counts the live data, and refuses if a disk lacks room.
+        counted = self.without_alarm and dry_run.state.obstacles.get(NoDiskSpace.reason)
+        notes = (note for note in dry_run.state.notes if note not in about_alarm)
+        return tuple(note for note in notes if not (counted and counted in note))
 
     async def carry_out(self, keep: float) -> Rescued:
         """Run the rescue, and return how it ended. It waits `keep` seconds before it drops history.
