@@ -58,7 +58,7 @@ def stopped(scene):
 def test_the_only_member_is_rescued_by_a_plain_etcd(start, version, tmp_path):
     # Without fsync, etcd 3.4.13 times out on its first requests after a restart.
     scene = stopped(filled(start(quota=4, version=version, unsafe_no_fsync=version != "3.4")))
-    found = scene.step(r"etcd (--data-dir.*); chown")[1], scene.step(r"Add (\S+) to the next")[1]
+    found = scene.step(r"etcd (--data-dir.*)")[1], scene.step(r"Add (\S+) to the next")[1]
     with ExitStack() as stack:
         ports, told = stack.enter_context(Ports()), " ".join(found)
         own = {

@@ -25,10 +25,12 @@ def start(flags: str, *, has_wal_dir: bool = False) -> str:
     """Return the command that runs etcd on DIR, and gives the files back when etcd has ended.
 
     etcd runs as root, because a container's account often cannot enter the host's folders above its volume.
-    Without the trap, Ctrl-C or a closed terminal would skip the `chown`.
+    Without the trap, Ctrl-C or a closed terminal would skip the `chown`. It is one command that ends with
+    etcd's flags, so a person can put `sudo` before it, and more flags after it.
     """
     folders = "DIR/member"
     if has_wal_dir:
         flags = f"--wal-dir=WAL_DIR {flags}"
         folders += " WAL_DIR"
-    return f"(trap : INT HUP TERM; etcd --data-dir=DIR {flags}; chown -R {_OWNER} {folders})"
+    script = f'trap : INT HUP TERM; "$@"; chown -R {_OWNER} {folders}'
+    return f"sh -c '{script}' sh etcd --data-dir=DIR {flags}"
