@@ -12,7 +12,7 @@ from concurrent.futures import ThreadPoolExecutor
 import grpc
 
 BABBLE = b"words-of-a-stranger"
-"""What strangers say; no status, event or log may repeat it (D51)."""
+"""What strangers say; no status, event or log may repeat it."""
 
 Talk = Callable[[socket.socket], None]
 

@@ -57,21 +57,21 @@ CONNECTION = (
 def test_every_etcddefrag_of_the_table_is_judged_as_it_says(
     plane: ControlPlane, namespace: str
 ) -> None:
-    """D20, D52: each refusal names the field."""
+    """Each refusal names the field."""
     check(plane, DEFRAG, namespace, DEFRAG_CASES)
 
 
 def test_every_etcddefragpolicy_of_the_table_is_judged_as_it_says(
     plane: ControlPlane, namespace: str
 ) -> None:
-    """P33: each refusal names the field."""
+    """Each refusal names the field."""
     check(plane, POLICY, namespace, POLICY_CASES)
 
 
 def test_every_etcdconnection_of_the_table_is_judged_as_it_says(
     plane: ControlPlane, namespace: str
 ) -> None:
-    """D51, D52: each refusal names the field."""
+    """Each refusal names the field."""
     check(plane, CONNECTION, namespace, CONNECTION_CASES)
 
 
@@ -120,7 +120,7 @@ def test_an_etcdconnection_can_be_changed(plane: ControlPlane, namespace: str) -
 
 
 def test_every_field_that_a_run_records_is_kept(plane: ControlPlane, namespace: str) -> None:
-    """D32: nothing of the record is pruned."""
+    """Nothing of the record is pruned."""
     created = send(plane, DEFRAG, namespace, {"clusterRef": REF})
     assert isinstance(EtcdDefrag.parse(created), EtcdDefrag)
     status = {**FULL.to_wire(), "conditions": [CONDITION]}

@@ -123,7 +123,7 @@ def _is_known_hole(name: str) -> bool:
 def test_what_the_older_crd_forgets_to_refuse_the_models_refuse(
     older: ControlPlane, spec: Any, field: str | None
 ) -> None:
-    """D52: Failed/InvalidSpec with the field named."""
+    """Failed/InvalidSpec with the field named."""
     assert refused_field(create(older, spec)) == field
 
 
@@ -136,7 +136,6 @@ def test_the_older_crd_drops_what_was_added(older: ControlPlane) -> None:
 
 
 def test_a_dry_run_by_annotation_is_kept_by_the_older_crd(older: ControlPlane) -> None:
-    """D8."""
     body = manifest(API_VERSION, "EtcdDefrag", "default", {"clusterRef": REF})
     body["metadata"]["annotations"] = {names.DRY_RUN_ANNOTATION: "true"}
     assert EtcdDefrag.parse(older.api.request("POST", ALL, body)).dry_run
@@ -172,7 +171,7 @@ def test_an_object_from_before_our_crd_takes_a_status_after_it(older: ControlPla
 def test_an_object_that_only_the_older_crd_takes_can_still_be_marked_as_failed(
     older: ControlPlane, spec: Any
 ) -> None:
-    """D52: what was admitted before our CRD came is not stuck without a word."""
+    """What was admitted before our CRD came is not stuck without a word."""
     create(older, spec)
     install(older, OURS)
     written = patch_status(older, {"phase": "Failed"})

@@ -315,7 +315,7 @@ def subjects(binding: Manifest) -> list[Manifest]:
 
 @pytest.mark.parametrize("values", VALUES, ids=lambda path: path.stem)
 def test_no_rule_has_a_star_and_nobody_may_list_secrets(rendered: Rendered, values: Path) -> None:
-    """D51: Secrets are read by name."""
+    """Secrets are read by name."""
     manifests = rendered(f"--values={values}")
     for kind in ("ClusterRole", "Role"):
         for role in of_kind(manifests, kind):
@@ -486,7 +486,7 @@ def test_a_bad_value_is_refused_and_named(tmp_path: Path, setting: str, field: s
 def test_who_is_to_end_has_the_time_that_it_may_need(
     tmp_path: Path, drain: str, grace: int, wait: str, fault: str
 ) -> None:
-    """D7: a member in flight is finished, and the hook waits for that."""
+    """A member in flight is finished, and the hook waits for that."""
     settings = (f"operator.drain={drain}", f"uninstallHook.wait={wait}")
     flags = [f"--set={each}" for each in (*settings, f"terminationGracePeriodSeconds={grace}")]
     done = template(tmp_path, *flags, check=False)

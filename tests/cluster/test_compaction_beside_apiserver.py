@@ -134,7 +134,7 @@ def write(plane: ControlPlane, namespace: str, name: str) -> None:
 async def test_exactly_one_compaction_in_each_interval_of_the_shorter(
     beside: ControlPlane, ours: float, name: str
 ) -> None:
-    """C6, C7, C9, C30: whoever wins; kube-apiserver's cache and kubectl's watch go on through it."""
+    """Whoever wins; kube-apiserver's cache and kubectl's watch go on through it."""
     (member,) = beside.etcd.members
     shorter = min(ours, THEIRS)
     namespace = f"beside-{name}"
@@ -170,7 +170,7 @@ async def test_exactly_one_compaction_in_each_interval_of_the_shorter(
 
 
 async def test_both_say_the_same_bytes(tmp_path: Path) -> None:
-    """C1, C2, C16: every Txn and Compact of kube-apiserver's compactor, as it went over the wire."""
+    """Every Txn and Compact of kube-apiserver's compactor, as it went over the wire."""
     with EtcdCluster(tmp_path / "etcd", size=1) as etcd:
         (member,) = etcd.members
         async with recording(member.client_url) as theirs, recording(member.client_url) as ours:
@@ -220,7 +220,7 @@ def txn_bytes(state: State) -> bytes:
 async def test_when_the_last_winner_is_killed_the_other_goes_on(
     tmp_path: Path, victim: str
 ) -> None:
-    """C7: kill -9; the other loses no more than the one round in which it learns of the last winner."""
+    """Kill -9; the other loses no more than the one round in which it learns of the last winner."""
     interval = 1.5
     with EtcdCluster(tmp_path / "etcd", size=1) as etcd:
         (member,) = etcd.members
@@ -261,7 +261,7 @@ async def test_when_the_last_winner_is_killed_the_other_goes_on(
 
 @pytest.mark.soak
 async def test_three_more_contenders_and_none_is_lost(beside: ControlPlane) -> None:
-    """C7: at one-second intervals, a quarter of a minute here; two minutes are in tests/bench."""
+    """At one-second intervals, a quarter of a minute here; two minutes are in tests/bench."""
     (member,) = beside.etcd.members
     async with (
         compacting(beside.etcd, 1.0, timeout=PATIENT) as (_, one),

@@ -72,7 +72,7 @@ def test_two_connections_to_one_etcd_take_part_in_its_election_from_first_to_las
     start_operator: OperatorFactory,
     etcd_cluster_factory: EtcdClusterFactory,
 ) -> None:
-    """C31, C32, C34, C36, C37: with condition, figures, metrics; no finalizer of ours anywhere."""
+    """With condition, figures, metrics; no finalizer of ours anywhere."""
     etcd = etcd_cluster_factory(size=1)
     (member,) = etcd.members
     connect(plane, namespace, etcd, compaction={"interval": "1h"})
@@ -131,7 +131,7 @@ def test_where_an_api_server_stores_its_objects_a_short_interval_is_refused(
     start_operator: OperatorFactory,
     etcd_cluster_factory: EtcdClusterFactory,
 ) -> None:
-    """C34: and 5 minutes are taken."""
+    """And 5 minutes are taken."""
     etcd = etcd_cluster_factory(size=1)
     etcd.leader().gateway.put(b"/registry/namespaces/kube-system", b"k8s")
     connect(plane, namespace, etcd, compaction={"interval": "10s"})
@@ -150,7 +150,7 @@ def test_an_etcdcluster_of_another_operator_is_compacted_by_its_annotation(
     etcd_cluster_factory: EtcdClusterFactory,
     tmp_path: Path,
 ) -> None:
-    """C31, C36: from when it asks until it asks no more; nothing of it is written."""
+    """From when it asks until it asks no more; nothing of it is written."""
     cozystack = Cozystack(plane, namespace, etcd_cluster_factory)
     operator = start_operator(etcd_address_map=cozystack.address_map(tmp_path))
     assert rounds(operator, "won") == 0
@@ -170,7 +170,6 @@ def test_an_etcdcluster_of_another_operator_is_compacted_by_its_annotation(
 def test_a_replica_without_the_lease_compacts_and_writes_no_status(
     plane, namespace, etcd_cluster_factory, tmp_path
 ):
-    """C7."""
     etcd = etcd_cluster_factory(size=1)
     connect(plane, namespace, etcd, compaction={"interval": "10s"})
     before = connection(plane, namespace)
@@ -215,7 +214,7 @@ def test_a_cluster_full_of_history_is_healed_by_the_operator_alone(
     start_operator: OperatorFactory,
     etcd_cluster_factory: EtcdClusterFactory,
 ) -> None:
-    """C8, C14, D40, P21, P22: NOSPACE by history; compacted without the election, defragmented, disarmed."""
+    """NOSPACE by history; compacted without the election, defragmented, disarmed."""
     etcd = etcd_cluster_factory(quota_backend_bytes=16 * MIB)
     operator = start_operator(connection_intervals={"interval": 2.0, "retry": 2.0})
     connect(plane, namespace, etcd, compaction={"interval": "10s"})
@@ -278,7 +277,7 @@ def test_a_full_etcd_is_compacted_only_once_the_copies_fit_its_volume(
 def test_without_metrics_a_winner_is_believed_only_once_etcd_is_compacted(
     plane, namespace, start_operator, etcd_cluster_factory
 ):
-    """C8, C30: the test writes the key more often than the operator holds a round, as a mirror would."""
+    """The test writes the key more often than the operator holds a round, as a mirror would."""
     etcd = etcd_cluster_factory(size=1)
     (member,) = etcd.members
     # The peer port has no /metrics.

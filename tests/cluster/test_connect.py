@@ -196,7 +196,7 @@ def test_with_a_policy_it_is_looked_after_and_to_renew_changes_nothing_of_that(
 def test_what_the_object_says_counts_as_for_the_operator(
     host: ControlPlaneHost, plane: ControlPlane
 ) -> None:
-    """D9, D24: a volume without room, and the annotation that stops everything."""
+    """A volume without room, and the annotation that stops everything."""
     host.connect()
     change(plane, spec={"volumeSize": "32Ki"})
     before = [member.defrag_count() for member in host.etcd.members]
@@ -213,7 +213,7 @@ def test_what_the_object_says_counts_as_for_the_operator(
 def test_the_control_planes_probes_limit_a_turn_as_for_the_operator(
     host: ControlPlaneHost, plane: ControlPlane
 ) -> None:
-    """D25, D27: in the operator's Pod there are no static manifests, but the same API server to ask."""
+    """In the operator's Pod there are no static manifests, but the same API server to ask."""
     host.connect()
     unknown = "The time that liveness probes allow is not known: set --max-turn"
     assert unknown in host.by_object("defrag", "--all", "--dry-run").everything
@@ -284,7 +284,7 @@ def test_renew_copies_certificates_and_changes_no_spec(host, plane):
 def test_on_k3s_only_a_new_connection_gets_the_controllers_limit(
     host, plane, tmp_path, monkeypatch
 ):
-    """D25. At this rate, even an empty database takes longer than the controllers wait."""
+    """At this rate, even an empty database takes longer than the controllers wait."""
     monkeypatch.setattr("etcdmaint.defrag.turn_limit.ASSUMED_RATE", 100)
     server = tmp_path / "var/lib/rancher/k3s/server"
     host.authority.issue("root", names=()).write(server / "tls/etcd", "client")
@@ -305,7 +305,7 @@ def test_on_k3s_only_a_new_connection_gets_the_controllers_limit(
 
 @pytest.mark.usefixtures("rights")
 async def test_a_members_pod_is_found_wherever_it_may_be_read(plane):
-    """D25: by a StatefulSet's DNS name (Bitnami, Kamaji), or by its address."""
+    """By a StatefulSet's DNS name (Bitnami, Kamaji), or by its address."""
     plane.kubectl("create", "namespace", "tenant-db")
     plane.kubectl("create", "serviceaccount", "default", "--namespace=tenant-db", check=False)
     pods = "/api/v1/namespaces/tenant-db/pods"

@@ -145,7 +145,7 @@ TLS = {"caSecretRef": {"name": "etcd-ca"}, "clientCertSecretRef": {"name": "etcd
 def test_each_fault_of_the_credentials_is_named_and_heals(
     plane, namespace, tls, start_operator, etcd_cluster_factory
 ):
-    """D50, D51: which Secret, which key, an expired certificate, a wrong password; and none is shown."""
+    """Which Secret, which key, an expired certificate, a wrong password; and none is shown."""
     etcd, plain = etcd_cluster_factory(size=1, tls=tls), etcd_cluster_factory(size=1)
     for each in (etcd, plain):
         each.enable_auth(root_password="right-one")

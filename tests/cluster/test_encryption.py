@@ -43,7 +43,7 @@ def encrypted(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Encrypted]:
 async def test_what_kube_apiserver_writes_is_read_with_its_key_and_current(
     encrypted: Encrypted, resource: Resource
 ) -> None:
-    """R29, R32, R63: built-in resources and custom ones, as they lie in etcd."""
+    """Built-in resources and custom ones, as they lie in etcd."""
     encrypted.create(resource, "theirs", "written by kube-apiserver")
     found = await encrypted.read(resource.key("theirs"))
 
@@ -62,7 +62,7 @@ async def test_what_kube_apiserver_writes_is_read_with_its_key_and_current(
 async def test_what_we_write_by_compare_and_swap_is_read_by_kube_apiserver(
     encrypted: Encrypted, resource: Resource
 ) -> None:
-    """R17, R29, R30: the same object, changed and encrypted by us, comes out of `kubectl get`."""
+    """The same object, changed and encrypted by us, comes out of `kubectl get`."""
     encrypted.create(resource, "ours", "before")
     found = await encrypted.read(resource.key("ours"))
 
@@ -79,7 +79,7 @@ async def test_what_we_write_by_compare_and_swap_is_read_by_kube_apiserver(
 async def test_a_value_moved_to_another_key_is_refused_where_the_key_is_authenticated(
     encrypted: Encrypted, resource: Resource
 ) -> None:
-    """R30, R31, R95: by kube-apiserver and by us alike."""
+    """By kube-apiserver and by us alike."""
     encrypted.create(resource, "moved", "from here")
     encrypted.create(resource, "target", "to here")
     found = await encrypted.read(resource.key("moved"))
@@ -115,7 +115,7 @@ resources:
 async def test_what_the_transformer_writes_is_framed_first_and_encrypted_last(
     encrypted: Encrypted, resource: Resource
 ) -> None:
-    """R17, R19, R26, R27, R28: the raw value is one envelope, and a frame lies inside it."""
+    """The raw value is one envelope, and a frame lies inside it."""
     encrypted.create(resource, "framed", "long enough to be framed " * 100)
     found = await encrypted.read(resource.key("framed"))
     policy = Policy.load(POLICY, stage=Stage.ALPHA, min_compatibility_version="1.38")
@@ -141,7 +141,7 @@ async def test_what_the_transformer_writes_is_framed_first_and_encrypted_last(
 
 
 async def test_resources_that_no_entry_names_stay_plain_for_both(encrypted: Encrypted) -> None:
-    """R32, R63: the internal stores too, which no wildcard reaches."""
+    """The internal stores too, which no wildcard reaches."""
     found = await encrypted.read(b"/registry/namespaces/default")
     ranges = await encrypted.read(b"/registry/ranges/servicenodeports")
 
@@ -158,7 +158,7 @@ async def test_resources_that_no_entry_names_stay_plain_for_both(encrypted: Encr
 async def test_after_a_rotation_old_values_are_stale_and_rewriting_them_frees_the_old_key(
     encrypted: Encrypted,
 ) -> None:
-    """R48, R57: rotate, rewrite with our chain, take the old keys away; kube-apiserver reads all."""
+    """Rotate, rewrite with our chain, take the old keys away; kube-apiserver reads all."""
     for resource in RESOURCES:
         encrypted.create(resource, "rotated", f"still {resource.kind}")
     encrypted.plugin.keys = ["kid-2", "kid-1"]

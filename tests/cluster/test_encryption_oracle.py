@@ -149,7 +149,7 @@ def mutated_file(rng: random.Random) -> bytes:
 
 
 def test_a_mutated_configuration_is_accepted_or_refused_as_kubernetes_does(oracle: Oracle) -> None:
-    """R29, R31: selectors, names, keys, and YAML as Go's decoder reads it."""
+    """Selectors, names, keys, and YAML as Go's decoder reads it."""
     rng = random.Random(6264)
     verdicts: Counter[bool] = Counter()
     for _ in range(4000):
@@ -194,7 +194,7 @@ def mutated_value(rng: random.Random, writers: list[ResourceChain], key: bytes) 
 
 
 def test_a_mutated_value_is_read_or_refused_as_kubernetes_does(oracle: Oracle) -> None:
-    """R29, R31, R48, R95, R96: plaintext and staleness; where it panics we refuse."""
+    """Plaintext and staleness; where it panics we refuse."""
     rng = random.Random(6264)
     assert oracle.accepts(document(entry(CHAIN)))
     one = EncryptionChain(configured(*CHAIN)).for_resource("", "secrets")
@@ -225,7 +225,6 @@ def test_a_mutated_value_is_read_or_refused_as_kubernetes_does(oracle: Oracle) -
 
 @pytest.mark.parametrize("provider", ["aescbc", "aesgcm", "secretbox", "identity"])
 def test_each_reads_what_the_other_writes(oracle: Oracle, provider: str) -> None:
-    """R29, R30."""
     element = IDENTITY if provider == "identity" else keyed(provider, "one")
     assert oracle.accepts(document(entry([element])))
     one: ResourceChain = EncryptionChain(

@@ -167,7 +167,6 @@ def behind(standing: Behind) -> Iterator[Behind]:
 
 
 def test_gateways_go_on_when_the_object_is_deleted_until_they_are_disabled(behind: Behind) -> None:
-    """G17, G23."""
     behind.etcdmaint("gateway", "enable", "configmaps", "--yes", "--history=0.2s")
     behind.fill(range(1))
     assert is_framed(behind.stored(0))
@@ -189,7 +188,7 @@ def test_gateways_go_on_when_the_object_is_deleted_until_they_are_disabled(behin
 
 @pytest.mark.core
 def test_the_way_in_and_back_by_the_commands_of_the_guide(behind: Behind) -> None:
-    """G17, G18, G20 to G23: from the first proof to the last frame, also of what is stored already."""
+    """From the first proof to the last frame, also of what is stored already."""
     said = behind.etcdmaint("gateway", "enable", "cm", "--verify")
     assert "and store it uncompressed" in said
     behind.fill(range(10))
@@ -224,7 +223,7 @@ def test_the_way_in_and_back_by_the_commands_of_the_guide(behind: Behind) -> Non
 def test_an_absent_api_server_is_reported_and_compression_goes_on(
     behind: Behind,
 ) -> None:
-    """G20: one whose identity Lease is there and that does not answer counts. `enable` resumes without it."""
+    """One whose identity Lease is there and that does not answer counts. `enable` resumes without it."""
     behind.etcdmaint("gateway", "enable", "configmaps", "--yes", "--history=0.2s")
     behind.fill(range(1))
     assert is_framed(behind.stored(0))
@@ -252,7 +251,7 @@ def test_an_absent_api_server_is_reported_and_compression_goes_on(
 def test_a_restored_snapshot_serves_an_api_server_without_gateways(
     behind: Behind, tmp_path: Path
 ) -> None:
-    """G24: after one command, and not before."""
+    """After one command, and not before."""
     behind.etcdmaint("gateway", "enable", "configmaps", "--yes", "--history=0.2s")
     behind.fill(range(5))
     snapshot = tmp_path / "snapshot.db"
@@ -304,7 +303,7 @@ STEPS = (
 
 @pytest.mark.timeout(900)
 def test_disable_goes_on_wherever_it_was_killed(behind: Behind) -> None:
-    """G23: no frame is left, also in history, no value is lost, and the end is a proof."""
+    """No frame is left, also in history, no value is lost, and the end is a proof."""
     names = range(15)
     behind.etcdmaint("gateway", "enable", "configmaps", "--yes", "--history=0.2s")
     behind.fill(names)
@@ -333,7 +332,7 @@ def test_disable_goes_on_wherever_it_was_killed(behind: Behind) -> None:
 def test_another_etcd_does_not_answer_for_that_of_the_api_servers(
     behind: Behind, etcd_cluster_factory: EtcdClusterFactory
 ) -> None:
-    """G23: nobody is told to remove flags because an etcd without compressed values was asked."""
+    """Nobody is told to remove flags because an etcd without compressed values was asked."""
     behind.etcdmaint("gateway", "enable", "configmaps", "--yes", "--history=0.2s")
     behind.fill(range(1))
     assert is_framed(behind.stored(0))
@@ -347,7 +346,7 @@ def test_another_etcd_does_not_answer_for_that_of_the_api_servers(
 
 
 def test_watches_pages_and_leases_see_nothing_of_it(behind: Behind) -> None:
-    """G7, G31: a WatchList, pages across a compaction, Events that expire, and the API server's own proof.
+    """A WatchList, pages across a compaction, Events that expire, and the API server's own proof.
 
     It leaves a compressed Event, so it is the last to use the file's servers.
     """
@@ -398,7 +397,7 @@ def test_watches_pages_and_leases_see_nothing_of_it(behind: Behind) -> None:
 def test_what_the_api_server_encrypts_is_refused_and_passes_untouched(
     etcd_cluster_factory: EtcdClusterFactory, tmp_path: Path
 ) -> None:
-    """G16: etcd has the ciphertext, and the API server finds it authentic."""
+    """etcd has the ciphertext, and the API server finds it authentic."""
     file = tmp_path / "encryption.json"
     file.write_bytes(document(entry([keyed("secretbox", "box")], "configmaps")))
     cluster = etcd_cluster_factory(size=1)
@@ -414,7 +413,7 @@ def test_what_the_api_server_encrypts_is_refused_and_passes_untouched(
         assert behind.stored(1).startswith(b"k8s:enc:secretbox:v1:box:")
         assert behind.read(1) == f"{TEXT}1"
 
-        # G23: as an API server of 1.38 would have stored it.
+        # As an API server of 1.38 would have stored it.
         key = b"/registry/configmaps/default/m1"
         chain = EncryptionChain(configured(keyed("secretbox", "box"))).for_resource("", "secrets")
         plain = chain.decrypt(behind.stored(1), key).plaintext
@@ -434,7 +433,7 @@ def test_what_the_api_server_encrypts_is_refused_and_passes_untouched(
 def test_two_clusters_with_two_prefixes_in_one_etcd_do_not_disturb_each_other(
     etcd_cluster_factory: EtcdClusterFactory, tmp_path: Path
 ) -> None:
-    """G31: each has a gateway and a policy of its own."""
+    """Each has a gateway and a policy of its own."""
     cluster = etcd_cluster_factory(size=1)
     with ExitStack() as ends:
         both = []
@@ -460,7 +459,7 @@ def test_two_clusters_with_two_prefixes_in_one_etcd_do_not_disturb_each_other(
 def test_a_bypass_is_reported_after_a_restart_although_kubeadm_config_is_a_frame(
     etcd_cluster_factory, tmp_path, diagnose
 ):
-    """G20. No kubelet runs here, so the test writes the API server's mirror Pod."""
+    """No kubelet runs here, so the test writes the API server's mirror Pod."""
     cluster, system = etcd_cluster_factory(size=1), "/api/v1/namespaces/kube-system"
     with operated(cluster, tmp_path, restarts=True) as behind:
         plane, through = behind.plane, ",".join(behind.gateway.urls)
@@ -499,7 +498,6 @@ def test_a_bypass_is_reported_after_a_restart_although_kubeadm_config_is_a_frame
 def test_without_the_crd_a_new_operator_pauses_for_a_bypass_and_resumes(
     etcd_cluster_factory, tmp_path
 ):
-    """G17, G20."""
     cluster = etcd_cluster_factory(size=1)
 
     def in_etcd():

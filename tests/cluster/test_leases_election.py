@@ -52,7 +52,7 @@ def elector(api: KubeApi, namespace: str, identity: str) -> Elector:
 async def test_one_leads_and_a_release_hands_over_at_once(
     plane: ControlPlane, namespace: str, api: KubeApi
 ) -> None:
-    """D62: replicas are one holder with different epochs; a clean stop costs no waiting."""
+    """Replicas are one holder with different epochs; a clean stop costs no waiting."""
     first, second = elector(api, namespace, "a"), elector(api, namespace, "b")
     await first.acquire()
     waiting = asyncio.create_task(second.acquire())

@@ -103,7 +103,7 @@ def test_each_fault_of_tls_is_told_with_its_detail_and_heals_with_its_secret(
     etcd_cluster_factory: EtcdClusterFactory,
     tmp_path: Path,
 ) -> None:
-    """D51: wrong CA, expired, wrong name, no client certificate, no TLS on either side, http."""
+    """Wrong CA, expired, wrong name, no client certificate, no TLS on either side, http."""
     good = ClusterTls(tmp_path / "good")
     late = ClusterTls(tmp_path / "late")
     elsewhere = ClusterTls(tmp_path / "elsewhere", server_names=["etcd.example"])
@@ -171,7 +171,7 @@ def test_whatever_else_answers_where_etcd_should_is_told_and_never_quoted(
     start_operator: OperatorFactory,
     etcd_cluster_factory: EtcdClusterFactory,
 ) -> None:
-    """D12, D51: strangers, two clusters at once, a Service that hides the members."""
+    """Strangers, two clusters at once, a Service that hides the members."""
     one, two = etcd_cluster_factory(size=1), etcd_cluster_factory(size=1)
     ports: list[int] = []
     with contextlib.ExitStack() as peers:
@@ -226,7 +226,7 @@ def test_a_user_who_is_not_root_ends_the_run_at_once_and_no_password_is_told(
     etcd_cluster_factory: EtcdClusterFactory,
     tmp_path: Path,
 ) -> None:
-    """D50: terminal, naming what is missing; D51."""
+    """Terminal, naming what is missing."""
     tls = ClusterTls(tmp_path / "tls", client_certificates=False)
     etcd = etcd_cluster_factory(size=1, tls=tls)
     password = "janes-own-password"
@@ -260,7 +260,7 @@ def test_a_turn_that_outlasts_its_timeout_is_waited_out_and_the_run_goes_on(
     start_operator: OperatorFactory,
     etcd_cluster_factory: EtcdClusterFactory,
 ) -> None:
-    """D33: no second RPC, nobody else touched meanwhile; and another cluster's run is not held up (D3)."""
+    """No second RPC, nobody else touched meanwhile; and another cluster's run is not held up."""
     etcd = filled(etcd_cluster_factory)
     small = etcd_cluster_factory(size=1)
     connect(plane, namespace, etcd)
@@ -290,7 +290,7 @@ def test_a_cluster_that_a_person_holds_is_waited_for_by_name(
     start_operator: OperatorFactory,
     etcd_cluster_factory: EtcdClusterFactory,
 ) -> None:
-    """D3, D60, D63: Pending with Queued and who it is, one event, and on as soon as it is free."""
+    """Pending with Queued and who it is, one event, and on as soon as it is free."""
     etcd: EtcdCluster = etcd_cluster_factory(size=1)
     key = b"etcdmaint.io/lock"
     holder = "ann@laptop boot=other pidns=1 pid=1 start=1"

@@ -47,7 +47,7 @@ def test_a_cluster_that_is_scaling_paused_or_bootstrapping_is_waited_for(
     start_operator: OperatorFactory,
     tmp_path: Path,
 ) -> None:
-    """D6, D9, D11, D12, D16: each state has a reason of its own, and the run goes on after the last."""
+    """Each state has a reason of its own, and the run goes on after the last."""
     observed = {"replicas": 5}
     cozystack.patch("etcdclusters", "etcd", {"status": {"observed": observed}}, "/status")
     start_operator(etcd_address_map=cozystack.address_map(tmp_path))
@@ -104,7 +104,7 @@ def test_a_member_whose_container_restarted_too_often_is_left_alone(
     start_operator: OperatorFactory,
     tmp_path: Path,
 ) -> None:
-    """D18: the other operator would delete it if it stalled."""
+    """The other operator would delete it if it stalled."""
     pods = f"/api/v1/namespaces/{namespace}/pods"
     for index, name in enumerate(cozystack.names):
         container = {"name": "etcd", "image": "etcd"}
@@ -178,7 +178,6 @@ def test_a_run_that_another_controller_enters_later_is_left_to_it(
 def test_the_lease_of_a_release_without_that_controller_only_delays_a_run(
     plane, namespace, cozystack, start_operator, tmp_path
 ):
-    """P34."""
     OtherOperator(plane, namespace).hold_lease()
     operator = start_operator(
         etcd_address_map=cozystack.address_map(tmp_path), other_controller_wait=6.0

@@ -45,7 +45,7 @@ def test_two_runs_for_one_etcd_by_two_names_take_turns(
     start_operator: OperatorFactory,
     etcd_cluster_factory: EtcdClusterFactory,
 ) -> None:
-    """D3, D60: serialized by the etcd cluster's ID; the second says whom it waits for."""
+    """Serialized by the etcd cluster's ID; the second says whom it waits for."""
     etcd = filled(etcd_cluster_factory)
     connect(plane, namespace, etcd, name="one")
     connect(plane, namespace, etcd.client_urls[1:2], name="other")
@@ -89,7 +89,7 @@ def test_many_runs_at_once_are_all_carried_out_one_after_another(
     start_operator: OperatorFactory,
     etcd_cluster_factory: EtcdClusterFactory,
 ) -> None:
-    """D3: never two Running, and the queue comes to its end; with an operator that stays well."""
+    """Never two Running, and the queue comes to its end; with an operator that stays well."""
     etcd = etcd_cluster_factory(size=1)
     etcd.fill(bytes_live=200_000, bytes_deleted=200_000)
     connect(plane, namespace, etcd)
@@ -121,7 +121,7 @@ def test_a_person_with_the_command_line_is_told_who_holds_the_cluster(
     start_operator: OperatorFactory,
     etcd_cluster_factory: EtcdClusterFactory,
 ) -> None:
-    """D60, D63: exit 3 with the holder's name, and not a single RPC more."""
+    """Exit 3 with the holder's name, and not a single RPC more."""
     etcd = etcd_cluster_factory()
     connect(plane, namespace, etcd)
     start_operator(kubeconfig=proxy.kubeconfig)
@@ -165,7 +165,7 @@ def test_an_api_server_that_is_away_for_30_s_in_mid_sweep_costs_nothing_but_time
     tmp_path: Path,
     etcd_cluster_factory: EtcdClusterFactory,
 ) -> None:
-    """D32, D38: the member in flight is finished, no other begins, nothing is repeated or lost.
+    """The member in flight is finished, no other begins, nothing is repeated or lost.
 
     A proxy makes it be away. Behind that, an API server of the test's own may be `restarted` meanwhile.
     """
@@ -214,7 +214,7 @@ def test_an_operator_that_loses_its_lease_leaves_etcd_alone_until_it_leads_again
     tmp_path: Path,
     etcd_cluster_factory: EtcdClusterFactory,
 ) -> None:
-    """D37: nothing is begun, disarmed or released by a process that may not act any more."""
+    """Nothing is begun, disarmed or released by a process that may not act any more."""
     etcd = filled(etcd_cluster_factory)
     names = {member.name: member.id_hex for member in etcd.members}
     connect(plane, namespace, etcd)

@@ -1,4 +1,4 @@
-"""The operator dies at any point of a run, and another process finishes what it began (D2, D36)."""
+"""The operator dies at any point of a run, and another process finishes what it began."""
 
 from __future__ import annotations
 
@@ -37,7 +37,7 @@ def test_killed_before_and_after_every_status_write_the_run_is_finished_with_one
     etcd_cluster_factory: EtcdClusterFactory,
     deaths: list[tuple[int, bool]],
 ) -> None:
-    """D2, D32, D36: whatever was written last, nothing is done twice and nothing left out."""
+    """Whatever was written last, nothing is done twice and nothing left out."""
     etcd = etcd_cluster_factory()
     connect(plane, namespace, etcd)
     for round_, (nth, carried_out) in enumerate(deaths, start=1):
@@ -67,7 +67,7 @@ def test_killed_while_a_member_defragments_the_run_waits_for_it_and_sends_no_sec
     start_operator: OperatorFactory,
     etcd_cluster_factory: EtcdClusterFactory,
 ) -> None:
-    """D33, D36: the member goes on by itself; its successor counts it as defragmented."""
+    """The member goes on by itself; its successor counts it as defragmented."""
     etcd = filled(etcd_cluster_factory)
     connect(plane, namespace, etcd)
     # A tenant's members are read before they are used, and one that is being defragmented does not answer.
@@ -103,7 +103,7 @@ def test_a_conflict_on_every_status_write_changes_nothing_but_the_time(
     start_operator: OperatorFactory,
     etcd_cluster_factory: EtcdClusterFactory,
 ) -> None:
-    """D32, D38: each write is computed anew on the object as it is then."""
+    """Each write is computed anew on the object as it is then."""
     etcd = etcd_cluster_factory()
     connect(plane, namespace, etcd)
     provoked: list[str] = []
@@ -139,7 +139,7 @@ def test_a_paused_predecessor_that_wakes_up_does_nothing_and_stands_by(
     start_operator: OperatorFactory,
     etcd_cluster_factory: EtcdClusterFactory,
 ) -> None:
-    """D37, D62: stopped between intent and RPC, it must not send the RPC when it goes on."""
+    """Stopped between intent and RPC, it must not send the RPC when it goes on."""
     etcd = etcd_cluster_factory()
     connect(plane, namespace, etcd)
     first = start_operator(kubeconfig=proxy.kubeconfig)

@@ -56,7 +56,7 @@ def test_deleting_a_run_that_waits_returns_at_once(
     start_operator: OperatorFactory,
     etcd_cluster_factory: EtcdClusterFactory,
 ) -> None:
-    """D7, D19: it waits for a member that is down, and goes long before it would look again."""
+    """It waits for a member that is down, and goes long before it would look again."""
     etcd = filled(etcd_cluster_factory)
     etcd.members[0].kill()
     # Else the run may first wait for a leader: another reason, and another Event.
@@ -81,7 +81,7 @@ def test_deleting_a_run_that_runs_finishes_its_member_and_touches_no_other(
     start_operator: OperatorFactory,
     etcd_cluster_factory: EtcdClusterFactory,
 ) -> None:
-    """D7: the object stays until the member is through, and its outcome is written."""
+    """The object stays until the member is through, and its outcome is written."""
     etcd = filled(etcd_cluster_factory)
     connect(plane, namespace, etcd)
     start_operator(kubeconfig=proxy.kubeconfig, timing=STALLABLE)
@@ -109,7 +109,7 @@ def test_a_run_deleted_while_the_operator_is_down_stays_until_its_member_in_flig
     start_operator: OperatorFactory,
     etcd_cluster_factory: EtcdClusterFactory,
 ) -> None:
-    """D7, D36: whoever comes next waits for the member, touches no other, and lets the object go."""
+    """Whoever comes next waits for the member, touches no other, and lets the object go."""
     etcd = filled(etcd_cluster_factory)
     connect(plane, namespace, etcd)
     first = start_operator(pod="etcdmaint-0", kubeconfig=proxy.kubeconfig, timing=STALLABLE)
@@ -142,7 +142,7 @@ def test_a_run_deleted_while_the_operator_is_down_goes_at_once_where_no_member_i
     start_operator: OperatorFactory,
     etcd_cluster_factory: EtcdClusterFactory,
 ) -> None:
-    """D7: it waited, and its cluster does not answer."""
+    """It waited, and its cluster does not answer."""
     etcd = filled(etcd_cluster_factory)
     etcd.members[0].kill()
     connect(plane, namespace, etcd)
@@ -176,7 +176,7 @@ def test_a_namespace_deleted_while_its_run_runs_waits_for_the_member_in_flight(
     start_operator: OperatorFactory,
     etcd_cluster_factory: EtcdClusterFactory,
 ) -> None:
-    """D7: the connection may go first; the member is finished, and the namespace goes."""
+    """The connection may go first; the member is finished, and the namespace goes."""
     etcd = filled(etcd_cluster_factory)
     namespace += "-doomed"
     plane.api.create_namespace(namespace)
@@ -249,7 +249,7 @@ def test_a_drain_that_is_too_short_leaves_the_member_to_the_next_process(
     start_operator: OperatorFactory,
     etcd_cluster_factory: EtcdClusterFactory,
 ) -> None:
-    """D33, D36: the lock stays, the member is waited out, nothing is sent twice."""
+    """The lock stays, the member is waited out, nothing is sent twice."""
     etcd = filled(etcd_cluster_factory)
     connect(plane, namespace, etcd)
     lease = {"lease_duration": 200.0, "renew_deadline": 150.0}
@@ -277,7 +277,7 @@ def test_a_leader_with_an_internal_fault_hands_over_at_once_and_its_member_is_wa
     start_operator: OperatorFactory,
     etcd_cluster_factory: EtcdClusterFactory,
 ) -> None:
-    """D36, D62: it still leads, so it may give the Lease back; the member in flight is told by evidence."""
+    """It still leads, so it may give the Lease back; the member in flight is told by evidence."""
     etcd = filled(etcd_cluster_factory)
     connect(plane, namespace, etcd)
     # Long: what is not given back would be waited for.
@@ -314,7 +314,7 @@ def test_of_two_replicas_one_works_and_after_kill_9_the_other_resumes_within_20_
     start_operator: OperatorFactory,
     etcd_cluster_factory: EtcdClusterFactory,
 ) -> None:
-    """D2, D36, D62: at 15/10/2 s, in mid-run."""
+    """At 15/10/2 s, in mid-run."""
     etcd = filled(etcd_cluster_factory)
     connect(plane, namespace, etcd)
     leader = start_operator(kubeconfig=proxy.kubeconfig, timing=STALLABLE)
@@ -344,7 +344,7 @@ def test_a_finished_run_is_deleted_when_its_time_is_over_also_if_the_operator_wa
     start_operator: OperatorFactory,
     etcd_cluster_factory: EtcdClusterFactory,
 ) -> None:
-    """D5: and one without a time to live is kept."""
+    """And one without a time to live is kept."""
     etcd = filled(etcd_cluster_factory)
     connect(plane, namespace, etcd)
     first = start_operator()
@@ -368,7 +368,7 @@ def test_a_paused_annotation_stops_a_run_between_two_members_until_it_goes(
     start_operator: OperatorFactory,
     etcd_cluster_factory: EtcdClusterFactory,
 ) -> None:
-    """D9: on the EtcdConnection, and then on the run itself."""
+    """On the EtcdConnection, and then on the run itself."""
     etcd = filled(etcd_cluster_factory)
     connect(plane, namespace, etcd)
     operator = start_operator(kubeconfig=proxy.kubeconfig, timing=STALLABLE)
@@ -411,7 +411,7 @@ def test_a_dry_run_touches_nothing_and_says_what_would_happen(
     start_operator: OperatorFactory,
     etcd_cluster_factory: EtcdClusterFactory,
 ) -> None:
-    """D8: by the spec and by the annotation."""
+    """By the spec and by the annotation."""
     etcd = filled(etcd_cluster_factory)
     connect(plane, namespace, etcd)
     start_operator()
@@ -431,7 +431,7 @@ def test_a_run_for_a_cluster_that_is_not_there_waits_a_moment_and_fails(
     start_operator: OperatorFactory,
     etcd_cluster_factory: EtcdClusterFactory,
 ) -> None:
-    """D6: a connection that is applied a moment later is found; one that never comes is not."""
+    """A connection that is applied a moment later is found; one that never comes is not."""
     # Ready to be connected to: what takes long must not count.
     etcd = etcd_cluster_factory(size=1)
     start_operator(timing={"missing_grace": 15.0})
@@ -457,7 +457,7 @@ def test_a_run_waits_for_its_secret_and_goes_on_when_it_is_right(
     start_operator: OperatorFactory,
     etcd_cluster_factory: EtcdClusterFactory,
 ) -> None:
-    """D51: Pending, naming Secret and key; no restart, no edit of the run."""
+    """Pending, naming Secret and key; no restart, no edit of the run."""
     tls = ClusterTls(tmp_path / "pki")
     etcd = etcd_cluster_factory(size=1, tls=tls)
     connect(plane, namespace, etcd, tls={"caSecretRef": {"name": "etcd-ca", "key": "bundle"}})

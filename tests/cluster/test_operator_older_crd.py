@@ -147,7 +147,7 @@ def test_a_dry_run_that_the_older_crd_makes_a_real_one_does_not_run(
 def test_with_accept_older_crd_a_run_is_swept_and_resumed_from_what_is_left_of_its_status(
     older: ControlPlane, place: str, tmp_path: Path, etcd_cluster_factory: EtcdClusterFactory
 ) -> None:
-    """Rows have no member IDs there: they are found again by their names (D2, D36)."""
+    """Rows have no member IDs there: they are found again by their names."""
     cozystack = Cozystack(older, place, etcd_cluster_factory)
     options: dict[str, Any] = {
         "lease_namespace": place,
@@ -176,7 +176,7 @@ def test_with_accept_older_crd_a_run_is_swept_and_resumed_from_what_is_left_of_i
 def test_a_policy_makes_no_run_that_the_older_crd_would_change(
     older: ControlPlane, place: str, tmp_path: Path, etcd_cluster_factory: EtcdClusterFactory
 ) -> None:
-    """P33: runs are created strictly; what is at its default is left out, and so the others are made."""
+    """Runs are created strictly; what is at its default is left out, and so the others are made."""
     cozystack = Cozystack(older, place, etcd_cluster_factory)
     reference = {"name": "etcd"}
     ask_overdue(older, place, "dry", clusterRef=reference, dryRun=True)
@@ -206,7 +206,7 @@ def test_a_policy_makes_no_run_that_the_older_crd_would_change(
 def test_a_malformed_object_fails_and_names_its_field(
     older: ControlPlane, place: str, tmp_path: Path
 ) -> None:
-    """D52: Failed/InvalidSpec, and the operator goes on."""
+    """Failed/InvalidSpec, and the operator goes on."""
     for name, spec, _ in MALFORMED:
         post(older, place, name, spec)
     with OperatorProcess(

@@ -30,7 +30,7 @@ def test_an_etcddefrag_defragments_each_member_once_and_says_what_it_did(
     start_operator: OperatorFactory,
     etcd_cluster_factory: EtcdClusterFactory,
 ) -> None:
-    """D1, D12, D30, D35: phases, rows, sums, exactly one RPC a member, and few writes to the Kubernetes API."""
+    """Phases, rows, sums, exactly one RPC a member, and few writes to the Kubernetes API."""
     etcd = etcd_cluster_factory()
     etcd.fill(bytes_live=200_000, bytes_deleted=2_000_000)
     connect(plane, namespace, etcd)

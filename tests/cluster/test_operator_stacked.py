@@ -55,7 +55,7 @@ def test_the_lease_is_kept_and_a_run_finished_while_an_api_server_stands_still(
     tmp_path: Path,
     etcd_cluster_factory: EtcdClusterFactory,
 ) -> None:
-    """D2, D38: it takes connections and answers none; the operator goes on by the other one."""
+    """It takes connections and answers none; the operator goes on by the other one."""
     etcd = etcd_cluster_factory()
     connect(plane, "work", etcd)
     path = f"/apis/coordination.k8s.io/v1/namespaces/default/leases/{LEASE}"

@@ -50,7 +50,7 @@ def test_a_policy_has_its_cluster_defragmented_and_takes_its_runs_along_when_it_
     start_operator: OperatorFactory,
     etcd_cluster_factory: EtcdClusterFactory,
 ) -> None:
-    """P10, P32, P35, P36, P37: with the chart's rights, and the real garbage collector."""
+    """With the chart's rights, and the real garbage collector."""
     etcd = etcd_cluster_factory()
     connect(plane, namespace, etcd)
     ask_overdue(plane, namespace, "often", rule=ALL)
@@ -88,7 +88,7 @@ def test_an_etcd_with_much_to_give_back_is_defragmented_at_once_and_then_left_al
     start_operator: OperatorFactory,
     etcd_cluster_factory: EtcdClusterFactory,
 ) -> None:
-    """P20, P21, P22, P24: by what is measured, without a schedule."""
+    """By what is measured, without a schedule."""
     etcd = filled(etcd_cluster_factory, size=1)
     connect(plane, namespace, etcd)
     operator = start_operator(connection_intervals={"interval": 1.0})
@@ -131,7 +131,6 @@ def test_an_etcd_with_much_to_give_back_is_defragmented_at_once_and_then_left_al
 def test_a_run_that_leaves_etcd_full_warns_and_its_policy_says_until_when_it_waits(
     plane, namespace, start_operator, etcd_cluster_factory
 ):
-    """D41, P25."""
     etcd = etcd_cluster_factory(size=1, quota_backend_bytes=8 << 20)
     fill_exactly(etcd, lambda n: etcd.members[0].gateway.put(b"brim/%d" % n, b"x" * 20_000))
     connect(plane, namespace, etcd)
@@ -184,7 +183,7 @@ def test_killed_around_every_status_write_a_policy_makes_one_run_for_a_tick(
     etcd_cluster_factory: EtcdClusterFactory,
     deaths: list[tuple[int, bool]],
 ) -> None:
-    """P11: the writes are those before the run is made, after that, and when it is over."""
+    """The writes are those before the run is made, after that, and when it is over."""
     etcd = etcd_cluster_factory(size=1)
     connect(plane, namespace, etcd)
     for number, (nth, carried_out) in enumerate(deaths, start=1):
@@ -221,7 +220,7 @@ def older(tmp_path_factory: pytest.TempPathFactory) -> Iterator[ControlPlane]:
 def test_a_policy_that_came_through_an_older_crd_makes_no_run_until_it_is_written_again(
     older: ControlPlane, tmp_path: Path
 ) -> None:
-    """P33: its dryRun was dropped, and does not come back. P4: nothing is made up for."""
+    """Its dryRun was dropped, and does not come back. Nothing is made up for."""
     grant_in(older, "operator", "default")
     connect(older, "default", ["127.0.0.1:1"])
     created = ask(older, "default", schedule=EACH_MINUTE, dryRun=True)

@@ -36,7 +36,7 @@ def test_many_policies_that_are_due_together_all_have_their_run(
     start_operator: OperatorFactory,
     etcd_cluster_factory: EtcdClusterFactory,
 ) -> None:
-    """P13, P35: none ends for lack of time, and each costs its policy one create and few writes."""
+    """None ends for lack of time, and each costs its policy one create and few writes."""
     connect(plane, namespace, etcd_cluster_factory(size=1))
     for number in range(CROWD):
         ask_overdue(plane, namespace, f"p{number}", rule={"freeSpaceAbove": "1Ei"})

@@ -42,7 +42,7 @@ def rewrite(plane: ControlPlane, number: int) -> None:
 def test_the_etcd_of_an_api_server_is_healed_while_the_api_can_write_nothing(
     tmp_path: Path,
 ) -> None:
-    """C8, C14, D40, D64: full of history; neither status nor Lease could be written meanwhile."""
+    """Full of history; neither status nor Lease could be written meanwhile."""
     with EtcdCluster(tmp_path / "etcd", size=1, quota_backend_bytes=QUOTA) as etcd:
         (member,) = etcd.members
         plane = ControlPlane(tmp_path / "plane", etcd=etcd, compaction_interval="10s")

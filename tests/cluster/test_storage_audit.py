@@ -85,7 +85,7 @@ def forms(document: dict[str, Any], kind: Kind) -> Counter[tuple[str, str, str]]
 def test_01_bare_objects_are_counted_as_the_api_server_lists_them(
     stored: Stored, etcdmaint: CommandLine
 ) -> None:
-    """R150, R18: every resource of a real API server, each known by its key."""
+    """Every resource of a real API server, each known by its key."""
     code, found, _ = run(etcdmaint, stored, "scan")
     assert code == 0
     assert found["consistent"]
@@ -102,7 +102,7 @@ def test_01_bare_objects_are_counted_as_the_api_server_lists_them(
 
 
 def test_02_a_clean_cluster_is_verified(stored: Stored, etcdmaint: CommandLine) -> None:
-    """R148, R150: every resource, at one revision, against the API server's own lists."""
+    """Every resource, at one revision, against the API server's own lists."""
     kubeconfig = f"--kubeconfig={stored.plane.kubeconfig()}"
     code, found, err = run(etcdmaint, stored, "verify-downgrade", kubeconfig)
     assert code == 0, (found, err)
@@ -160,7 +160,7 @@ def test_02_an_object_is_shown_as_the_api_server_shows_it(
 def test_03_one_value_stands_in_the_way_of_a_downgrade(
     stored: Stored, etcdmaint: CommandLine, value: bytes, fault: str
 ) -> None:
-    """R149, R150: and what the API server says about it is told as well."""
+    """And what the API server says about it is told as well."""
     kind = next(kind for kind in KINDS if kind.plural == "configmaps")
     asyncio.run(put(stored, kind.key("zz"), value))
     try:
@@ -184,7 +184,7 @@ async def put(stored: Stored, key: bytes, value: bytes) -> int:
 
 
 def test_03_one_frame_breaks_the_whole_list_of_a_release_without_the_kep(stored: Stored) -> None:
-    """R155: what a downgrade too early comes to; once it is gone, everything is there as before."""
+    """What a downgrade too early comes to; once it is gone, everything is there as before."""
     kind = next(kind for kind in KINDS if kind.plural == "configmaps")
     revision = asyncio.run(put(stored, kind.key("zz"), objects.DEFLATED))
 
@@ -206,7 +206,7 @@ def test_03_one_frame_breaks_the_whole_list_of_a_release_without_the_kep(stored:
 
 
 def test_03_a_release_without_the_kep_does_not_start_with_its_flag(tmp_path: Path) -> None:
-    """R156: nobody can turn compression on for a release that would not read it."""
+    """Nobody can turn compression on for a release that would not read it."""
     flag = "--storage-compression-config"
     started = subprocess.run(
         [build.program("kube-apiserver"), f"{flag}={tmp_path}/compression.yaml"],
@@ -222,7 +222,7 @@ def test_03_a_release_without_the_kep_does_not_start_with_its_flag(tmp_path: Pat
 def test_04_another_clusters_api_server_is_not_believed(
     stored: Stored, etcdmaint: CommandLine, control_plane: ControlPlane
 ) -> None:
-    """R150: proven by kube-system's UID, before anything is counted."""
+    """Proven by kube-system's UID, before anything is counted."""
     kubeconfig = f"--kubeconfig={control_plane.kubeconfig()}"
     code, found, _ = run(etcdmaint, stored, "verify-downgrade", kubeconfig)
     assert code == 15
@@ -233,7 +233,7 @@ def test_04_another_clusters_api_server_is_not_believed(
 def test_05_an_api_server_that_was_not_asked_is_a_reason_to_refuse(
     stored: Stored, etcdmaint: CommandLine
 ) -> None:
-    """R139, R148: each API server keeps an identity Lease; there is one more than was asked."""
+    """Each API server keeps an identity Lease; there is one more than was asked."""
     leases = "/apis/coordination.k8s.io/v1/namespaces/kube-system/leases"
     name = "apiserver-another"
     mine = stored.plane.api.request(
@@ -259,7 +259,7 @@ def test_05_an_api_server_that_was_not_asked_is_a_reason_to_refuse(
 
 
 async def test_06_a_revision_that_is_gone_is_told_by_the_api_server_too(stored: Stored) -> None:
-    """R150: then everything starts again."""
+    """Then everything starts again."""
     async with stored.etcd() as client:
         revision = (await client.put(b"/registry/other", b"x")).revision
         await client.delete_range(b"/registry/other")
@@ -284,7 +284,7 @@ async def test_06_a_revision_that_is_gone_is_told_by_the_api_server_too(stored: 
 def test_06_a_verification_starts_again_when_its_revision_is_compacted_away(
     stored: Stored,
 ) -> None:
-    """R150: kube-apiserver itself compacts every few minutes."""
+    """kube-apiserver itself compacts every few minutes."""
     command = [sys.executable, "-m", "etcdmaint", "storage", "verify-downgrade"]
     endpoint = f"--endpoints={stored.plane.etcd.client_urls[0]}"
     kubeconfig = f"--kubeconfig={stored.plane.kubeconfig()}"

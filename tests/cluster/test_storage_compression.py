@@ -154,7 +154,7 @@ def test_what_a_person_sees_below_1_38(
     api: VersionProxy,
     start_operator: OperatorFactory,
 ) -> None:
-    """R116, R138, R141: valid, not published and why, counted; then not a write more."""
+    """Valid, not published and why, counted; then not a write more."""
     connect(plane, namespace, plane.etcd)
     policies.put(DEFLATE)
     operator = start_operator(compression_intervals=QUICK, kubeconfig=api.kubeconfig)
@@ -209,7 +209,7 @@ def test_what_a_person_sees_below_1_38(
 def test_what_is_published_stays_as_it_is_and_goes_with_its_object(
     plane: ControlPlane, namespace: str, policies: Policies, start_operator: OperatorFactory
 ) -> None:
-    """A15, R117, R113: a policy of None only, below 1.38; changed by hand, deleted, taken, let go."""
+    """A policy of None only, below 1.38; changed by hand, deleted, taken, let go."""
     policies.put(NOTHING, cluster="")
     foreign = {"metadata": {"name": "taken-storage-compression"}, "data": {"mine": "x"}}
     plane.api.request("POST", f"/api/v1/namespaces/{namespace}/configmaps", foreign)
@@ -283,7 +283,7 @@ def test_what_a_release_that_has_the_kep_gets(
     api: VersionProxy,
     start_operator: OperatorFactory,
 ) -> None:
-    """R116, R118, R121, R176: by an API server that says it is a 1.38; whoever is older gets nothing new."""
+    """By an API server that says it is a 1.38; whoever is older gets nothing new."""
     api.version = version("1.38", "1.37")
     connect(plane, namespace, plane.etcd)
     policies.put(DEFLATE, {"resources": ["secrets"], "algorithm": "Deflate"})
@@ -324,7 +324,7 @@ def test_what_a_release_that_has_the_kep_gets(
 def test_of_two_for_one_etcd_the_older_publishes(
     plane: ControlPlane, namespace: str, policies: Policies, start_operator: OperatorFactory
 ) -> None:
-    """R127: whatever their EtcdConnections are called."""
+    """Whatever their EtcdConnections are called."""
     for name in ("one", "two"):
         connect(plane, namespace, plane.etcd, name=name)
     policies.put(NOTHING, name="older", cluster="one")
@@ -398,7 +398,7 @@ def test_what_is_stored_is_counted_and_damage_is_told_without_a_name(
     start_operator: OperatorFactory,
     etcd_cluster_factory: EtcdClusterFactory,
 ) -> None:
-    """R138, R150: the planted truth, exactly; it gives way to the lock; an etcd that is away is told."""
+    """The planted truth, exactly; it gives way to the lock; an etcd that is away is told."""
     etcd = etcd_cluster_factory(size=1)
     bare, frame = kube_system_of(plane), encode(b'{"a":"' + b"x" * 2000 + b'"}')
     values = {f"configmaps/ns/{n:03}": frame for n in range(120)}

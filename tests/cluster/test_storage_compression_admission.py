@@ -28,7 +28,7 @@ KIND: Kind = (
 def test_every_configuration_of_the_table_is_judged_as_it_says(
     plane: ControlPlane, namespace: str
 ) -> None:
-    """R102 to R112: each refusal names the field; what is between entries is the operator's."""
+    """Each refusal names the field; what is between entries is the operator's."""
     check(plane, KIND, namespace, COMPRESSION_CASES)
 
 
@@ -48,7 +48,7 @@ def test_a_name_that_the_config_map_could_not_have_is_refused(
 
 
 def test_no_default_is_filled_into_an_entry(plane: ControlPlane, namespace: str) -> None:
-    """A20: what is left out stays out, also of the stored object."""
+    """What is left out stays out, also of the stored object."""
     created = send(plane, KIND, namespace, KEP_SAMPLE)
     assert created["spec"] == {**KEP_SAMPLE, "stage": "alpha"}
     assert StorageCompressionConfiguration.parse(created).spec.resources[0].min_size is None

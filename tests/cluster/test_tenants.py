@@ -163,7 +163,7 @@ def tenants(plane, namespace):
 def test_a_tenant_that_uses_every_field_affects_no_other_namespace(
     plane, namespace, tenants, twins, start_operator, tmp_path
 ):
-    """D3, C32, R127: it aims them at the cluster's own etcd, and at its twin of another tenant's etcd."""
+    """It aims them at the cluster's own etcd, and at its twin of another tenant's etcd."""
     (tenant, neighbour), (twin, neighbours) = tenants, twins
 
     def read(plural, where, name):
@@ -245,7 +245,7 @@ def test_a_tenant_that_uses_every_field_affects_no_other_namespace(
 def test_the_lock_keeps_the_runs_of_two_namespaces_on_one_etcd_apart(
     plane, namespace, tenants, etcd_cluster_factory, start_operator
 ):
-    """D3, D60: both have the same holder, and neither may take the other for its predecessor."""
+    """Both have the same holder, and neither may take the other for its predecessor."""
     etcd = etcd_cluster_factory(size=1)
     for each in tenants:
         connect(plane, each, etcd)

@@ -30,7 +30,7 @@ def patient(**more: str) -> dict[str, str]:
 
 
 # The real command with one hook: at a member's turn, just before its Defragment is sent, it waits
-# for the test. Opened any earlier, a stalled snapshot would defer the run (D16). So would a health check
+# for the test. Opened any earlier, a stalled snapshot would defer the run. So would a health check
 # that is repeated because the snapshot was slow to open.
 HELD_COMMAND = """
 import sys, time

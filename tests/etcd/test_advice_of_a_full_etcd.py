@@ -91,7 +91,6 @@ def test_several_members_are_started_with_their_own_settings(start):
 
 @pytest.mark.parametrize("version", ["3.7", *soak("3.4", "3.5", "3.6")])
 def test_the_role_root_is_asked_for_before_the_run(start, version):
-    """D8."""
     scene = start(quota=4, version=version, arguments=["--bcrypt-cost=4"])
     scene.cluster.enable_auth(users={"shop": ("shop", ["shop"])})
     filled(scene).flags.append("--allow-plaintext-password")

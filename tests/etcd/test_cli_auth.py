@@ -37,7 +37,7 @@ def cluster(etcd_cluster_factory: EtcdClusterFactory, tmp_path: Path) -> EtcdClu
 def test_a_user_where_auth_is_off_is_told_and_left_out(
     cluster: EtcdCluster, etcdmaint: CommandLine, command: str, code: int
 ) -> None:
-    """D50: its environment may be that of another cluster, and this one is in trouble now."""
+    """Its environment may be that of another cluster, and this one is in trouble now."""
     assert cluster.tls is not None
     said = etcdmaint(
         *command.split(),

@@ -48,7 +48,7 @@ def lock(cluster: EtcdCluster) -> bytes | None:
 def test_every_member_shrinks_by_exactly_one_rpc(
     cluster: EtcdCluster, etcdmaint: CommandLine
 ) -> None:
-    """D12, D30: and the numbers told are etcd's."""
+    """And the numbers told are etcd's."""
     before = [member.status().db_size for member in cluster.members]
     leader = cluster.leader()
     said = etcdmaint("defrag", endpoints(cluster), "--free-space-above=4Mi", "-o", "json")
@@ -103,7 +103,7 @@ def test_nothing_due_is_success(cluster: EtcdCluster, etcdmaint: CommandLine) ->
 
 
 def test_a_dry_run_touches_nothing(cluster: EtcdCluster, etcdmaint: CommandLine) -> None:
-    """D8: no RPC, no lock, not a single write."""
+    """No RPC, no lock, not a single write."""
     before = [member.status().revision for member in cluster.members]
     leader = cluster.leader()
     said = etcdmaint("defrag", endpoints(cluster), "--cluster", "--all", "--dry-run")
@@ -117,7 +117,6 @@ def test_a_dry_run_touches_nothing(cluster: EtcdCluster, etcdmaint: CommandLine)
 def test_a_volume_that_is_too_small_is_left_alone(
     cluster: EtcdCluster, etcdmaint: CommandLine
 ) -> None:
-    """D24."""
     said = etcdmaint("defrag", endpoints(cluster), "--all", "--volume-size=6Mi")
     assert said.code == 1
     assert "NoDiskSpace" in said.out
@@ -130,7 +129,6 @@ def test_a_volume_that_is_too_small_is_left_alone(
 def test_exit_3_when_a_member_hangs_and_nothing_is_touched(
     cluster: EtcdCluster, etcdmaint: CommandLine
 ) -> None:
-    """D10, D19."""
     hanging = cluster.followers()[0]
     hanging.pause()
     timeouts = ("--dial-timeout=3s", "--command-timeout=2s")
@@ -146,7 +144,7 @@ def test_exit_3_when_a_member_hangs_and_nothing_is_touched(
 def test_writes_go_on_while_a_member_is_defragmented_and_another_is_down(
     cluster: EtcdCluster, tmp_path: Path, etcdmaint: CommandLine
 ) -> None:
-    """D28: a blocked member still votes, so only its own clients wait."""
+    """A blocked member still votes, so only its own clients wait."""
     down = cluster.followers()[0]
     down.kill()
     dry = etcdmaint(
@@ -204,7 +202,7 @@ def test_waiting_outlasts_a_member_that_comes_back(
 def test_exit_1_when_this_release_loses_data(
     cluster: EtcdCluster, etcdmaint: CommandLine, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """D17: no such release is at hand, so this one is called one."""
+    """No such release is at hand, so this one is called one."""
     hazard = versions.Hazard(versions.Action.REFUSE, "it eats data", fixed=((3, 7, 99),))
     monkeypatch.setattr(versions, "HAZARDS", (hazard,))
     version = cluster.members[0].status().version
@@ -223,7 +221,7 @@ def test_exit_1_when_this_release_loses_data(
 def test_exit_3_when_another_client_holds_the_lock_until_it_is_broken(
     cluster: EtcdCluster, etcdmaint: CommandLine
 ) -> None:
-    """D60, D63: a holder of another machine is never taken for dead."""
+    """A holder of another machine is never taken for dead."""
     holder = "ops@elsewhere boot=other pidns=1 pid=1 start=1"
     value = json.dumps({"v": 1, "holder": holder, "epoch": "e", "run": "theirs"}).encode()
     cluster.leader().gateway.put(LOCK, value)
@@ -242,7 +240,7 @@ def test_exit_3_when_another_client_holds_the_lock_until_it_is_broken(
 def test_exit_4_when_the_alarm_stays_armed(
     etcd_cluster_factory: EtcdClusterFactory, etcdmaint: CommandLine
 ) -> None:
-    """D41: everything is in use, so the file stays over 90 % of its quota."""
+    """Everything is in use, so the file stays over 90 % of its quota."""
     cluster = etcd_cluster_factory(size=1, quota_backend_bytes=8 * MIB)
     (member,) = cluster.members
     fill_with_values(cluster, lambda batch, n: b"brim/%d-%d" % (batch, n))
@@ -258,7 +256,6 @@ def test_exit_4_when_the_alarm_stays_armed(
 def test_exit_1_when_the_user_may_not_and_the_password_is_never_told(
     etcd_cluster_factory: EtcdClusterFactory, etcdmaint: CommandLine, tmp_path: Path
 ) -> None:
-    """D50: PermissionDenied is terminal; D51."""
     password = "correct-horse-battery"
     tls = ClusterTls(tmp_path, client_certificates=False)
     cluster = etcd_cluster_factory(size=1, tls=tls)
@@ -303,7 +300,7 @@ def test_the_first_signal_finishes_the_member_in_flight_and_stops(
 def test_the_second_signal_leaves_at_once_and_says_what_goes_on(
     cluster: EtcdCluster, tmp_path: Path, etcdmaint: CommandLine
 ) -> None:
-    """D63: the next run takes the dead one's lock over, and never before the
+    """The next run takes the dead one's lock over, and never before the
     member is idle."""
     with held_defrag(cluster, tmp_path) as (run, snapshot):
         run.interrupt()
@@ -331,7 +328,7 @@ def test_the_second_signal_leaves_at_once_and_says_what_goes_on(
 def test_a_second_run_meanwhile_is_told_who_is_at_it(
     cluster: EtcdCluster, tmp_path: Path, etcdmaint: CommandLine
 ) -> None:
-    """D3, D60: two runs never overlap."""
+    """Two runs never overlap."""
     with held_defrag(cluster, tmp_path) as (run, snapshot):
         said = etcdmaint("defrag", endpoints(cluster), "--all", "--command-timeout=2s")
         assert said.code == 3, said.everything

@@ -99,7 +99,6 @@ def test_asking_changes_nothing(cluster: EtcdCluster, etcdmaint: CommandLine) ->
 def test_the_quota_of_older_releases_is_found_too(
     version: str, etcd_cluster_factory: EtcdClusterFactory, etcdmaint: CommandLine
 ) -> None:
-    """D21."""
     cluster = etcd_cluster_factory(size=1, version=version, quota_backend_bytes=24 << 20)
     (row,) = document(etcdmaint, endpoints(cluster))["members"]
     assert row["quota"] == 24 << 20
@@ -177,7 +176,6 @@ def test_a_member_in_a_defragmentation_is_told_so(
 def test_who_holds_the_lock_is_told_although_a_member_hangs(
     cluster: EtcdCluster, etcdmaint: CommandLine
 ) -> None:
-    """D60, D63."""
     gateway = cluster.leader().gateway
     member = cluster.followers()[0]
     value = {"v": 1, "holder": "ops@elsewhere", "epoch": "e", "run": "r", "member": member.id_hex}
@@ -258,7 +256,6 @@ def test_tls_works_with_etcdctls_own_flags(
 def test_tls_that_does_not_fit_says_what_is_wrong(
     fault: str, secured: EtcdCluster, tls: ClusterTls, etcdmaint: CommandLine, tmp_path: Path
 ) -> None:
-    """D51."""
     url = secured.members[0].client_url
     good = tls.etcdctl_arguments()
     flags = {
@@ -318,7 +315,6 @@ def test_the_user_is_given_as_to_etcdctl_and_never_shown(
     guarded: EtcdCluster,
     etcdmaint: CommandLine,
 ) -> None:
-    """D50, D51."""
     said = etcdmaint("status", endpoints(guarded), ca(guarded), *flags, environment=environment)
     assert PASSWORD not in said.everything
     assert WRONG not in said.everything
@@ -330,7 +326,6 @@ def test_the_user_is_given_as_to_etcdctl_and_never_shown(
 
 
 def test_a_cluster_with_auth_asks_for_a_user(guarded: EtcdCluster, etcdmaint: CommandLine) -> None:
-    """D50."""
     said = etcdmaint("status", endpoints(guarded), ca(guarded))
     assert said.code == 1
     assert "--user" in one_sentence(said)

@@ -32,7 +32,7 @@ def tls(tmp_path: Path) -> ClusterTls:
 async def test_root_may_do_everything_and_everybody_else_is_told_what_is_missing(
     etcd_cluster_factory: EtcdClusterFactory, tls: ClusterTls, version: str
 ) -> None:
-    """D50: no credentials, wrong password, unknown user, not root: four errors, none retryable."""
+    """No credentials, wrong password, unknown user, not root: four errors, none retryable."""
     cluster = guarded(etcd_cluster_factory, tls, version)
     member = cluster.members[0]
     async with client_of(member, logged_in(tls, "root", "root")) as root:
@@ -68,7 +68,7 @@ async def test_root_may_do_everything_and_everybody_else_is_told_what_is_missing
 async def test_an_expired_token_is_renewed_once_for_all_calls_that_meet_it(
     etcd_cluster_factory: EtcdClusterFactory, tls: ClusterTls, version: str
 ) -> None:
-    """D50: single flight, one retry; the Defragment that met it runs once."""
+    """Single flight, one retry; the Defragment that met it runs once."""
     cluster = guarded(etcd_cluster_factory, tls, version)
     member = cluster.members[0]
     calls = Calls()
@@ -94,7 +94,7 @@ def forget_tokens(cluster: EtcdCluster) -> None:
 async def test_a_token_of_an_older_revision_of_the_users_is_renewed(
     etcd_cluster_factory: EtcdClusterFactory, tls: ClusterTls, tmp_path: Path
 ) -> None:
-    """D50: signed tokens (JWT) name the revision of the users that they were given at."""
+    """Signed tokens (JWT) name the revision of the users that they were given at."""
     pair = tls.authority.issue("signer")
     _, key = pair.write(tmp_path, "signer")
     token = f"--auth-token=jwt,priv-key={key},sign-method=ES256,ttl=10m"
@@ -112,7 +112,6 @@ async def test_a_token_of_an_older_revision_of_the_users_is_renewed(
 async def test_a_token_that_expires_by_time_is_renewed_too(
     etcd_cluster_factory: EtcdClusterFactory, tls: ClusterTls
 ) -> None:
-    """D50."""
     cluster = guarded(etcd_cluster_factory, tls, "3.7", "--auth-token-ttl=2")
     calls = Calls()
     async with client_of(
@@ -130,7 +129,6 @@ async def test_a_token_that_expires_by_time_is_renewed_too(
 async def test_a_password_that_was_changed_ends_in_one_refusal_for_all_and_no_storm(
     etcd_cluster_factory: EtcdClusterFactory, tls: ClusterTls
 ) -> None:
-    """D50: no hot loop."""
     cluster = guarded(etcd_cluster_factory, tls, "3.7")
     member = cluster.members[0]
     calls = Calls()
@@ -146,7 +144,7 @@ async def test_a_password_that_was_changed_ends_in_one_refusal_for_all_and_no_st
 async def test_a_log_in_where_auth_is_off_is_told_as_that(
     etcd_cluster_factory: EtcdClusterFactory, tls: ClusterTls, version: str
 ) -> None:
-    """D50: and the password has gone over TLS only."""
+    """And the password has gone over TLS only."""
     cluster = etcd_cluster_factory(size=1, version=version, tls=tls)
     async with client_of(cluster.members[0], logged_in(tls, "root", "root")) as client:
         with pytest.raises(errors.AuthNotEnabled):
@@ -168,7 +166,7 @@ async def test_a_client_certificate_named_root_needs_no_password(
 async def test_a_learner_is_asked_with_a_token_that_a_voter_gave(
     etcd_cluster_factory: EtcdClusterFactory, tls: ClusterTls, version: str
 ) -> None:
-    """D11, D50: a learner takes no log-ins but knows the tokens."""
+    """A learner takes no log-ins but knows the tokens."""
     cluster = guarded(etcd_cluster_factory, tls, version)
     learner = cluster.add_member(learner=True)
     access = logged_in(tls, "root", "root")

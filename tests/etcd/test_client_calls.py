@@ -39,7 +39,7 @@ def single(request: pytest.FixtureRequest, etcd_cluster_factory: EtcdClusterFact
 
 
 async def test_a_members_account_of_itself_has_every_field_that_its_release_knows(single) -> None:
-    """D12, D21: header, sizes, indexes; quota and storage version from 3.6 on."""
+    """Header, sizes, indexes; quota and storage version from 3.6 on."""
     member = single.members[0]
     modern = single.version != "3.5"
     storage_version = f"{single.version}.0" if modern else ""
@@ -152,7 +152,7 @@ async def test_compaction_cuts_the_history_off_and_says_which_revisions_it_canno
 
 
 async def test_a_defragmentation_is_one_and_the_member_is_asked_who_it_is_before(single) -> None:
-    """D12: where an identity is set, one Status goes before the one Defragment."""
+    """Where an identity is set, one Status goes before the one Defragment."""
     member = single.members[0]
     calls = Calls()
     async with client_of(member) as stranger:
@@ -165,7 +165,7 @@ async def test_a_defragmentation_is_one_and_the_member_is_asked_who_it_is_before
 
 
 async def test_nothing_that_changes_a_member_is_sent_when_the_last_check_fails(single) -> None:
-    """D37: it comes after the member was asked who it is."""
+    """It comes after the member was asked who it is."""
     member = single.members[0]
     calls = Calls()
 
@@ -188,7 +188,7 @@ async def test_nothing_that_changes_a_member_is_sent_when_the_last_check_fails(s
 async def test_a_defragmentation_is_not_sent_to_a_member_that_is_not_the_one_expected(
     single,
 ) -> None:
-    """D12: another member, and another cluster."""
+    """Another member, and another cluster."""
     member = single.members[0]
     async with client_of(member) as stranger:
         header = (await stranger.status()).header
@@ -211,7 +211,7 @@ async def fill(client: MemberClient) -> None:
 
 
 async def test_space_that_is_used_up_is_told_from_a_message_that_is_too_large(single) -> None:
-    """D64, D40: both are RESOURCE_EXHAUSTED or near it; the alarm is listed and disarmed by ID."""
+    """Both are RESOURCE_EXHAUSTED or near it; the alarm is listed and disarmed by ID."""
     member = single.members[0]
     async with client_of(member) as client:
         with pytest.raises(errors.MessageTooLarge):
@@ -244,7 +244,6 @@ async def test_an_answer_of_many_megabytes_is_received(single) -> None:
 
 
 async def test_leadership_goes_to_nobody_that_cannot_have_it(single) -> None:
-    """D31."""
     member = single.members[0]
     async with client_of(member) as client:
         await client.move_leader(member.id)
@@ -256,7 +255,6 @@ async def test_leadership_goes_to_nobody_that_cannot_have_it(single) -> None:
 async def test_leadership_moves_only_by_the_leaders_own_doing(
     etcd_cluster_factory: EtcdClusterFactory, version: str
 ) -> None:
-    """D31."""
     cluster = etcd_cluster_factory(version=version)
     leader = cluster.leader()
     follower, other = cluster.followers()
@@ -272,7 +270,7 @@ async def test_leadership_moves_only_by_the_leaders_own_doing(
 async def test_a_learner_says_that_it_is_one_and_refuses_what_it_cannot_answer(
     etcd_cluster_factory: EtcdClusterFactory, version: str
 ) -> None:
-    """D30: code 14 on 3.5, 9 since: the same class, and not retryable."""
+    """Code 14 on 3.5, 9 since: the same class, and not retryable."""
     cluster = etcd_cluster_factory(size=1, version=version)
     learner = cluster.add_member(learner=True)
     async with client_of(learner) as client:
@@ -299,7 +297,6 @@ async def test_a_learner_says_that_it_is_one_and_refuses_what_it_cannot_answer(
 async def test_a_corrupt_cluster_is_told_from_every_other_refusal(
     etcd_cluster_factory: EtcdClusterFactory, version: str
 ) -> None:
-    """D15."""
     cluster = etcd_cluster_factory(size=1, version=version)
     member = cluster.members[0]
     member.gateway.post(
@@ -314,7 +311,7 @@ async def test_a_corrupt_cluster_is_told_from_every_other_refusal(
 async def test_a_cluster_without_a_quorum_still_tells_its_members_and_not_its_leader(
     etcd_cluster_factory: EtcdClusterFactory,
 ) -> None:
-    """D11, D13: what needs a quorum ends as an unknown outcome, never as "not carried out"."""
+    """What needs a quorum ends as an unknown outcome, never as "not carried out"."""
     cluster = etcd_cluster_factory(election_ms=500)
     for member in cluster.members[1:]:
         member.kill()
@@ -335,7 +332,7 @@ async def test_a_cluster_without_a_quorum_still_tells_its_members_and_not_its_le
 async def test_a_read_outlives_a_change_of_leader(
     etcd_cluster_factory: EtcdClusterFactory,
 ) -> None:
-    """H2: etcd refuses a linearizable read during the change, and has read nothing then."""
+    """etcd refuses a linearizable read during the change, and has read nothing then."""
     cluster = etcd_cluster_factory(size=3)
     reads, ended = 0, False
 

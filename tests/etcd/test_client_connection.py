@@ -38,7 +38,7 @@ async def defragmenting(member: Member) -> None:
 
 
 async def test_a_member_that_dies_in_mid_call_leaves_the_outcome_unknown(single) -> None:
-    """D33: ConnectionLost, not MemberUnreachable; and the next call finds nobody there."""
+    """ConnectionLost, not MemberUnreachable; and the next call finds nobody there."""
     member = single.members[0]
     async with client_of(member) as client, asyncio.TaskGroup() as group:
         header = (await client.status()).header
@@ -64,7 +64,7 @@ async def outcome(client: MemberClient, timeout: float = 60) -> errors.EtcdError
 
 
 async def test_a_member_killed_before_the_call_was_sent_carried_nothing_out(single) -> None:
-    """D33: even where this end has not yet heard that the connection is gone."""
+    """Even where this end has not yet heard that the connection is gone."""
     member = single.members[0]
     async with client_of(member) as client:
         header = (await client.status()).header
@@ -79,7 +79,7 @@ async def test_a_member_killed_before_the_call_was_sent_carried_nothing_out(sing
 
 
 async def test_a_timeout_leaves_the_member_at_it_and_the_client_usable(single) -> None:
-    """D33: RPCTimeout at the deadline; the one Defragment goes on and ends; none is queued."""
+    """RPCTimeout at the deadline; the one Defragment goes on and ends; none is queued."""
     member = single.members[0]
     async with client_of(member, timeout=2.0) as client:
         with single.hold_snapshot(member):
@@ -102,7 +102,7 @@ async def test_a_timeout_leaves_the_member_at_it_and_the_client_usable(single) -
 async def test_a_frozen_host_is_noticed_under_a_long_call_long_before_its_deadline(
     etcd_cluster_factory: EtcdClusterFactory,
 ) -> None:
-    """D33: by pings; the calls of a live member outlast many of them."""
+    """By pings; the calls of a live member outlast many of them."""
     cluster = etcd_cluster_factory(size=1, extra_arguments=["--grpc-keepalive-min-time=100ms"])
     cluster.fill(bytes_live=8 * MIB)
     member = cluster.members[0]
@@ -235,7 +235,7 @@ async def test_a_member_that_restarts_is_found_again_by_the_same_client(single) 
 
 
 async def test_a_polite_stop_in_mid_call_leaves_the_outcome_unknown_too(single) -> None:
-    """D33: etcd says GOAWAY, waits for its calls for a while, and goes."""
+    """etcd says GOAWAY, waits for its calls for a while, and goes."""
     member = single.members[0]
     async with client_of(member) as client, asyncio.TaskGroup() as group:
         with single.hold_snapshot(member):

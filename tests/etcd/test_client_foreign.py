@@ -50,7 +50,7 @@ async def hang_up(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) ->
 
 @pytest.mark.parametrize("serve", [web_server, rubbish, a_few_bytes])
 async def test_what_is_not_etcd_is_told_and_its_words_are_not(serve: Serve) -> None:
-    """D51: no error quotes bytes received from a peer that is not etcd."""
+    """No error quotes bytes received from a peer that is not etcd."""
     async with listening(serve) as endpoint, MemberClient(endpoint, Access(), timeout=20) as client:
         with pytest.raises(errors.NotEtcd) as told:
             await client.defragment(20)
@@ -62,7 +62,7 @@ async def test_what_is_not_etcd_is_told_and_its_words_are_not(serve: Serve) -> N
 
 
 async def test_neither_password_nor_key_reaches_a_peer_that_is_not_verified() -> None:
-    """D51: all that a listener without TLS, or one with another's certificate, gets to see."""
+    """All that a listener without TLS, or one with another's certificate, gets to see."""
     authority = CertificateAuthority()
     pair = authority.issue("root")
     heard: list[bytes] = []
@@ -148,7 +148,7 @@ async def test_a_closed_port_and_a_name_that_does_not_resolve_are_told_at_once()
 async def test_a_grpc_server_that_answers_with_something_else_is_not_etcd(
     answer: bytes, caplog
 ) -> None:
-    """D51: a frame that is no protobuf neither crashes anything nor is logged."""
+    """A frame that is no protobuf neither crashes anything nor is logged."""
 
     async def odd(method: str, context: aio.ServicerContext) -> bytes:
         return answer
@@ -162,7 +162,7 @@ async def test_a_grpc_server_that_answers_with_something_else_is_not_etcd(
 
 
 async def test_a_grpc_server_that_ends_well_and_answers_nothing_is_not_etcd(caplog) -> None:
-    """D51: status OK without a message, which gRPC hands out as None."""
+    """Status OK without a message, which gRPC hands out as None."""
 
     class Handler(grpc.GenericRpcHandler):
         def service(self, details: grpc.HandlerCallDetails) -> grpc.RpcMethodHandler:
@@ -200,8 +200,6 @@ async def test_a_grpc_server_that_ends_well_and_answers_nothing_is_not_etcd(capl
 async def test_the_status_text_of_a_grpc_server_that_never_proved_to_be_etcd_is_kept_back(
     code: grpc.StatusCode, kind: type[errors.EtcdError]
 ) -> None:
-    """D51."""
-
     async def refuse(method: str, context: aio.ServicerContext) -> bytes:
         await context.abort(code, SECRET.decode())
         return b""
@@ -214,7 +212,7 @@ async def test_the_status_text_of_a_grpc_server_that_never_proved_to_be_etcd_is_
 
 
 async def test_a_balancer_that_hands_each_connection_to_another_member_is_noticed() -> None:
-    """D12: the identity is judged in every answer, not once."""
+    """The identity is judged in every answer, not once."""
     turn = iter(range(1, 100))
 
     async def balanced(method: str, context: aio.ServicerContext) -> bytes:

@@ -68,7 +68,7 @@ class Guarded:
 
 
 async def test_a_log_in_that_hangs_is_given_up_long_before_a_defragment_would_be() -> None:
-    """D33, D50: and the error says that nothing was sent, not that the outcome is unknown."""
+    """And the error says that nothing was sent, not that the outcome is unknown."""
     member = Guarded()
     member.hangs = True
     async with (
@@ -83,7 +83,7 @@ async def test_a_log_in_that_hangs_is_given_up_long_before_a_defragment_would_be
 
 
 async def test_the_time_of_a_defragment_begins_when_it_is_sent() -> None:
-    """D33: logging in anew takes nothing from it."""
+    """Logging in anew takes nothing from it."""
     member = Guarded()
     member.slow = 4.0
     async with (
@@ -99,7 +99,7 @@ async def test_the_time_of_a_defragment_begins_when_it_is_sent() -> None:
 
 
 async def test_who_is_there_is_asked_again_before_a_defragment_is_sent_with_a_new_token() -> None:
-    """D12: logging in takes time, and an address may lead elsewhere afterwards."""
+    """Logging in takes time, and an address may lead elsewhere afterwards."""
     member = Guarded()
     member.later = 3
     async with member.serving() as endpoint, MemberClient(endpoint, member.access()) as client:
@@ -113,7 +113,7 @@ async def test_who_is_there_is_asked_again_before_a_defragment_is_sent_with_a_ne
 async def test_a_defragment_goes_over_the_connection_on_which_its_member_was_asked_who_it_is(
     monkeypatch, again: bool
 ) -> None:
-    """D12: a new connection may lead elsewhere."""
+    """A new connection may lead elsewhere."""
     member = Guarded()
     async with member.serving() as endpoint, MemberClient(endpoint, member.access()) as client:
         client.identity = MemberIdentity(1, 2)
@@ -306,7 +306,7 @@ async def test_every_address_of_a_name_is_tried(monkeypatch) -> None:
 async def test_what_a_change_of_leader_drops_is_sent_again_but_a_defragment_is_not(
     monkeypatch,
 ) -> None:
-    """D33: etcd has not begun it. Real members drop a call in some changes only."""
+    """etcd has not begun it. Real members drop a call in some changes only."""
     calls: Counter[str] = Counter()
 
     async def answer(method: str, context: aio.ServicerContext) -> bytes:

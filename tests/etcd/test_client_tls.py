@@ -55,7 +55,7 @@ async def refusal(endpoint: Endpoint, access: Access) -> errors.TLSFailed:
 
 
 async def test_a_verified_member_is_talked_to_over_tls(secure, tls) -> None:
-    """D51: gRPC and /metrics both, with certificate and key from memory."""
+    """gRPC and /metrics both, with certificate and key from memory."""
     async with client_of(secure.members[0], Access(tls=tls_of(tls))) as client:
         status = await client.status()
     found = await read_metrics(at(secure.members[0]), Access(tls=tls_of(tls)))
@@ -63,7 +63,6 @@ async def test_a_verified_member_is_talked_to_over_tls(secure, tls) -> None:
 
 
 async def test_a_member_signed_by_another_authority_is_refused(secure, tls) -> None:
-    """D51."""
     other = CertificateAuthority("somebody else").certificate
     told = await refusal(at(secure.members[0]), Access(tls=tls_of(tls, ca=other)))
     assert "its certificate is refused: unable to get local issuer certificate" in str(told)
@@ -72,7 +71,6 @@ async def test_a_member_signed_by_another_authority_is_refused(secure, tls) -> N
 async def test_an_expired_certificate_is_named_as_that(
     etcd_cluster_factory: EtcdClusterFactory, tmp_path: Path
 ) -> None:
-    """D51."""
     tls = ClusterTls(tmp_path)
     cluster = etcd_cluster_factory(size=1, tls=tls)
     # etcd reads its files at each handshake, so it starts with a good one and expires now.
@@ -84,7 +82,7 @@ async def test_an_expired_certificate_is_named_as_that(
 async def test_a_wrong_name_is_refused_and_a_server_name_override_names_the_right_one(
     etcd_cluster_factory: EtcdClusterFactory, tmp_path: Path
 ) -> None:
-    """D51: the name in the message is the one that we asked for."""
+    """The name in the message is the one that we asked for."""
     tls = ClusterTls(tmp_path, server_names=["etcd.example"])
     cluster = etcd_cluster_factory(size=1, tls=tls)
     told = await refusal(at(cluster.members[0]), Access(tls=tls_of(tls)))
@@ -110,7 +108,7 @@ async def test_a_name_may_end_in_a_dot_that_the_certificate_lacks(etcd_cluster_f
 async def test_the_address_map_changes_where_it_dials_and_not_which_name_it_verifies(
     etcd_cluster_factory: EtcdClusterFactory, tmp_path: Path
 ) -> None:
-    """D12, D51: a name that does not resolve here is verified all the same."""
+    """A name that does not resolve here is verified all the same."""
     tls = ClusterTls(tmp_path, server_names=["etcd-0.etcd.invalid", "10.255.255.1"])
     cluster = etcd_cluster_factory(size=1, tls=tls)
     reachable = at(cluster.members[0]).target
@@ -129,7 +127,7 @@ async def test_the_address_map_changes_where_it_dials_and_not_which_name_it_veri
 async def test_a_member_that_wants_a_client_certificate_says_so_when_there_is_none(
     etcd_cluster_factory: EtcdClusterFactory, tmp_path: Path, version: str
 ) -> None:
-    """D51: not as a broken connection."""
+    """Not as a broken connection."""
     tls = ClusterTls(tmp_path)
     cluster = etcd_cluster_factory(size=1, tls=tls, version=version)
     told = await refusal(at(cluster.members[0]), Access(tls=Tls(tls.authority.certificate)))
@@ -139,7 +137,6 @@ async def test_a_member_that_wants_a_client_certificate_says_so_when_there_is_no
 async def test_a_client_certificate_of_another_authority_is_refused_by_the_member(
     secure, tls
 ) -> None:
-    """D51."""
     mine = CertificateAuthority("mine").issue("root")
     changed = tls_of(tls, certificate=mine.certificate, key=mine.key)
     told = await refusal(at(secure.members[0]), Access(tls=changed))
@@ -147,7 +144,7 @@ async def test_a_client_certificate_of_another_authority_is_refused_by_the_membe
 
 
 async def test_a_port_without_tls_gets_no_password_and_no_key(bare, tls) -> None:
-    """D51: neither of them leaves before the peer is verified."""
+    """Neither of them leaves before the peer is verified."""
     endpoint = Endpoint("127.0.0.1", at(bare.members[0]).port, secure=True)
     access = Access(tls=tls_of(tls), login=Login("root", "hunter2"))
     told = await refusal(endpoint, access)
@@ -163,7 +160,7 @@ async def test_a_tls_port_spoken_to_without_tls_says_that_it_is_one(secure) -> N
 
 
 async def test_a_plain_url_is_never_dialled_where_tls_is_configured(bare, tls) -> None:
-    """D51: not even to find out."""
+    """Not even to find out."""
     member = bare.members[0]
     before = member.metric("grpc_server_started_total")
     async with client_of(member, Access(tls=tls_of(tls))) as client:
@@ -180,7 +177,7 @@ async def test_https_without_an_authority_is_refused(secure) -> None:
 
 
 async def test_a_key_that_is_rubbish_is_named_before_the_handshake_is_blamed(secure, tls) -> None:
-    """D51: from a Secret that somebody has edited by hand."""
+    """From a Secret that somebody has edited by hand."""
     for changes, fault in (
         ({"ca": b"rubbish"}, "the ca holds no PEM certificate"),
         ({"key": CertificateAuthority().issue("x").key}, "the key does not belong"),

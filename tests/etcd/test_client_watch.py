@@ -59,7 +59,7 @@ async def test_changes_come_in_order_from_the_revision_asked_for(single) -> None
 
 
 async def test_a_watch_from_a_compacted_revision_says_what_the_oldest_is(single) -> None:
-    """C24: raised as RevisionCompacted, with where to begin again."""
+    """Raised as RevisionCompacted, with where to begin again."""
     async with client_of(single.members[0]) as client:
         for _ in range(5):
             head = (await client.put(b"w", b"v")).revision
@@ -140,7 +140,7 @@ async def test_closing_the_client_ends_a_watch_with_an_error(single) -> None:
 async def test_a_frozen_member_ends_a_watch_on_which_nothing_happens(
     etcd_cluster_factory: EtcdClusterFactory,
 ) -> None:
-    """C29: the pings go on for as long as a watch is open."""
+    """The pings go on for as long as a watch is open."""
     cluster = etcd_cluster_factory(size=1, extra_arguments=["--grpc-keepalive-min-time=100ms"])
     member = cluster.members[0]
     async with client_of(member, keepalive=1.0) as client, asyncio.TaskGroup() as group:
@@ -160,7 +160,7 @@ async def test_a_frozen_member_ends_a_watch_on_which_nothing_happens(
 async def test_a_member_cut_off_from_the_others_ends_a_watch_rather_than_going_silent(
     etcd_cluster_factory: EtcdClusterFactory, version: str
 ) -> None:
-    """C29: require-leader, at the start and afterwards."""
+    """Require-leader, at the start and afterwards."""
     cluster = etcd_cluster_factory(version=version)
     member = cluster.followers()[0]
     async with client_of(member) as client, asyncio.TaskGroup() as group:
@@ -184,7 +184,7 @@ async def test_a_member_cut_off_from_the_others_ends_a_watch_rather_than_going_s
 async def test_a_watch_needs_the_same_credentials_as_a_read_and_renews_its_token(
     etcd_cluster_factory: EtcdClusterFactory, tmp_path: Path, version: str
 ) -> None:
-    """D50: refused and expired are told apart here, too, where etcd puts them into the stream."""
+    """Refused and expired are told apart here, too, where etcd puts them into the stream."""
     tls = ClusterTls(tmp_path, client_certificates=False)
     cluster = etcd_cluster_factory(size=1, version=version, tls=tls)
     cluster.enable_auth(users={"powerless": ("p", [])})

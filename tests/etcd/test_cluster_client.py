@@ -43,7 +43,6 @@ def answered(statuses: dict[int, MemberStatus | errors.EtcdError]) -> set[int]:
 async def test_one_seed_leads_to_all_members_each_over_a_channel_of_its_own(
     etcd_cluster_factory: EtcdClusterFactory, version: str
 ) -> None:
-    """D12."""
     cluster = etcd_cluster_factory(version=version)
     calls = Calls()
     async with await ClusterClient.connect(seeds(cluster)[:1], Access(), observer=calls) as client:
@@ -63,7 +62,7 @@ async def test_one_seed_leads_to_all_members_each_over_a_channel_of_its_own(
 async def test_seeds_of_two_clusters_are_refused_naming_both(
     etcd_cluster_factory: EtcdClusterFactory,
 ) -> None:
-    """D12: cluster_id is equal on all."""
+    """cluster_id is equal on all."""
     one, two = etcd_cluster_factory(size=1), etcd_cluster_factory(size=1)
     with pytest.raises(ClusterNotHealthy) as mixed:
         await ClusterClient.connect([*seeds(one), *seeds(two)], Access())
@@ -75,7 +74,7 @@ async def test_seeds_of_two_clusters_are_refused_naming_both(
 async def test_shared_and_loopback_urls_that_lead_to_others_are_not_used(
     etcd_cluster_factory: EtcdClusterFactory,
 ) -> None:
-    """D12: N members, N channels, however many URLs they advertise; none leads astray."""
+    """N members, N channels, however many URLs they advertise; none leads astray."""
     reserved = etcd_cluster_factory(size=1)
     # A port that is some member's own is, for the two others, a shared URL that answers.
     first: list[str] = []
@@ -97,7 +96,7 @@ async def test_shared_and_loopback_urls_that_lead_to_others_are_not_used(
 async def test_a_member_whose_every_address_leads_to_others_says_so_for_each(
     etcd_cluster_factory: EtcdClusterFactory,
 ) -> None:
-    """D11, D12: MemberUnreachable with the URLs that were advertised, and why."""
+    """MemberUnreachable with the URLs that were advertised, and why."""
     urls: list[str] = []
 
     def advertise(name: str, url: str) -> list[str]:
@@ -121,7 +120,7 @@ async def test_a_member_whose_every_address_leads_to_others_says_so_for_each(
 async def test_a_seed_stands_in_where_a_members_own_address_does_not_work(
     etcd_cluster_factory: EtcdClusterFactory,
 ) -> None:
-    """D12: it has answered with this member's ID, and must go on doing so."""
+    """It has answered with this member's ID, and must go on doing so."""
     cluster = etcd_cluster_factory(advertise=lambda name, _: [f"http://{name}.etcd.invalid:2379"])
     async with await ClusterClient.connect(seeds(cluster), Access()) as client:
         assert answered(await client.statuses()) == ids(cluster)
@@ -131,7 +130,7 @@ async def test_a_seed_stands_in_where_a_members_own_address_does_not_work(
 async def test_names_that_do_not_resolve_are_reached_by_the_address_map_with_their_tls_names(
     etcd_cluster_factory: EtcdClusterFactory, tmp_path: Path
 ) -> None:
-    """D12, D51: as for cozystack's clusters seen from outside."""
+    """As for cozystack's clusters seen from outside."""
     names = [f"etcd-{number}.etcd.invalid" for number in range(3)]
     tls = ClusterTls(tmp_path, server_names=names)
     cluster = etcd_cluster_factory(
@@ -153,7 +152,7 @@ async def test_names_that_do_not_resolve_are_reached_by_the_address_map_with_the
 async def test_a_member_that_advertises_plain_http_is_not_dialled_where_tls_is_configured(
     etcd_cluster_factory: EtcdClusterFactory, tmp_path: Path
 ) -> None:
-    """D51: nor are its metrics read."""
+    """Nor are its metrics read."""
     tls = ClusterTls(tmp_path)
     cluster = etcd_cluster_factory(
         tls=tls,
@@ -170,7 +169,7 @@ async def test_a_member_that_advertises_plain_http_is_not_dialled_where_tls_is_c
 async def test_a_hung_seed_and_a_hung_member_are_named_and_found_again(
     etcd_cluster_factory: EtcdClusterFactory,
 ) -> None:
-    """D11: life/test_silent_members.py has the times, on the virtual clock."""
+    """life/test_silent_members.py has the times, on the virtual clock."""
     cluster = etcd_cluster_factory()
     hung = cluster.members[1]
     cluster.leader()
@@ -198,7 +197,7 @@ async def test_a_hung_seed_and_a_hung_member_are_named_and_found_again(
 async def test_a_member_held_in_a_defragmentation_is_found_and_known_by_its_own_metrics(
     etcd_cluster_factory: EtcdClusterFactory,
 ) -> None:
-    """D11, D16, D36: a new process meets a member that somebody else left defragmenting."""
+    """A new process meets a member that somebody else left defragmenting."""
     cluster = etcd_cluster_factory()
     cluster.fill(bytes_live=8 << 20)
     busy = cluster.members[2]
@@ -233,7 +232,6 @@ async def test_a_member_held_in_a_defragmentation_is_found_and_known_by_its_own_
 async def test_a_refresh_finds_who_came_and_drops_who_went_and_leaves_the_others_alone(
     etcd_cluster_factory: EtcdClusterFactory,
 ) -> None:
-    """D11, D39."""
     cluster = etcd_cluster_factory()
     async with await ClusterClient.connect(seeds(cluster), Access()) as client:
         before = {member.id: client.client(member.id) for member in cluster.members}
@@ -281,7 +279,6 @@ async def test_a_refresh_finds_who_came_and_drops_who_went_and_leaves_the_others
 async def test_a_member_added_but_never_started_is_listed_and_cannot_be_reached(
     etcd_cluster_factory: EtcdClusterFactory,
 ) -> None:
-    """D11."""
     cluster = etcd_cluster_factory(size=1)
     cluster.leader().gateway.post(
         "/v3/cluster/member/add", {"peerURLs": ["http://127.0.0.1:1"], "isLearner": True}
@@ -316,7 +313,7 @@ async def test_a_cluster_that_goes_away_whole_and_comes_back_is_found_from_its_s
 async def test_seeds_that_lead_to_another_cluster_later_are_noticed(
     etcd_cluster_factory: EtcdClusterFactory,
 ) -> None:
-    """D12: an address is no proof of who is there."""
+    """An address is no proof of who is there."""
     old, new = etcd_cluster_factory(size=1), etcd_cluster_factory(size=1)
     relay = Relay(old.members)
     async with (
@@ -343,7 +340,7 @@ async def test_seeds_that_lead_to_another_cluster_later_are_noticed(
 async def test_a_balancer_as_the_only_seed_leads_to_the_members_themselves(
     etcd_cluster_factory: EtcdClusterFactory,
 ) -> None:
-    """D12: what balances is asked who belongs to the cluster, and then left."""
+    """What balances is asked who belongs to the cluster, and then left."""
     cluster = etcd_cluster_factory()
     async with (
         Relay(cluster.members).listening() as address,
@@ -357,7 +354,7 @@ async def test_a_balancer_as_the_only_seed_leads_to_the_members_themselves(
 async def test_a_balancer_that_hides_the_members_never_makes_one_pass_for_another(
     etcd_cluster_factory: EtcdClusterFactory,
 ) -> None:
-    """D12: it stands in for the one that it led to, until a new connection leads elsewhere."""
+    """It stands in for the one that it led to, until a new connection leads elsewhere."""
     cluster = etcd_cluster_factory(advertise=lambda name, _: [f"http://{name}.etcd.invalid:2379"])
     relay = Relay(cluster.members)
     async with (
@@ -383,7 +380,7 @@ async def test_a_balancer_that_hides_the_members_never_makes_one_pass_for_anothe
 async def test_metrics_are_read_on_their_own_port_without_tls_where_there_is_none(
     etcd_cluster_factory: EtcdClusterFactory, tmp_path: Path
 ) -> None:
-    """D16: as kubeadm and cozystack serve them; told to be this member's by its ID."""
+    """As kubeadm and cozystack serve them; told to be this member's by its ID."""
     tls = ClusterTls(tmp_path)
     cluster = etcd_cluster_factory(size=1, tls=tls, metrics_urls=True)
     member = cluster.members[0]
@@ -418,7 +415,7 @@ async def test_a_learner_alone_is_no_way_into_a_cluster(
 async def test_what_a_seed_that_answers_says_is_told_rather_than_who_is_away(
     etcd_cluster_factory: EtcdClusterFactory, tmp_path: Path
 ) -> None:
-    """D50: an etcd that refuses is not reported as an etcd that cannot be found."""
+    """An etcd that refuses is not reported as an etcd that cannot be found."""
     tls = ClusterTls(tmp_path, client_certificates=False)
     cluster = etcd_cluster_factory(size=1, tls=tls)
     cluster.enable_auth()
@@ -441,7 +438,7 @@ async def test_no_seed_at_all_is_refused_and_the_same_one_twice_is_asked_once(
 async def test_a_member_that_has_not_applied_the_newest_list_is_not_believed(
     etcd_cluster_factory: EtcdClusterFactory,
 ) -> None:
-    """D11: one that is held in a defragmentation tells the old list, in the same raft term."""
+    """One that is held in a defragmentation tells the old list, in the same raft term."""
     cluster = etcd_cluster_factory()
     cluster.fill(bytes_live=8 << 20)
     busy, other = cluster.followers()

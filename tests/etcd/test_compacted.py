@@ -18,7 +18,6 @@ releases = pytest.mark.parametrize("version", ["3.7", "3.5"])
 async def test_reads_see_a_compaction_by_one_refusal_and_metrics_keep_it_over_a_restart(
     etcd_cluster_factory, version
 ):
-    """C30."""
     cluster = etcd_cluster_factory(size=1, version=version)
     (member,) = cluster.members
     for _ in range(9):

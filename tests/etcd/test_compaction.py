@@ -41,7 +41,7 @@ def client_of(url: str) -> MemberClient:
 async def test_rounds_on_a_fresh_etcd(
     etcd_cluster_factory: EtcdClusterFactory, version: str
 ) -> None:
-    """C1, C3, C5, C6, C9, C10, C11, C14, C16, C18: the whole protocol, read back raw."""
+    """The whole protocol, read back raw."""
     cluster = etcd_cluster_factory(size=1, version=version)
     (member,) = cluster.members
     async with client_of(member.client_url) as client:
@@ -79,7 +79,7 @@ async def test_rounds_on_a_fresh_etcd(
 async def test_the_winner_costs_one_txn_and_one_compact_the_loser_one_txn(
     etcd_cluster_factory: EtcdClusterFactory,
 ) -> None:
-    """C2, C18: counted on etcd's side; no read, no other write."""
+    """Counted on etcd's side; no read, no other write."""
     cluster = etcd_cluster_factory(size=1)
     (member,) = cluster.members
     async with client_of(member.client_url) as client:
@@ -101,7 +101,7 @@ async def test_the_winner_costs_one_txn_and_one_compact_the_loser_one_txn(
 async def test_a_compactor_compacts_once_an_interval_and_says_so(
     etcd_cluster_factory: EtcdClusterFactory,
 ) -> None:
-    """C4, C7, C19, C22: loop and watch together, on three members."""
+    """Loop and watch together, on three members."""
     cluster = etcd_cluster_factory()
     member = cluster.members[0]
     async with compacting(cluster, 0.5) as (compactor, rounds):
@@ -121,7 +121,7 @@ async def test_a_compactor_compacts_once_an_interval_and_says_so(
 async def test_losers_learn_of_a_round_at_once_by_the_watch(
     etcd_cluster_factory: EtcdClusterFactory,
 ) -> None:
-    """C22, C30: long before their own timers fire."""
+    """Long before their own timers fire."""
     cluster = etcd_cluster_factory(size=1)
     async with (
         compacting(cluster, 0.3) as (winner, _),
@@ -136,7 +136,7 @@ async def test_losers_learn_of_a_round_at_once_by_the_watch(
 
 
 async def test_the_watch_heals_itself(etcd_cluster_factory: EtcdClusterFactory) -> None:
-    """C22, C24, C27: compacted under it, the key deleted, the member restarted."""
+    """Compacted under it, the key deleted, the member restarted."""
     cluster = etcd_cluster_factory(size=1)
     (member,) = cluster.members
     async with compacting(cluster, 3600.0) as (watcher, _):
@@ -156,7 +156,7 @@ async def test_the_watch_heals_itself(etcd_cluster_factory: EtcdClusterFactory) 
 async def test_a_watch_on_a_member_without_a_leader_ends(
     etcd_cluster_factory: EtcdClusterFactory,
 ) -> None:
-    """C29: it does not go silent: require-leader."""
+    """It does not go silent: require-leader."""
     cluster = etcd_cluster_factory()
     first, *others = cluster.members
     async with client_of(first.client_url) as client:
@@ -176,7 +176,7 @@ async def test_a_watch_on_a_member_without_a_leader_ends(
 async def test_when_the_leader_dies_in_mid_round_the_next_interval_is_compacted(
     etcd_cluster_factory: EtcdClusterFactory,
 ) -> None:
-    """C8, C12, C13: whatever the broken round came to; through another member."""
+    """Whatever the broken round came to; through another member."""
     cluster = etcd_cluster_factory()
     leader = cluster.leader()
     async with compacting(cluster, 0.4) as (compactor, rounds):
@@ -194,7 +194,7 @@ async def test_when_the_leader_dies_in_mid_round_the_next_interval_is_compacted(
 async def test_a_member_that_hangs_longer_than_the_interval_holds_up_no_more_than_a_round(
     etcd_cluster_factory: EtcdClusterFactory,
 ) -> None:
-    """C12: SIGSTOP of the very member that the rounds are held with; the next one is asked."""
+    """SIGSTOP of the very member that the rounds are held with; the next one is asked."""
     cluster = etcd_cluster_factory()
     async with compacting(cluster, 0.5) as (compactor, rounds):
         await until(lambda: len(rounds) >= 2, "two rounds")
@@ -215,7 +215,7 @@ async def test_a_member_that_hangs_longer_than_the_interval_holds_up_no_more_tha
 async def test_three_foreign_compactors_at_once_and_rubbish_and_a_deleted_key(
     etcd_cluster_factory: EtcdClusterFactory,
 ) -> None:
-    """C10, C11, C17, C23, C27: moved on, rewritten and deleted by others; it only goes on."""
+    """Moved on, rewritten and deleted by others; it only goes on."""
     cluster = etcd_cluster_factory(size=1)
     (member,) = cluster.members
     async with compacting(cluster, 0.3) as (compactor, rounds):
@@ -235,7 +235,7 @@ async def test_three_foreign_compactors_at_once_and_rubbish_and_a_deleted_key(
 async def test_a_million_revisions_are_compacted_while_rounds_go_on(
     etcd_cluster_factory: EtcdClusterFactory,
 ) -> None:
-    """C16: scaled to what runs in seconds (tests/bench has the million): no round waits for it."""
+    """Scaled to what runs in seconds (tests/bench has the million): no round waits for it."""
     cluster = etcd_cluster_factory(size=1)
     (member,) = cluster.members
     async with compacting(cluster, 0.5) as (compactor, rounds):
@@ -257,7 +257,7 @@ async def test_a_million_revisions_are_compacted_while_rounds_go_on(
 
 
 async def test_over_tls(etcd_cluster_factory: EtcdClusterFactory, tmp_path: Path) -> None:
-    """C39: the same client as everything else."""
+    """The same client as everything else."""
     tls = ClusterTls(tmp_path / "pki")
     cluster = etcd_cluster_factory(size=1, tls=tls)
     access = Access(
@@ -276,7 +276,7 @@ async def test_over_tls(etcd_cluster_factory: EtcdClusterFactory, tmp_path: Path
 async def test_a_user_who_may_write_but_not_compact_leaves_the_election_to_others(
     etcd_cluster_factory: EtcdClusterFactory, version: str, tmp_path: Path
 ) -> None:
-    """C8, C13: newer etcds keep Compact for root; who cannot use an interval must not take it."""
+    """Newer etcds keep Compact for root; who cannot use an interval must not take it."""
     tls = ClusterTls(tmp_path / "pki", client_certificates=False)
     cluster = etcd_cluster_factory(size=1, version=version, tls=tls)
     cluster.enable_auth(users={"maint": ("secret", ["writer"])})
@@ -296,7 +296,7 @@ async def test_a_user_who_may_write_but_not_compact_leaves_the_election_to_other
 async def test_a_user_without_rights_on_the_key_is_told_each_interval_and_heals(
     etcd_cluster_factory: EtcdClusterFactory, tmp_path: Path, caplog: pytest.LogCaptureFixture
 ) -> None:
-    """C12: no hot loop; and once the rights are there, the election goes on by itself."""
+    """No hot loop; and once the rights are there, the election goes on by itself."""
     tls = ClusterTls(tmp_path / "pki", client_certificates=False)
     cluster = etcd_cluster_factory(size=1, tls=tls)
     cluster.enable_auth(users={"nobody": ("secret", [])})

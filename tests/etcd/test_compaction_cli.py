@@ -44,7 +44,7 @@ def status(cluster: EtcdCluster) -> dict[str, Any]:
 def test_status_tells_the_key_from_what_etcd_really_has(
     etcd_cluster_factory: EtcdClusterFactory, version: str
 ) -> None:
-    """C1, C8, C30: the key advertises; etcd's own word is read from etcd."""
+    """The key advertises; etcd's own word is read from etcd."""
     cluster = etcd_cluster_factory(size=1, version=version)
     (member,) = cluster.members
     fresh = status(cluster)
@@ -65,7 +65,7 @@ def test_status_tells_the_key_from_what_etcd_really_has(
 
 
 def test_a_round_takes_part_and_is_polite(etcd_cluster_factory: EtcdClusterFactory) -> None:
-    """C2, C9: it compacts to what it saw at its start, and not at all where another went first."""
+    """It compacts to what it saw at its start, and not at all where another went first."""
     cluster = etcd_cluster_factory(size=1)
     (member,) = cluster.members
     member.gateway.put(b"/registry/pods/a/b", b"1")
@@ -127,7 +127,7 @@ def test_compact_refuses_beside_a_long_snapshot_and_works_after_it(etcd_cluster_
 def test_a_round_is_held_with_whoever_is_there_when_it_has_waited(
     etcd_cluster_factory: EtcdClusterFactory,
 ) -> None:
-    """C12: the member that it looked at has gone meanwhile."""
+    """The member that it looked at has gone meanwhile."""
     cluster = etcd_cluster_factory()
     begun = subprocess.Popen(
         command(cluster, "compact", "--interval", "4s", "--command-timeout", "10s"),
@@ -148,7 +148,7 @@ def test_a_round_is_held_with_whoever_is_there_when_it_has_waited(
 def test_watch_shows_every_round_until_ctrl_c(
     etcd_cluster_factory: EtcdClusterFactory, tmp_path: Path
 ) -> None:
-    """C22, C26, C27: one line each; and writes nothing."""
+    """One line each; and writes nothing."""
     cluster = etcd_cluster_factory(size=1)
     (member,) = cluster.members
     log = tmp_path / "watch.log"
@@ -183,7 +183,7 @@ def test_watch_shows_every_round_until_ctrl_c(
 def test_watch_goes_on_with_another_member(
     etcd_cluster_factory: EtcdClusterFactory, tmp_path: Path
 ) -> None:
-    """C22, C24: what was written meanwhile is shown as well."""
+    """What was written meanwhile is shown as well."""
     cluster = etcd_cluster_factory()
     log = tmp_path / "watch.log"
     with log.open("w") as output:

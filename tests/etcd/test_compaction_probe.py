@@ -25,7 +25,7 @@ PROGRAM = Path(sys.executable).with_name("etcdmaint")
 async def test_a_member_held_in_its_defragmentation_does_not_make_it_unreachable(
     etcd_cluster_factory: EtcdClusterFactory,
 ) -> None:
-    """H5: the others answer; without a quorum nobody does."""
+    """The others answer; without a quorum nobody does."""
     cluster = etcd_cluster_factory()
     cluster.fill(bytes_live=6_000_000)
     held = cluster.followers()[0]
@@ -48,7 +48,7 @@ async def test_a_member_held_in_its_defragmentation_does_not_make_it_unreachable
 async def test_a_user_without_rights_finds_it_reachable(
     etcd_cluster_factory: EtcdClusterFactory, tmp_path: Path
 ) -> None:
-    """H2: PermissionDenied is an answer."""
+    """PermissionDenied is an answer."""
     tls = ClusterTls(tmp_path / "pki", client_certificates=False)
     cluster = etcd_cluster_factory(size=1, tls=tls)
     cluster.enable_auth(users={"nobody": ("secret", [])})
@@ -58,7 +58,7 @@ async def test_a_user_without_rights_finds_it_reachable(
 
 
 def test_status_says_whether_reads_are_answered(etcd_cluster_factory: EtcdClusterFactory) -> None:
-    """H2: beside the members, which answer their Status without a quorum as well."""
+    """Beside the members, which answer their Status without a quorum as well."""
     cluster = etcd_cluster_factory()
 
     def read_error() -> str | None:

@@ -19,7 +19,7 @@ pytestmark = pytest.mark.etcd
 async def test_endpoints_in_any_order_lead_to_one_compactor(
     etcd_cluster_factory: EtcdClusterFactory,
 ) -> None:
-    """C31, C33, C34, C36, C37, C39: the election is held once, whoever leaves first."""
+    """The election is held once, whoever leaves first."""
     cluster = etcd_cluster_factory()
     urls = cluster.client_urls
     async with running() as (compactors, rounds):
@@ -48,7 +48,7 @@ async def test_endpoints_in_any_order_lead_to_one_compactor(
 async def test_a_user_who_may_less_does_not_keep_the_other_from_compacting(
     etcd_cluster_factory: EtcdClusterFactory, tmp_path: Path
 ) -> None:
-    """C37: one connection as root, a newer one as a user who may write the key, but not compact."""
+    """One connection as root, a newer one as a user who may write the key, but not compact."""
     tls = ClusterTls(tmp_path / "pki", client_certificates=False)
     cluster = etcd_cluster_factory(size=1, tls=tls)
     cluster.enable_auth(users={"maint": ("secret", ["writer"])})
@@ -76,7 +76,7 @@ async def test_a_user_who_may_less_does_not_keep_the_other_from_compacting(
 async def test_a_cluster_restored_from_a_snapshot_is_compacted_anew(
     etcd_cluster_factory: EtcdClusterFactory, tmp_path: Path
 ) -> None:
-    """C15, C17: the revision goes back under it: everything remembered is void; and no error but one."""
+    """The revision goes back under it: everything remembered is void; and no error but one."""
     cluster = etcd_cluster_factory(size=1)
     (member,) = cluster.members
     async with compacting(cluster, 0.5) as (compactor, rounds):

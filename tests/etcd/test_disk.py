@@ -54,7 +54,7 @@ def test_a_directory_counts_only_for_the_member_that_runs_on_it(
 
 
 def test_a_failed_copy_is_deleted_and_the_volume_enlarged(start, monkeypatch):
-    """D24: the member and its files are real. The free space is a fake, since only root can mount a volume."""
+    """The member and its files are real. The free space is a fake, since only root can mount a volume."""
     scene = start(quota=4)
     fill_with_history(scene.cluster)
     (leftover := scene.first.db_file.with_name("db.tmp.7")).write_bytes(random.randbytes(MIB))

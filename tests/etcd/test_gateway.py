@@ -120,7 +120,7 @@ def clusters(
 def test_every_answer_is_the_one_that_etcd_gives(
     clusters: list[EtcdCluster], tmp_path: Path
 ) -> None:
-    """G30: equal answers, codes and texts, while what is stored is compressed."""
+    """Equal answers, codes and texts, while what is stored is compressed."""
     direct, behind = clusters
     for cluster in clusters:
         revision = publish(cluster, policy("configmaps"))
@@ -218,7 +218,7 @@ class Writers:
 async def test_writes_survive_a_gateway_that_is_killed_or_leaves(
     etcd_cluster_factory: EtcdClusterFactory, tmp_path: Path, rounds: int
 ) -> None:
-    """G5, G27: SIGKILL loses answers, never writes; SIGTERM loses nothing."""
+    """SIGKILL loses answers, never writes; SIGTERM loses nothing."""
     cluster = etcd_cluster_factory(size=1)
     revision = publish(cluster, policy("configmaps"))
     with GatewayProcess(tmp_path, cluster) as gateway:
@@ -247,7 +247,7 @@ async def test_writes_survive_a_gateway_that_is_killed_or_leaves(
 async def test_a_paused_gateway_writes_no_frame_under_a_policy_that_is_no_more(
     etcd_cluster_factory: EtcdClusterFactory, tmp_path: Path
 ) -> None:
-    """G12: a request that waited in it, and one that comes before the news of the policy."""
+    """A request that waited in it, and one that comes before the news of the policy."""
     cluster = etcd_cluster_factory(size=1)
     revision = publish(cluster, policy("configmaps"))
     with GatewayProcess(tmp_path, cluster) as gateway:
@@ -273,7 +273,7 @@ async def test_a_paused_gateway_writes_no_frame_under_a_policy_that_is_no_more(
 async def test_a_policy_from_before_a_restore_is_none_when_its_revision_comes_again(
     etcd_cluster_factory: EtcdClusterFactory, tmp_path: Path
 ) -> None:
-    """G12, G17: a paused gateway goes by one that the restored etcd never had."""
+    """A paused gateway goes by one that the restored etcd never had."""
     cluster = etcd_cluster_factory(size=1)
     member = cluster.leader()
     with GatewayProcess(tmp_path, cluster) as gateway:
@@ -298,7 +298,7 @@ async def test_a_policy_from_before_a_restore_is_none_when_its_revision_comes_ag
 async def test_compressed_values_count_towards_the_quota(
     etcd_cluster_factory: EtcdClusterFactory, tmp_path: Path, version: str
 ) -> None:
-    """G12: also on releases that do not count what lies in a transaction within another one."""
+    """Also on releases that do not count what lies in a transaction within another one."""
     cluster = etcd_cluster_factory(size=1, version=version, quota_backend_bytes=8 << 20)
     revision = publish(cluster, policy("configmaps"))
     with GatewayProcess(tmp_path, cluster) as gateway:
@@ -319,7 +319,7 @@ async def test_compressed_values_count_towards_the_quota(
 async def test_a_member_that_is_away_is_told_at_once(
     etcd_cluster_factory: EtcdClusterFactory, tmp_path: Path
 ) -> None:
-    """G3, G27: both connections end together, so that a client can turn to another member."""
+    """Both connections end together, so that a client can turn to another member."""
     cluster = etcd_cluster_factory(size=3)
     with GatewayProcess(tmp_path, cluster) as gateway:
         members = zip(gateway.urls, cluster.members, strict=True)
@@ -345,7 +345,6 @@ async def test_a_member_that_is_away_is_told_at_once(
 async def test_a_socket_is_for_its_owner_alone(
     etcd_cluster_factory: EtcdClusterFactory, tmp_path: Path
 ) -> None:
-    """G26."""
     cluster = etcd_cluster_factory(size=1)
     path = tmp_path / "gateway.sock"
     gateway = GatewayProcess(tmp_path, cluster, arguments=[f"--listen=unix://{path}"])
@@ -362,7 +361,7 @@ async def test_a_socket_is_for_its_owner_alone(
 def test_values_are_written_back_with_nothing_but_python_and_etcdctl(
     etcd_cluster_factory: EtcdClusterFactory, tmp_path: Path
 ) -> None:
-    """G24: should this project vanish."""
+    """Should this project vanish."""
     cluster = etcd_cluster_factory(size=1)
     door, plain = cluster.leader().gateway, {}
     for number in range(230):

@@ -1,4 +1,4 @@
-"""Compressed values are watched for as long as they exist: G20. etcd is real, the API servers are not."""
+"""Compressed values are watched for as long as they exist. etcd is real, the API servers are not."""
 
 import json
 from types import SimpleNamespace
@@ -170,7 +170,7 @@ async def test_frames_without_an_object_need_a_proof_for_each_old_api_server(
 
 
 async def test_a_policy_outlasts_its_object_and_a_bypass_pauses_it(etcd, door, monkeypatch):
-    """G17, G20: each step is taken by a new operator process."""
+    """Each step is taken by a new operator process."""
 
     async def faults(routes):
         operator = Operator(etcd, monkeypatch)
@@ -188,7 +188,7 @@ async def test_a_policy_outlasts_its_object_and_a_bypass_pauses_it(etcd, door, m
 async def test_an_idle_policy_is_removed_only_if_its_object_is_certainly_gone(
     etcd, door, monkeypatch
 ):
-    """G17: it was deleted while no operator ran."""
+    """It was deleted while no operator ran."""
     door.delete(KEY)
     publish(etcd, policy("pods"))
     await Operator(etcd, monkeypatch, namespaces=("ns",)).faults()
@@ -205,7 +205,6 @@ async def test_an_idle_policy_is_removed_only_if_its_object_is_certainly_gone(
 
 
 async def test_the_watch_ends_when_api_servers_of_1_38_have_taken_over(etcd, door, monkeypatch):
-    """G25."""
     operator = Operator(etcd, monkeypatch)
     operator.api.version, operator.routes = (
         V1_38,
@@ -219,7 +218,6 @@ async def test_the_watch_ends_when_api_servers_of_1_38_have_taken_over(etcd, doo
 def test_status_needs_no_kubernetes_api_and_prints_the_flags_for_all_resources(
     etcd, door, etcdmaint, monkeypatch, tmp_path
 ):
-    """G21, G23."""
     pod = {"spec": {"containers": [{"command": ["kube-apiserver", "--etcd-servers=https://e:1"]}]}}
     (tmp_path / "kube-apiserver.yaml").write_text(json.dumps(pod))
     (tmp_path / "empty").write_text("")

@@ -50,7 +50,7 @@ def status(url: str) -> bytes:
 def test_a_member_without_a_quorum_is_heard_while_the_policy_cannot_be_read(
     etcd_cluster_factory: EtcdClusterFactory, tmp_path: Path
 ) -> None:
-    """G4, G9: the process lives and is not ready, and Status passes unchanged."""
+    """The process lives and is not ready, and Status passes unchanged."""
     cluster = etcd_cluster_factory(size=3)
     alone, *others = cluster.members
     for member in others:
@@ -73,7 +73,7 @@ def test_a_member_without_a_quorum_is_heard_while_the_policy_cannot_be_read(
 def test_the_soft_limit_of_open_files_does_not_limit_the_connections(
     etcd_cluster_factory: EtcdClusterFactory, tmp_path: Path
 ) -> None:
-    """G21: an API server has a connection to each member for every custom resource."""
+    """An API server has a connection to each member for every custom resource."""
     cluster = etcd_cluster_factory(size=1)
     soft, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
     resource.setrlimit(resource.RLIMIT_NOFILE, (hard // 2, hard))
@@ -88,7 +88,7 @@ def test_the_soft_limit_of_open_files_does_not_limit_the_connections(
 async def test_renewed_certificates_count_for_the_next_connection(
     etcd_cluster_factory: EtcdClusterFactory, tmp_path: Path
 ) -> None:
-    """G26: towards clients and towards etcd, without a restart, and open connections go on."""
+    """Towards clients and towards etcd, without a restart, and open connections go on."""
     tls = ClusterTls(tmp_path / "tls")
     cluster = etcd_cluster_factory(size=1, tls=tls)
     folder = tls.ca_file.parent
@@ -124,7 +124,7 @@ async def test_renewed_certificates_count_for_the_next_connection(
 async def test_a_scrape_tells_what_the_gateway_does_and_nothing_of_what_is_stored(
     etcd_cluster_factory: EtcdClusterFactory, tmp_path: Path
 ) -> None:
-    """G29: no number of bytes and no ratio, from which the content of a Secret could be guessed."""
+    """No number of bytes and no ratio, from which the content of a Secret could be guessed."""
     cluster = etcd_cluster_factory(size=1)
     revision = publish(cluster, policy("configmaps"))
     with GatewayProcess(tmp_path, cluster) as gateway:
@@ -156,7 +156,7 @@ async def test_a_scrape_tells_what_the_gateway_does_and_nothing_of_what_is_store
 async def test_with_authentication_only_the_own_and_the_listed_names_are_served(
     etcd_cluster_factory, tmp_path, version
 ):
-    """G26: from the moment it is enabled, also on a connection that is open."""
+    """From the moment it is enabled, also on a connection that is open."""
     tls = ClusterTls(tmp_path / "tls")
     cluster = etcd_cluster_factory(size=1, tls=tls, version=version)
 
@@ -185,7 +185,7 @@ async def test_with_authentication_only_the_own_and_the_listed_names_are_served(
 async def test_a_value_that_does_not_survive_compression_is_reported_in_etcd(
     etcd_cluster_factory, monkeypatch
 ):
-    """G13, G19: the operator turns the record into a metric."""
+    """The operator turns the record into a metric."""
     cluster = etcd_cluster_factory(size=1)
     revision, at = publish(cluster, policy("configmaps")), Endpoint.parse(cluster.client_urls[0])
     monkeypatch.setattr("etcdmaint.compression.gateway_policy.decode", lambda _: b"other")
@@ -214,7 +214,7 @@ async def test_a_value_that_does_not_survive_compression_is_reported_in_etcd(
 def test_sigterm_does_not_wait_for_the_connections_to_a_silent_member(
     etcd_cluster_factory, tmp_path
 ):
-    """G27: the kubelet starts the next gateway only when this one has ended."""
+    """The kubelet starts the next gateway only when this one has ended."""
     cluster = etcd_cluster_factory(size=1)
     with GatewayProcess(tmp_path, cluster) as gateway, ExitStack() as cleanup:
         member, port = cluster.leader(), Endpoint.parse(gateway.urls[0]).port
@@ -230,7 +230,7 @@ def test_sigterm_does_not_wait_for_the_connections_to_a_silent_member(
 def test_each_gateway_follows_only_the_policy_below_its_own_prefix(
     etcd_cluster_factory: EtcdClusterFactory, tmp_path: Path
 ) -> None:
-    """G31: two clusters share one etcd. `make soak` has their API servers too."""
+    """Two clusters share one etcd. `make soak` has their API servers too."""
     cluster = etcd_cluster_factory(size=1)
     with (
         GatewayProcess(tmp_path, cluster) as usual,

@@ -93,7 +93,7 @@ class Publisher(GatewayPublisher):
 async def test_the_policy_says_what_gateways_do_and_is_written_once(
     etcd: EtcdCluster, client: ClusterClient, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """G17: a policy that is written anew for no reason has gateways repeat writes."""
+    """A policy that is written anew for no reason has gateways repeat writes."""
     publisher = Publisher(monkeypatch)
     _, first = await publisher.publish(client, "configmaps", select=("configmaps", "pods"))
     assert first.policy_revision
@@ -109,7 +109,7 @@ async def test_the_policy_says_what_gateways_do_and_is_written_once(
 async def test_the_policy_of_another_cluster_is_never_touched(
     etcd: EtcdCluster, client: ClusterClient, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """G17: neither replaced nor removed, and the condition says whose it is."""
+    """Neither replaced nor removed, and the condition says whose it is."""
     other = Publisher(monkeypatch, uid="theirs")
     await other.publish(client, "configmaps")
     theirs = other.stored(etcd)
@@ -125,7 +125,7 @@ async def test_the_policy_of_another_cluster_is_never_touched(
 async def test_a_policy_that_nobody_can_read_is_replaced(
     etcd: EtcdCluster, client: ClusterClient, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """G17: otherwise gateways would go by none for ever."""
+    """Otherwise gateways would go by none for ever."""
     publisher = Publisher(monkeypatch)
     etcd.leader().gateway.put(policy_key(publisher.prefix), b"rubbish")
     await publisher.publish(client, "configmaps")
@@ -135,7 +135,7 @@ async def test_a_policy_that_nobody_can_read_is_replaced(
 async def test_the_own_policy_is_withdrawn_and_that_below_another_prefix_stays(
     etcd: EtcdCluster, client: ClusterClient, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """G17, G31: two clusters with two prefixes in one etcd."""
+    """Two clusters with two prefixes in one etcd."""
     one, other = Publisher(monkeypatch), Publisher(monkeypatch, uid="theirs")
     for each in (one, other):
         await each.publish(client, "configmaps")
@@ -149,7 +149,7 @@ async def test_the_own_policy_is_withdrawn_and_that_below_another_prefix_stays(
 async def test_what_another_client_writes_meanwhile_is_not_overwritten(
     etcd: EtcdCluster, client: ClusterClient, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """G17: by compare-and-swap; the next attempt sees whose it is."""
+    """By compare-and-swap; the next attempt sees whose it is."""
     publisher = Publisher(monkeypatch)
     await publisher.publish(client, "configmaps")
     theirs, txn = GatewayPolicy(b"", owner="theirs").render(), MemberClient.txn
@@ -169,7 +169,7 @@ async def test_what_another_client_writes_meanwhile_is_not_overwritten(
 async def test_each_policy_has_a_fresh_lease_that_does_not_expire_and_none_is_left(
     etcd, client, monkeypatch
 ):
-    """G17: also one that an earlier release wrote with a lease of an hour."""
+    """Also one that an earlier release wrote with a lease of an hour."""
     publisher = Publisher(monkeypatch)
     (member,), key = voters_of(client).values(), policy_key(publisher.prefix)
     await publisher.publish(client, "configmaps")
@@ -189,7 +189,7 @@ async def test_each_policy_has_a_fresh_lease_that_does_not_expire_and_none_is_le
 
 
 async def test_with_frames_only_a_bypass_or_a_person_stops_compression(etcd, client, monkeypatch):
-    """G20: each step is taken by a new operator process."""
+    """Each step is taken by a new operator process."""
     prefix, door = Publisher(monkeypatch).prefix, etcd.leader().gateway
     proven, absent, bypass = Routes(2, 2), Routes(2, 1, "away"), Routes(2, 1, "past", bypassed=True)
 
@@ -211,7 +211,6 @@ async def test_with_frames_only_a_bypass_or_a_person_stops_compression(etcd, cli
 
 
 async def test_a_gateway_that_reports_late_once_is_no_bypass(client, monkeypatch):
-    """G20."""
     publisher = Publisher(monkeypatch)
     await publisher.publish(client, "configmaps")
     answers = [Routes(1, 1), Routes(1, 0, "past", bypassed=True)]
@@ -228,7 +227,7 @@ async def test_a_gateway_that_reports_late_once_is_no_bypass(client, monkeypatch
 async def test_a_gateway_that_is_behind_is_named(
     etcd: EtcdCluster, client: ClusterClient, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """G19: one that cannot read the policy has none, so it is behind too."""
+    """One that cannot read the policy has none, so it is behind too."""
     publisher = Publisher(monkeypatch)
     said, status = await publisher.publish(client, "configmaps")
     assert (said.status, said.reason) == (False, "NoGateway")
@@ -243,7 +242,7 @@ async def test_a_gateway_that_is_behind_is_named(
 async def test_a_gateway_that_follows_at_once_is_not_called_late(
     etcd: EtcdCluster, client: ClusterClient, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """G19: whoever changes the policy does not wait for the operator's next look."""
+    """Whoever changes the policy does not wait for the operator's next look."""
     publisher = Publisher(monkeypatch)
     _, status = await publisher.publish(client)
     publisher.record(etcd, "a", status.policy_revision or 0)
@@ -261,7 +260,7 @@ async def test_a_gateway_that_follows_at_once_is_not_called_late(
 async def test_no_gateway_is_missed_where_nothing_is_selected(
     client: ClusterClient, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """G23: the way back ends without an alert, also when the gateways are removed."""
+    """The way back ends without an alert, also when the gateways are removed."""
     publisher = Publisher(monkeypatch)
     spec = StorageCompressionSpec.model_validate({"resources": [], "gateway": {}})
     said, _ = await publisher.converge(client, spec)
@@ -286,7 +285,7 @@ async def test_gateways_follow_only_what_an_entry_selects_by_name(
     verified: tuple[str, ...],
     told: str,
 ) -> None:
-    """G20: each resource is proven for itself, and what is asked for in vain is told."""
+    """Each resource is proven for itself, and what is asked for in vain is told."""
     publisher = Publisher(monkeypatch)
     _, status = await publisher.publish(client, *compress, select=select)
     publisher.record(etcd, "a", status.policy_revision or 0)
@@ -300,7 +299,7 @@ async def test_gateways_follow_only_what_an_entry_selects_by_name(
 async def test_what_an_api_server_reads_past_the_gateways_is_verified_and_not_compressed(
     etcd: EtcdCluster, client: ClusterClient, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """G20: the others are compressed all the same, and it is as soon as the way is right."""
+    """The others are compressed all the same, and it is as soon as the way is right."""
     publisher = Publisher(monkeypatch)
     names = ("configmaps", "pods")
     publisher.routes["pods"] = Routes(2, 1, "API server b reads past", bypassed=True)
@@ -323,7 +322,7 @@ async def test_what_an_api_server_reads_past_the_gateways_is_verified_and_not_co
 async def test_before_a_resource_is_compressed_its_way_is_checked_anew(
     client: ClusterClient, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """G20: an API server has lost its flags since the last check."""
+    """An API server has lost its flags since the last check."""
     publisher = Publisher(monkeypatch)
     _, status = await publisher.publish(client)
     assert status.through_gateways == 1
@@ -335,7 +334,7 @@ async def test_before_a_resource_is_compressed_its_way_is_checked_anew(
 async def test_an_api_server_that_has_started_is_looked_at_at_once(
     client: ClusterClient, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """G20: `kubeadm upgrade` may have removed its flags."""
+    """`kubeadm upgrade` may have removed its flags."""
     publisher = Publisher(monkeypatch)
 
     def start(process: str) -> None:
@@ -353,7 +352,7 @@ async def test_an_api_server_that_has_started_is_looked_at_at_once(
 async def test_nothing_is_compressed_while_it_is_not_known_what_an_upgrade_would_do(
     client: ClusterClient, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """G20: an operator that may no longer read kubeadm's flags goes by what it knows."""
+    """An operator that may no longer read kubeadm's flags goes by what it knows."""
     publisher = Publisher(monkeypatch)
     assert (await publisher.publish(client, "configmaps"))[1].compressed == ("configmaps",)
 
@@ -368,7 +367,7 @@ async def test_nothing_is_compressed_while_it_is_not_known_what_an_upgrade_would
 async def test_what_the_api_server_encrypts_is_told_and_the_others_are_compressed(
     etcd: EtcdCluster, client: ClusterClient, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """G16: with a reason of its own, since no gateway and no flag changes it."""
+    """With a reason of its own, since no gateway and no flag changes it."""
     publisher = Publisher(monkeypatch)
     key = f"{publisher.prefix}/configmaps/default/a".encode()
     etcd.leader().gateway.put(key, b"k8s:enc:secretbox:v1:box:...")
@@ -382,7 +381,7 @@ async def test_what_the_api_server_encrypts_is_told_and_the_others_are_compresse
 async def test_encryption_that_begins_later_is_found_at_any_key_and_stops_nothing(
     etcd, client, monkeypatch
 ):
-    """G16: another API server may still write plain values, which would grow too."""
+    """Another API server may still write plain values, which would grow too."""
     monkeypatch.setattr("etcdmaint.handlers.compression.gateway._SEARCH_BYTES", 1500)
     publisher, door = Publisher(monkeypatch), etcd.leader().gateway
     await publisher.publish(client, "configmaps")
@@ -401,7 +400,7 @@ async def test_encryption_that_begins_later_is_found_at_any_key_and_stops_nothin
 async def test_no_value_is_compressed_that_etcd_would_not_take_uncompressed(
     etcd_cluster_factory: EtcdClusterFactory, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """G11: the limit follows etcd's --max-request-bytes, also when etcd is restarted with another one."""
+    """The limit follows etcd's --max-request-bytes, also when etcd is restarted with another one."""
     limit = 1 << 20
     etcd = etcd_cluster_factory(size=1, extra_arguments=[f"--max-request-bytes={limit}"])
     publisher = Publisher(monkeypatch)
@@ -428,7 +427,7 @@ async def test_no_value_is_compressed_that_etcd_would_not_take_uncompressed(
 async def test_an_etcd_that_is_almost_full_goes_on(
     etcd_cluster_factory: EtcdClusterFactory, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """G11: to find out how large a value may be must not arm NOSPACE."""
+    """To find out how large a value may be must not arm NOSPACE."""
     etcd = etcd_cluster_factory(size=1)
     (member,) = etcd.members
     member.stop()
@@ -442,7 +441,7 @@ async def test_an_etcd_that_is_almost_full_goes_on(
 
 
 async def test_gateways_that_cannot_report_to_a_full_etcd_are_no_bypass(etcd, client, monkeypatch):
-    """G20: stopping would fill etcd again as soon as the alarm is disarmed."""
+    """Stopping would fill etcd again as soon as the alarm is disarmed."""
     publisher, door = Publisher(monkeypatch), etcd.leader().gateway
     await publisher.publish(client, "configmaps")
     publisher.record(etcd, "a", 1)
@@ -468,7 +467,7 @@ async def test_gateways_that_cannot_report_to_a_full_etcd_are_no_bypass(etcd, cl
 async def test_a_failed_write_leaves_its_lease_only_if_the_policy_may_have_it(
     etcd, client, monkeypatch, fault, written
 ):
-    """G17: the operator tries again and again, and these leases never expire."""
+    """The operator tries again and again, and these leases never expire."""
     keys, txn, leases = await read_keys(client, Publisher(monkeypatch).prefix), MemberClient.txn, []
 
     async def failing(self, compare, success):

@@ -71,7 +71,7 @@ class TestCredentials:
     async def test_a_token_that_expires_before_every_step_costs_a_login_and_nothing_else(
         self, etcd_cluster_factory: EtcdClusterFactory, tls: ClusterTls, version: str
     ) -> None:
-        """D50: in mid-sweep, and the Defragment that met it ran once."""
+        """In mid-sweep, and the Defragment that met it ran once."""
         cluster = fragmented(etcd_cluster_factory, tls=tls, version=version)
         cluster.enable_auth()
         root = {"name": "root", "password": "root"}
@@ -89,7 +89,7 @@ class TestCredentials:
     async def test_each_way_of_not_being_let_in_has_its_own_word(
         self, etcd_cluster_factory: EtcdClusterFactory, tls: ClusterTls, version: str
     ) -> None:
-        """D50: no user, wrong password, not root; only the last one ends a run by itself."""
+        """No user, wrong password, not root; only the last one ends a run by itself."""
         cluster = etcd_cluster_factory(tls=tls, version=version, size=1)
         cluster.enable_auth(users={"jane": ("jane's-secret", ["reader"])})
         for access, reason in (
@@ -114,7 +114,7 @@ class TestCredentials:
     async def test_a_member_that_advertises_http_is_waited_for_and_never_dialled(
         self, etcd_cluster_factory: EtcdClusterFactory, tls: ClusterTls
     ) -> None:
-        """D51: with TLS configured; the message has the URL that was advertised."""
+        """With TLS configured; the message has the URL that was advertised."""
         cluster = etcd_cluster_factory(
             tls=tls,
             advertise=lambda name, url: [url.replace("https", "http") if name == "etcd-2" else url],
@@ -194,7 +194,7 @@ class TestLeadership:
     async def test_a_lease_outlives_the_leaders_turn_only_if_leadership_was_moved(
         self, etcd_cluster_factory: EtcdClusterFactory, transfer: LeaderTransfer, survives: bool
     ) -> None:
-        """D31: a turn of 12 s, a lease of 6 s, and writes; nothing that was acknowledged is lost."""
+        """A turn of 12 s, a lease of 6 s, and writes; nothing that was acknowledged is lost."""
         cluster = fragmented(etcd_cluster_factory)
         leader = cluster.leader()
         application = Application(cluster, ttl=6)
@@ -220,7 +220,7 @@ class TestLeadership:
     async def test_where_leadership_cannot_be_moved_the_leader_is_done_in_place(
         self, etcd_cluster_factory: EtcdClusterFactory, monkeypatch: pytest.MonkeyPatch
     ) -> None:
-        """D31: tried three times; the member that was to lead dies just then, and comes back."""
+        """Tried three times; the member that was to lead dies just then, and comes back."""
         cluster = fragmented(etcd_cluster_factory)
         leader = cluster.leader()
         chosen: list[Member] = []
@@ -254,7 +254,7 @@ class TestDoubt:
     async def test_a_process_that_takes_over_a_run_in_doubt_goes_on_waiting_and_touches_nobody(
         self, etcd_cluster_factory: EtcdClusterFactory
     ) -> None:
-        """D33, D36: the turn has timed out, its process has died, and the member is still at it."""
+        """The turn has timed out, its process has died, and the member is still at it."""
         cluster = fragmented(etcd_cluster_factory)
         world = World(replace(target(cluster), seeds=tuple(seeds(cluster))))
         first: list[Member] = []
@@ -293,7 +293,7 @@ class TestDoubt:
     async def test_a_member_that_is_killed_in_its_turn_is_never_asked_again(
         self, etcd_cluster_factory: EtcdClusterFactory, resumed: bool
     ) -> None:
-        """D34, D36: by this run or a process that carries it on. Nor by a later run, if that was seen."""
+        """By this run or a process that carries it on. Nor by a later run, if that was seen."""
         cluster = fragmented(etcd_cluster_factory)
         where = replace(target(cluster), seeds=tuple(seeds(cluster)), max_turn=600.0)
         probes = Probes(found=(Probe(owner="Pod etcd", failures=1),))

@@ -87,7 +87,7 @@ def revision_is_there(cluster: EtcdCluster, revision: int) -> bool:
 def test_an_etcd_full_of_history_is_healed_step_by_step(
     rescue, etcd_cluster_factory: EtcdClusterFactory, version: str, size: int
 ) -> None:
-    """D40, D64, C14: asked once, after the warnings; and it says what filled the database."""
+    """Asked once, after the warnings; and it says what filled the database."""
     cluster = etcd_cluster_factory(quota_backend_bytes=QUOTA, version=version, size=size)
     cluster.leader().gateway.put(b"compact_rev_key", b"1")
     fill_with_history(cluster)
@@ -136,7 +136,7 @@ def test_where_defragmenting_is_enough_no_history_is_dropped(
     rescue,
     etcd_cluster_factory: EtcdClusterFactory,
 ) -> None:
-    """D40: free pages alone: the alarm is left over from before somebody compacted."""
+    """Free pages alone: the alarm is left over from before somebody compacted."""
     cluster = etcd_cluster_factory(size=1, quota_backend_bytes=QUOTA)
     fill_with_history(cluster)
     (member,) = cluster.members
@@ -160,7 +160,7 @@ def test_where_defragmenting_is_enough_no_history_is_dropped(
 
 
 def test_nothing_is_touched_without_a_yes(rescue, etcd_cluster_factory: EtcdClusterFactory) -> None:
-    """D8: it shows what it sees and what it would do, and asks."""
+    """It shows what it sees and what it would do, and asks."""
     cluster = etcd_cluster_factory(size=1, quota_backend_bytes=QUOTA)
     fill_with_history(cluster)
     for command in ("status", "defrag"):
@@ -188,7 +188,7 @@ def test_it_refuses_whatever_the_gate_refuses_but_nospace(
     rescue,
     etcd_cluster_factory: EtcdClusterFactory,
 ) -> None:
-    """D10, D11, D13, D15: CORRUPT, a member away, no quorum; in a sentence, and touches nothing."""
+    """CORRUPT, a member away, no quorum; in a sentence, and touches nothing."""
     cluster = etcd_cluster_factory(quota_backend_bytes=QUOTA)
     fill_with_history(cluster)
     corrupt = {"action": "ACTIVATE", "memberID": cluster.members[0].id, "alarm": "CORRUPT"}
@@ -212,7 +212,7 @@ def test_a_full_cluster_is_healed_without_the_member_that_is_down(
     rescue,
     etcd_cluster_factory: EtcdClusterFactory,
 ) -> None:
-    """D28: by its name, and after the price was told; a name that is no member's is refused."""
+    """By its name, and after the price was told; a name that is no member's is refused."""
     cluster = etcd_cluster_factory(quota_backend_bytes=QUOTA)
     fill_with_history(cluster)
     cluster.members[2].kill()
@@ -231,7 +231,7 @@ def test_a_full_cluster_is_healed_without_the_member_that_is_down(
 
 
 def test_a_member_that_runs_out_of_reach_is_named_and_stopped(etcdmaint, etcd_cluster_factory):
-    """D28, D40: it applies every write, and checks it against its own quota."""
+    """It applies every write, and checks it against its own quota."""
     cluster = etcd_cluster_factory(quota_backend_bytes=QUOTA)
     fill_with_history(cluster)
     hidden, reached = cluster.members[2], ",".join(cluster.client_urls[:2])
@@ -256,7 +256,7 @@ def test_another_client_that_holds_the_cluster_is_respected(
     rescue,
     etcd_cluster_factory: EtcdClusterFactory,
 ) -> None:
-    """D61, D64: a lock that was taken before etcd was full; --break-lock overrides it, after the yes."""
+    """A lock that was taken before etcd was full; --break-lock overrides it, after the yes."""
     cluster = etcd_cluster_factory(size=1, quota_backend_bytes=QUOTA)
     lock = b'{"v":1,"holder":"team-a/etcdmaint 1f","epoch":"3","run":"team-a/now"}'
     cluster.members[0].gateway.put(b"etcdmaint.io/lock", lock)
@@ -281,7 +281,7 @@ def test_another_client_that_holds_the_cluster_is_respected(
 
 
 def test_live_data_is_said_to_be_live(rescue, etcd_cluster_factory: EtcdClusterFactory) -> None:
-    """D40, D41: nothing that it may drop: the alarm stays, with what to do."""
+    """Nothing that it may drop: the alarm stays, with what to do."""
     cluster = etcd_cluster_factory(size=1, quota_backend_bytes=QUOTA)
     fill_with_values(cluster, lambda batch, n: b"/registry/pods/default/k%d-%d" % (batch, n))
     done = rescue(cluster, "--yes")
@@ -296,7 +296,7 @@ def test_a_client_that_watches_all_the_while_misses_nothing(
     rescue,
     etcd_cluster_factory: EtcdClusterFactory,
 ) -> None:
-    """C14: so history is dropped at once unless --keep says otherwise.
+    """So history is dropped at once unless --keep says otherwise.
 
     The client reads slowly, and is far behind when etcd is full. It must see etcd fill, without a restart.
     """
@@ -334,7 +334,7 @@ def test_a_client_that_watches_all_the_while_misses_nothing(
 def test_ctrl_c_while_it_counts_down_drops_nothing(
     rescue, etcd_cluster_factory: EtcdClusterFactory, tmp_path: Path
 ) -> None:
-    """D7: and the same command heals it later."""
+    """And the same command heals it later."""
     cluster = etcd_cluster_factory(size=1, quota_backend_bytes=QUOTA)
     fill_with_history(cluster)
     log = tmp_path / "rescue.log"
@@ -358,7 +358,7 @@ def test_ctrl_c_while_it_counts_down_drops_nothing(
 def test_it_can_be_run_again_wherever_it_was_killed(
     rescue, etcd_cluster_factory: EtcdClusterFactory, tmp_path: Path, line: str
 ) -> None:
-    """D2: nothing but etcd itself remembers where it stood."""
+    """Nothing but etcd itself remembers where it stood."""
     cluster = etcd_cluster_factory(size=1, quota_backend_bytes=QUOTA)
     fill_with_history(cluster)
     head = read_key(cluster.members[0]).head
@@ -387,7 +387,7 @@ def test_it_can_be_run_again_wherever_it_was_killed(
 def test_a_volume_without_room_for_a_copy_of_the_history_is_not_filled(
     rescue, small_disk, tmp_path
 ):
-    """D24: a third of the file is free, so the rule calls for a defragmentation that cannot fit."""
+    """A third of the file is free, so the rule calls for a defragmentation that cannot fit."""
     with EtcdCluster(
         tmp_path / "etcd",
         size=1,
@@ -407,7 +407,6 @@ def test_a_volume_without_room_for_a_copy_of_the_history_is_not_filled(
 
 
 def test_a_password_goes_without_tls_only_after_consent(rescue, etcd_cluster_factory):
-    """D51."""
     cluster = etcd_cluster_factory(size=1, quota_backend_bytes=QUOTA)
     cluster.enable_auth("made-up")
     fill_with_history(cluster)

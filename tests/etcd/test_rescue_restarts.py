@@ -1,4 +1,4 @@
-"""A rescue of real members that are killed and started again (D28)."""
+"""A rescue of real members that are killed and started again."""
 
 import urllib.request
 from dataclasses import replace
@@ -61,7 +61,7 @@ async def test_etcd_heals_although_a_member_crashes_before_its_turn(
 
 
 async def test_a_host_that_goes_silent_is_recognised(etcd_cluster_factory):
-    """D34: the moment of that error is not when the member stopped."""
+    """The moment of that error is not when the member stopped."""
     (member,) = etcd_cluster_factory(size=1).members
     seeds = [Endpoint.parse(member.client_url)]
     async with await ClusterClient.connect(seeds, Access(), timeout=30, keepalive=1.0) as cluster:

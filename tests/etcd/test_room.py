@@ -129,7 +129,7 @@ async def compact_a_batch(cluster, keys):
 def test_a_rewrite_leaves_room_for_the_large_values_that_its_compactions_copy(
     etcd_cluster_factory, etcdmaint
 ):
-    """G24: the values need a fortieth of the quota, and the Secrets beside them are copied."""
+    """The values need a fortieth of the quota, and the Secrets beside them are copied."""
     quota = 32 << 20
     cluster = etcd_cluster_factory(size=1, quota_backend_bytes=quota)
     plant_between(cluster, 200, 100_000)

@@ -120,7 +120,6 @@ def test_a_nearly_full_etcd_is_told_how_many_batches(
 def test_secrets_are_a_matter_of_insisting_and_come_with_a_warning(
     etcd_cluster_factory: EtcdClusterFactory, etcdmaint: CommandLine
 ) -> None:
-    """R120, R121, R138."""
     cluster = etcd_cluster_factory(size=1)
     plant(cluster, [(b"/registry/secrets/a/s", objects.protobuf(size=9000))])
     said = etcdmaint("storage", "estimate", endpoints(cluster), FAST)
@@ -133,7 +132,6 @@ def test_secrets_are_a_matter_of_insisting_and_come_with_a_warning(
 
 @pytest.mark.parametrize("size", ["63", "2Mi", "0"])
 def test_a_min_size_that_no_policy_may_have_is_refused(etcdmaint: CommandLine, size: str) -> None:
-    """R108."""
     said = etcdmaint("storage", "estimate", f"--min-size={size}")
     assert said.code == 2
     assert "min-size" in one_sentence(said)

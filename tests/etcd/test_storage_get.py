@@ -71,7 +71,6 @@ def test_a_known_kind_comes_out_as_kubectl_would_show_it(
 
 
 def test_a_frame_is_taken_off(cluster: EtcdCluster, etcdmaint: CommandLine) -> None:
-    """R189."""
     assert get(etcdmaint, cluster, "configmaps", "framed", "-n", "default")["metadata"]["name"] == (
         "framed"
     )
@@ -112,7 +111,6 @@ def test_a_secret_is_shown_only_to_those_who_insist(
 def test_what_cannot_be_read_is_told_by_its_exit_code(
     cluster: EtcdCluster, etcdmaint: CommandLine, resource: str, name: str, code: int
 ) -> None:
-    """R85 to R88, R90."""
     found = get(etcdmaint, cluster, resource, name, "-n", "default", code=code)
     assert (found["exitCode"], found["object"]) == (code, None)
 

@@ -60,7 +60,7 @@ def test_what_other_clients_do_meanwhile_is_never_undone(
     etcdmaint: CommandLine,
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    """G23: a value that was changed, one that was deleted, and one that went with its lease."""
+    """A value that was changed, one that was deleted, and one that went with its lease."""
     cluster = etcd_cluster_factory(size=1)
     door = cluster.leader().gateway
     door.post("/v3/lease/grant", {"ID": 7, "TTL": 600})
@@ -88,7 +88,7 @@ def test_a_rewrite_goes_on_when_the_leader_goes(
     etcdmaint: CommandLine,
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    """G23: it may take hours, and members are restarted."""
+    """It may take hours, and members are restarted."""
     cluster = etcd_cluster_factory(size=3)
     plant(cluster, [(key(number), encode(value(number))) for number in range(100)])
     leader = cluster.leader()
@@ -111,7 +111,7 @@ def test_a_rewrite_goes_on_when_the_leader_goes(
 def test_a_damaged_frame_is_named_and_left(
     etcd_cluster_factory: EtcdClusterFactory, etcdmaint: CommandLine
 ) -> None:
-    """G23: all others are written back, and the command does not call that done."""
+    """All others are written back, and the command does not call that done."""
     cluster = etcd_cluster_factory(size=1)
     door, damaged = cluster.leader().gateway, encode(value(5))[:-1]
     for number in range(10):
@@ -126,7 +126,7 @@ def test_a_damaged_frame_is_named_and_left(
 def test_a_wrong_key_of_the_right_name_changes_nothing_and_vouches_for_nothing(
     etcd_cluster_factory, etcdmaint, tmp_path
 ):
-    """G23: about 12 of these 3,000 values pass the padding check of aescbc under the wrong key."""
+    """About 12 of these 3,000 values pass the padding check of aescbc under the wrong key."""
     cluster, file = etcd_cluster_factory(size=1), tmp_path / "keys.json"
     writer = EncryptionChain(files.configured(files.keyed("aescbc", "a"))).for_resource(
         "", "secrets"
@@ -148,7 +148,7 @@ def test_frames_are_written_only_under_the_policy_that_asks_for_them(
     etcdmaint: CommandLine,
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    """G12, G22: refused without a policy, and stopped by one that changes meanwhile."""
+    """Refused without a policy, and stopped by one that changes meanwhile."""
     cluster = etcd_cluster_factory(size=1)
     door = cluster.leader().gateway
     for number in range(10):
@@ -177,7 +177,7 @@ def test_a_rewrite_never_fills_etcd(
     etcdmaint: CommandLine,
     live: float,
 ) -> None:
-    """G24: it has old revisions compacted, or says that there is no room, before NOSPACE is armed."""
+    """It has old revisions compacted, or says that there is no room, before NOSPACE is armed."""
     cluster = etcd_cluster_factory(size=1, quota_backend_bytes=QUOTA)
     door, size = cluster.leader().gateway, 100_000
     numbers = range(int(live * QUOTA / size))
@@ -198,7 +198,7 @@ def test_a_rewrite_never_fills_etcd(
 def test_a_file_without_space_for_what_a_compaction_copies_is_not_written_to(
     etcd_cluster_factory, etcdmaint, monkeypatch
 ):
-    """G24: 2.5 MiB are left for 1 MiB of values, their copy, and a twentieth of the quota."""
+    """2.5 MiB are left for 1 MiB of values, their copy, and a twentieth of the quota."""
     cluster = etcd_cluster_factory(size=1)
     plant(cluster, [(key(0), encode(value(0, 1 << 20)))])
 
@@ -211,7 +211,6 @@ def test_a_file_without_space_for_what_a_compaction_copies_is_not_written_to(
 
 
 def test_only_the_named_resources_leave_the_policy(etcd_cluster_factory, etcdmaint):
-    """G24."""
     cluster = etcd_cluster_factory(size=1)
     publish(cluster, policy("configmaps", "pods", "nodes"))
     named = ("--resource=nodes", "--resource=/registry/pods/default/")

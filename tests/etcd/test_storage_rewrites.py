@@ -186,7 +186,7 @@ encryptions = pytest.mark.parametrize("encryption", [b"", SECRETBOX], ids=["bare
 async def test_a_change_of_policy_costs_each_object_one_write_in_either_direction(
     cluster: EtcdCluster, encryption: bytes, without: Policy
 ) -> None:
-    """R50, R55, R56, R148, R151, R152, R168, R169, R174: read back raw after each restart."""
+    """Read back raw after each restart."""
     async with full(cluster, encryption) as etcd:
         assert await etcd.started(without).migrate() == set()
         assert await etcd.framed() == set()
@@ -211,7 +211,7 @@ async def test_a_change_of_policy_costs_each_object_one_write_in_either_directio
 async def test_what_is_framed_for_its_size_and_does_not_compress_is_stored(
     cluster: EtcdCluster,
 ) -> None:
-    """R37, R44, R52, R168: a sibling that compresses is deflated, one below the floor stays bare."""
+    """A sibling that compresses is deflated, one below the floor stays bare."""
     async with full(cluster) as etcd:
         server = etcd.started(ON)
         await server.migrate()
@@ -224,7 +224,7 @@ async def test_what_is_framed_for_its_size_and_does_not_compress_is_stored(
 
 
 async def test_a_migration_while_a_resource_is_selected_leaves_frames(cluster: EtcdCluster) -> None:
-    """R148, R149, R154: it finds nothing stale, and what it writes for other reasons is framed anew."""
+    """It finds nothing stale, and what it writes for other reasons is framed anew."""
     async with full(cluster) as etcd:
         server = etcd.started(ON)
         assert await server.update(LARGE[0])
@@ -241,7 +241,7 @@ async def test_a_migration_while_a_resource_is_selected_leaves_frames(cluster: E
 async def test_enabling_again_costs_what_was_written_in_between_and_no_more(
     cluster: EtcdCluster,
 ) -> None:
-    """R153: nobody migrates back in the gap; cycles do not add up."""
+    """Nobody migrates back in the gap; cycles do not add up."""
     async with full(cluster) as etcd:
         await etcd.started(ON).migrate()
         for cycle in range(3):
@@ -262,7 +262,7 @@ async def test_enabling_again_costs_what_was_written_in_between_and_no_more(
 async def test_under_on_write_a_migration_changes_nothing_and_a_genuine_update_does(
     cluster: EtcdCluster, before: Policy, on_write: Policy
 ) -> None:
-    """R177, R178, R179: every revision stays, every raw value stays, until a client writes."""
+    """Every revision stays, every raw value stays, until a client writes."""
     async with full(cluster) as etcd:
         await etcd.started(before).migrate()
         found = await etcd.entries()
@@ -281,7 +281,7 @@ async def test_under_on_write_a_migration_changes_nothing_and_a_genuine_update_d
 async def test_what_a_migration_under_on_write_leaves_is_never_verified(
     cluster: EtcdCluster,
 ) -> None:
-    """R141, R148, R181: no counter moves and every frame is there; only an Eager migration will do."""
+    """No counter moves and every frame is there; only an Eager migration will do."""
     async with full(cluster) as etcd:
         await etcd.started(ON).migrate()
         quiet = etcd.started(policy("None", "OnWrite"))
@@ -305,7 +305,7 @@ FLEETS = {
 async def test_a_fleet_that_disagrees_is_quiet_only_under_on_write(
     cluster: EtcdCluster, rewrite: str, one: str, floor: int, other: str, other_floor: int
 ) -> None:
-    """R58, R180, R190: under Eager the counter climbs in both directions and nobody loses anything."""
+    """Under Eager the counter climbs in both directions and nobody loses anything."""
     async with full(cluster) as etcd:
         servers = [
             etcd.started(policy(one, rewrite, floor)),
@@ -338,7 +338,7 @@ class Widest:
 
 
 async def test_whatever_was_framed_etcd_takes_bare_as_well(cluster: EtcdCluster) -> None:
-    """R41, R42, R45, A7: at its default limit, under the widest envelope; compression lifts no limit."""
+    """At its default limit, under the widest envelope; compression lifts no limit."""
     ceiling = frame.MAX_PLAINTEXT_BYTES
     largest = b"kubernetes" * (ceiling // 10) + b"k" * (ceiling % 10)
     on, off = (Transformers(each, lambda *_: Widest()).for_key(MIDDLE) for each in (ON, OFF))
@@ -361,7 +361,7 @@ async def test_whatever_was_framed_etcd_takes_bare_as_well(cluster: EtcdCluster)
 async def test_a_frame_pinned_as_a_literal_is_read_at_its_place_in_etcd(
     cluster: EtcdCluster,
 ) -> None:
-    """R16, R60, R171: by a process with any policy, and by one without."""
+    """By a process with any policy, and by one without."""
     key = FOLDER + b"default/pinned"
     pinned = bytes.fromhex("006b3873013d46812480084b4c1c05a321301a0223350400")
     async with full(cluster) as etcd:

@@ -49,7 +49,7 @@ def scan(etcdmaint: CommandLine, cluster: EtcdCluster, *arguments: str, code: in
 def test_the_counts_are_exactly_what_was_planted(
     cluster: EtcdCluster, etcdmaint: CommandLine
 ) -> None:
-    """R150, A1, A2: every form and every kind of damage, by resource, on etcd 3.6 and 3.7."""
+    """Every form and every kind of damage, by resource, on etcd 3.6 and 3.7."""
     found = scan(etcdmaint, cluster)
     assert told(found) == TRUTH
     assert found["values"] == len(values())
@@ -98,7 +98,6 @@ def test_a_prefix_without_keys_is_said_loudly(cluster: EtcdCluster, etcdmaint: C
 
 
 def test_keys_are_cut_where_that_is_asked_for(cluster: EtcdCluster, etcdmaint: CommandLine) -> None:
-    """A22."""
     found = scan(etcdmaint, cluster, "--redact", "--top=3")
     keys = {record["key"] for record in (*found["damaged"], *found["largest"])}
     assert keys == {"/registry/pods/ns-3/…", "/registry/configmaps/ns-1/…"} | (
@@ -109,7 +108,6 @@ def test_keys_are_cut_where_that_is_asked_for(cluster: EtcdCluster, etcdmaint: C
 def test_what_a_policy_would_have_stored_otherwise_is_counted(
     cluster: EtcdCluster, etcdmaint: CommandLine, tmp_path: Path
 ) -> None:
-    """R47, R54, R55: both directions."""
     policy = tmp_path / "policy.yaml"
     policy.write_text(
         "{apiVersion: apiserver.config.k8s.io/v1alpha1, kind: StorageCompressionConfiguration, "
@@ -384,7 +382,7 @@ def test_when_etcd_goes_away_in_the_middle_the_scan_fails_with_the_reason(
 def test_when_the_member_that_is_read_from_dies_another_one_is_read(
     etcd_cluster_factory: EtcdClusterFactory, etcdmaint: CommandLine, version: str
 ) -> None:
-    """R150: at the same revision, each key once."""
+    """At the same revision, each key once."""
     cluster = etcd_cluster_factory(size=3, version=version)
     planted = {b"/registry/pods/b/%03d" % number: objects.DEFLATED for number in range(40)}
     planted |= {b"/registry/pods/a/%02d" % number: b"x" * 1_000_000 for number in range(20)}

@@ -25,7 +25,7 @@ pytestmark = pytest.mark.etcd
 async def test_every_member_is_defragmented_once_and_shrinks(
     etcd_cluster_factory: EtcdClusterFactory, version: str
 ) -> None:
-    """D1, D12, D30, D31, D35: followers first, the leader last and moved off, sizes in the rows."""
+    """Followers first, the leader last and moved off, sizes in the rows."""
     cluster = etcd_cluster_factory(version=version)
     cluster.fill(bytes_deleted=6 * MIB)
     leader = cluster.leader()
@@ -55,7 +55,7 @@ async def test_every_member_is_defragmented_once_and_shrinks(
 async def test_a_run_costs_two_writes_a_member_and_three_more(
     etcd_cluster_factory: EtcdClusterFactory,
 ) -> None:
-    """D32: intent and outcome; kopf's two for its finalizer come on top of these three."""
+    """Intent and outcome; kopf's two for its finalizer come on top of these three."""
     cluster = etcd_cluster_factory()
     cluster.fill(bytes_deleted=6 * MIB)
     world = World(target(cluster))
@@ -70,7 +70,7 @@ async def test_a_run_costs_two_writes_a_member_and_three_more(
 async def test_members_below_the_threshold_are_skipped_with_the_numbers(
     etcd_cluster_factory: EtcdClusterFactory,
 ) -> None:
-    """D20, D22: nothing is due, nothing is touched, and the run is Complete."""
+    """Nothing is due, nothing is touched, and the run is Complete."""
     cluster = etcd_cluster_factory()
     cluster.fill(bytes_live=MIB, bytes_deleted=6 * MIB)
     result = await run(World(target(cluster)), request(rule=Rule()))
@@ -84,7 +84,6 @@ async def test_members_below_the_threshold_are_skipped_with_the_numbers(
 async def test_a_dry_run_touches_nothing_and_takes_no_lock(
     etcd_cluster_factory: EtcdClusterFactory,
 ) -> None:
-    """D8."""
     cluster = etcd_cluster_factory()
     cluster.fill(bytes_deleted=6 * MIB)
     before = cluster.etcdctl("get", "", "--prefix", "--keys-only").stdout
@@ -102,7 +101,7 @@ async def test_a_dry_run_touches_nothing_and_takes_no_lock(
 async def test_the_lock_is_held_while_running_and_gone_afterwards(
     etcd_cluster_factory: EtcdClusterFactory,
 ) -> None:
-    """D60, D61: and it names the member in flight."""
+    """And it names the member in flight."""
     cluster = etcd_cluster_factory()
     cluster.fill(bytes_deleted=6 * MIB)
     seen = []
@@ -123,7 +122,7 @@ async def test_the_lock_is_held_while_running_and_gone_afterwards(
 async def test_a_process_that_lost_its_lease_sends_nothing(
     etcd_cluster_factory: EtcdClusterFactory,
 ) -> None:
-    """D37: directly before the RPC."""
+    """Directly before the RPC."""
     cluster = etcd_cluster_factory()
     cluster.fill(bytes_deleted=6 * MIB)
     world = World(target(cluster))
@@ -140,7 +139,7 @@ async def test_a_process_that_lost_its_lease_sends_nothing(
 async def test_a_lock_that_another_client_broke_ends_the_run(
     etcd_cluster_factory: EtcdClusterFactory,
 ) -> None:
-    """D37: the lock is read directly before every RPC; the record says what became of the run."""
+    """The lock is read directly before every RPC; the record says what became of the run."""
     cluster = etcd_cluster_factory()
     cluster.fill(bytes_deleted=6 * MIB)
     world = World(target(cluster))
@@ -163,7 +162,7 @@ async def test_a_lock_that_another_client_broke_ends_the_run(
 async def test_leadership_stays_when_it_is_not_to_move(
     etcd_cluster_factory: EtcdClusterFactory, transfer: LeaderTransfer, moves: bool
 ) -> None:
-    """D31: Never, and Auto where the turn is predicted to be short; the row says so."""
+    """Never, and Auto where the turn is predicted to be short; the row says so."""
     cluster = etcd_cluster_factory()
     cluster.fill(bytes_deleted=6 * MIB)
     leader = cluster.leader()
@@ -179,7 +178,7 @@ async def test_leadership_stays_when_it_is_not_to_move(
 async def test_asked_to_stop_it_finishes_the_member_in_flight_and_touches_no_other(
     etcd_cluster_factory: EtcdClusterFactory,
 ) -> None:
-    """D7: and a later call goes on from there, without touching that member again (D2)."""
+    """And a later call goes on from there, without touching that member again."""
     cluster = etcd_cluster_factory()
     cluster.fill(bytes_deleted=6 * MIB)
     world = World(target(cluster))
@@ -204,7 +203,7 @@ async def test_asked_to_stop_it_finishes_the_member_in_flight_and_touches_no_oth
 async def test_one_member_alone_is_defragmented_in_place(
     etcd_cluster_factory: EtcdClusterFactory,
 ) -> None:
-    """D31: nowhere to move leadership to."""
+    """Nowhere to move leadership to."""
     cluster = etcd_cluster_factory(size=1)
     cluster.fill(bytes_deleted=6 * MIB)
     result = await run(World(target(cluster)))
@@ -216,7 +215,7 @@ async def test_one_member_alone_is_defragmented_in_place(
 async def test_on_an_idle_cluster_the_run_does_not_judge_by_sizes_of_an_hour_ago(
     etcd_cluster_factory: EtcdClusterFactory,
 ) -> None:
-    """D23: after a logical compaction etcd says what it has in use only once something is written."""
+    """After a logical compaction etcd says what it has in use only once something is written."""
     cluster = etcd_cluster_factory()
     cluster.fill(bytes_deleted=6 * MIB, compact=False)
     door = cluster.leader().gateway

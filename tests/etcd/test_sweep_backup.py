@@ -40,7 +40,7 @@ def fragmented(factory, version, size):
 async def test_no_member_is_blocked_behind_a_backup_at_either_listener(
     etcd_cluster_factory, version, reason
 ):
-    """D16: the backup begins after the last write, so only the run's own writes can show its read."""
+    """The backup begins after the last write, so only the run's own writes can show its read."""
     cluster = fragmented(etcd_cluster_factory, version, size=3)
     member, world, looks = cluster.followers()[0], World(target(cluster)), asyncio.Queue()
     if version == "3.6.5":

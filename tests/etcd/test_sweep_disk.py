@@ -18,7 +18,7 @@ pytestmark = pytest.mark.etcd
 async def test_a_full_disk_fails_the_member_and_stops_the_run(
     small_disk: Path, tmp_path: Path
 ) -> None:
-    """D34, D24: its own reason, an event that says what happens next, the others untouched."""
+    """Its own reason, an event that says what happens next, the others untouched."""
     cluster = EtcdCluster(
         tmp_path / "etcd",
         data_dirs={0: small_disk / "data"},

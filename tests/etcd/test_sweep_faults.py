@@ -46,7 +46,7 @@ class TestMembersThatAreAway:
     async def test_a_member_down_at_the_start_defers_the_run_and_nothing_is_sent(
         self, etcd_cluster_factory: EtcdClusterFactory
     ) -> None:
-        """D11, D19: one event while the reason stays the same; it begins once the member is back."""
+        """One event while the reason stays the same; it begins once the member is back."""
         cluster = fragmented(etcd_cluster_factory)
         away = cluster.followers()[0]
         away.kill()
@@ -68,7 +68,7 @@ class TestMembersThatAreAway:
     async def test_a_member_going_down_between_two_turns_holds_the_sweep(
         self, etcd_cluster_factory: EtcdClusterFactory
     ) -> None:
-        """D10, D14: the gate is judged before every member."""
+        """The gate is judged before every member."""
         cluster = fragmented(etcd_cluster_factory)
         world = World(replace(target(cluster), seeds=seeds(cluster)))
         last = cluster.leader()
@@ -93,7 +93,7 @@ class TestMembersThatAreAway:
     async def test_when_the_gate_defers_for_longer_than_the_patience_the_run_ends(
         self, etcd_cluster_factory: EtcdClusterFactory
     ) -> None:
-        """D19: the command line does not wait unless it is told to."""
+        """The command line does not wait unless it is told to."""
         cluster = fragmented(etcd_cluster_factory)
         cluster.followers()[0].kill()
         world = World(replace(target(cluster), seeds=seeds(cluster)))
@@ -104,7 +104,7 @@ class TestMembersThatAreAway:
     async def test_without_a_leader_nothing_is_touched(
         self, etcd_cluster_factory: EtcdClusterFactory
     ) -> None:
-        """D13: etcd itself would defragment a member without a quorum."""
+        """etcd itself would defragment a member without a quorum."""
         cluster = fragmented(etcd_cluster_factory)
         left, *others = cluster.members
         for other in others:
@@ -127,7 +127,7 @@ class TestATurnThatDoesNotEnd:
     async def test_after_a_timeout_no_other_member_is_touched_until_it_is_proven_idle(
         self, etcd_cluster_factory: EtcdClusterFactory
     ) -> None:
-        """D33: never retried, never sent twice, the lock kept; then the run goes on."""
+        """Never retried, never sent twice, the lock kept; then the run goes on."""
         cluster = fragmented(etcd_cluster_factory)
         world = World(replace(target(cluster), seeds=seeds(cluster)))
         with contextlib.ExitStack() as stack:
@@ -164,7 +164,7 @@ class TestATurnThatDoesNotEnd:
     async def test_a_member_that_streams_a_snapshot_defers_the_run(
         self, etcd_cluster_factory: EtcdClusterFactory
     ) -> None:
-        """D16: a backup in progress would hold the defragmentation for as long as it takes."""
+        """A backup in progress would hold the defragmentation for as long as it takes."""
         cluster = fragmented(etcd_cluster_factory)
         with cluster.hold_snapshot(cluster.followers()[0]):
             result = await run(World(target(cluster)), request(patience=0.0))
@@ -175,7 +175,7 @@ class TestATurnThatDoesNotEnd:
     async def test_a_defragmentation_by_another_client_defers_the_run(
         self, etcd_cluster_factory: EtcdClusterFactory
     ) -> None:
-        """D16: etcd's own metric says so."""
+        """etcd's own metric says so."""
         cluster = fragmented(etcd_cluster_factory)
         busy = cluster.followers()[0]
         with cluster.hold_snapshot(busy):
@@ -200,7 +200,7 @@ def wait_for(condition: Callable[[], object]) -> None:
 
 
 class TestAnOperatorThatDies:
-    """D2, D36: whatever the moment, a new process finishes the run, and no member is done twice."""
+    """Whatever the moment, a new process finishes the run, and no member is done twice."""
 
     async def killed_at(
         self, cluster: EtcdCluster, point: Callable[[World, MemberTurn | None], bool]
@@ -239,7 +239,7 @@ class TestAnOperatorThatDies:
     async def test_after_the_lock_names_the_member_and_before_the_rpc(
         self, etcd_cluster_factory: EtcdClusterFactory
     ) -> None:
-        """D36 (a): same process, same count: it never ran."""
+        """Same process, same count: it never ran."""
         cluster = fragmented(etcd_cluster_factory)
         world = await self.killed_at(
             cluster, lambda world, turn: turn is not None and turn.row.in_flight
@@ -248,7 +248,7 @@ class TestAnOperatorThatDies:
         assert counts(cluster) == [1, 1, 1]
 
     async def test_during_the_rpc(self, etcd_cluster_factory: EtcdClusterFactory) -> None:
-        """D36: the member is waited for, and found Defragmented by etcd's own count."""
+        """The member is waited for, and found Defragmented by etcd's own count."""
         cluster = fragmented(etcd_cluster_factory)
         world = World(replace(target(cluster), seeds=seeds(cluster)))
         with contextlib.ExitStack() as stack:
@@ -282,7 +282,7 @@ class TestAnOperatorThatDies:
     async def test_when_the_member_restarted_meanwhile_the_size_decides(
         self, etcd_cluster_factory: EtcdClusterFactory
     ) -> None:
-        """D36 (b): another process counts from zero, so the rule is asked again."""
+        """Another process counts from zero, so the rule is asked again."""
         cluster = fragmented(etcd_cluster_factory)
         world = await self.killed_at(
             cluster, lambda world, turn: turn is not None and turn.row.in_flight
@@ -302,7 +302,7 @@ class TestAnOperatorThatDies:
     async def test_a_paused_predecessor_that_wakes_up_sends_nothing(
         self, etcd_cluster_factory: EtcdClusterFactory
     ) -> None:
-        """D37, D62: the new process rewrote the lock, and the old one reads it before its RPC."""
+        """The new process rewrote the lock, and the old one reads it before its RPC."""
         cluster = fragmented(etcd_cluster_factory)
         old = World(replace(target(cluster), seeds=seeds(cluster)))
         asleep, wake = asyncio.Event(), asyncio.Event()
@@ -337,7 +337,7 @@ class TestTwoAtOnce:
     async def test_another_clients_lock_is_respected_and_named(
         self, etcd_cluster_factory: EtcdClusterFactory
     ) -> None:
-        """D3, D60, D63: another operator, or a person on another machine."""
+        """Another operator, or a person on another machine."""
         cluster = fragmented(etcd_cluster_factory)
         world, other = World(target(cluster)), World(target(cluster), holder="other/lease uid-2")
         with contextlib.ExitStack() as stack:
@@ -358,7 +358,7 @@ class TestTwoAtOnce:
     async def test_two_runs_take_turns_and_each_member_is_done_once_by_the_rule(
         self, etcd_cluster_factory: EtcdClusterFactory
     ) -> None:
-        """D3, D61: started at the same instant, by different holders."""
+        """Started at the same instant, by different holders."""
         cluster = fragmented(etcd_cluster_factory)
         one, two = World(target(cluster)), World(target(cluster), holder="other/lease uid-2")
         results = await asyncio.gather(
@@ -372,7 +372,6 @@ class TestTwoAtOnce:
     async def test_a_broken_lock_is_taken_over_but_the_gate_still_judges(
         self, etcd_cluster_factory: EtcdClusterFactory
     ) -> None:
-        """D63."""
         cluster = fragmented(etcd_cluster_factory)
         cluster.etcdctl("put", LOCK_KEY.decode(), '{"v":1,"holder":"ann@far","epoch":"1"}')
         world = World(target(cluster))
@@ -390,7 +389,7 @@ class TestAlarms:
     async def test_nospace_is_admitted_relieved_and_disarmed(
         self, etcd_cluster_factory: EtcdClusterFactory, version: str
     ) -> None:
-        """D15, D40, D64: without a lock, since etcd takes no write."""
+        """Without a lock, since etcd takes no write."""
         cluster = armed(etcd_cluster_factory, version=version)
         world = World(target(cluster))
         result = await run(world)
@@ -404,7 +403,7 @@ class TestAlarms:
     async def test_nospace_that_comes_up_in_mid_sweep_does_not_hold_it_up(
         self, etcd_cluster_factory: EtcdClusterFactory
     ) -> None:
-        """D64: the lock is ours, though it cannot be written any more; and D40 at the end."""
+        """The lock is ours, though it cannot be written any more. The alarm is disarmed at the end."""
         cluster = fragmented(etcd_cluster_factory)
         world = World(target(cluster))
 
@@ -431,7 +430,7 @@ class TestAlarms:
     async def test_left_over_from_before_it_is_disarmed_by_a_run_that_finds_nothing_to_do(
         self, etcd_cluster_factory: EtcdClusterFactory
     ) -> None:
-        """D40: whatever the run reclaimed."""
+        """Whatever the run reclaimed."""
         cluster = armed(etcd_cluster_factory)
         for member in cluster.members:
             cluster.etcdctl("defrag", member=member)
@@ -444,7 +443,7 @@ class TestAlarms:
     async def test_corrupt_blocks_alone_and_beside_nospace(
         self, etcd_cluster_factory: EtcdClusterFactory, with_nospace: bool
     ) -> None:
-        """D15: and neither alarm is disarmed."""
+        """And neither alarm is disarmed."""
         cluster = armed(etcd_cluster_factory) if with_nospace else fragmented(etcd_cluster_factory)
         cluster.members[0].gateway.post(
             "/v3/maintenance/alarm",
@@ -459,7 +458,7 @@ class TestAlarms:
     async def test_a_foreign_defragmentation_ends_a_run_that_has_no_lock(
         self, etcd_cluster_factory: EtcdClusterFactory
     ) -> None:
-        """D64: exit code 3 at the command line."""
+        """Exit code 3 at the command line."""
         cluster = armed(etcd_cluster_factory)
         world = World(target(cluster))
         leader = cluster.leader()
@@ -506,7 +505,7 @@ class TestMembershipAndLeadership:
     async def test_a_learner_is_skipped_and_the_run_completes(
         self, etcd_cluster_factory: EtcdClusterFactory, version: str
     ) -> None:
-        """D30: etcd refuses it, with code 14 or 9 by release; it is never asked."""
+        """etcd refuses it, with code 14 or 9 by release; it is never asked."""
         cluster = fragmented(etcd_cluster_factory, version=version)
         learner = await asyncio.to_thread(cluster.add_member, learner=True)
         result = await run(World(target(cluster)))
@@ -518,7 +517,7 @@ class TestMembershipAndLeadership:
     async def test_leadership_moved_by_another_client_in_mid_sweep_changes_the_order(
         self, etcd_cluster_factory: EtcdClusterFactory
     ) -> None:
-        """D30: the present leader is last, whoever it was at the start."""
+        """The present leader is last, whoever it was at the start."""
         cluster = fragmented(etcd_cluster_factory)
         world = World(target(cluster))
         waiting = cluster.followers()
@@ -539,7 +538,6 @@ class TestMembershipAndLeadership:
     async def test_a_member_removed_in_mid_sweep_is_gone_and_the_run_failed(
         self, etcd_cluster_factory: EtcdClusterFactory
     ) -> None:
-        """D39, D34."""
         cluster = fragmented(etcd_cluster_factory)
         world = World(replace(target(cluster), seeds=seeds(cluster)))
         removed: list[Member] = []
@@ -568,7 +566,6 @@ class TestMembershipAndLeadership:
     async def test_two_clusters_behind_one_list_of_endpoints_are_refused(
         self, etcd_cluster_factory: EtcdClusterFactory
     ) -> None:
-        """D12: mixed cluster IDs."""
         one, two = etcd_cluster_factory(size=1), etcd_cluster_factory(size=1)
         world = World(replace(target(one), seeds=(*seeds(one), *seeds(two))))
         result = await run(world, request(patience=0.0))
@@ -579,7 +576,7 @@ class TestMembershipAndLeadership:
     async def test_a_url_that_every_member_advertises_gives_no_member_a_second_turn(
         self, etcd_cluster_factory: EtcdClusterFactory
     ) -> None:
-        """D12: N members, at most N RPCs, however many URLs."""
+        """N members, at most N RPCs, however many URLs."""
         shared: list[str] = []
 
         def advertise(_: object, url: str) -> list[str]:
@@ -597,7 +594,6 @@ class TestReleases:
     async def test_a_release_with_a_guarded_defect_is_warned_of_and_defragmented(
         self, etcd_cluster_factory: EtcdClusterFactory
     ) -> None:
-        """D17: warn."""
         cluster = fragmented(etcd_cluster_factory, version="3.5.21", size=1)
         world = World(target(cluster))
         result = await run(world)
@@ -611,7 +607,7 @@ class TestRoom:
     async def test_a_member_without_room_for_the_copy_is_skipped_and_the_run_failed(
         self, etcd_cluster_factory: EtcdClusterFactory
     ) -> None:
-        """D24: too little announced by the volume's size."""
+        """Too little announced by the volume's size."""
         cluster = fragmented(etcd_cluster_factory)
         world = World(target(cluster, volume_size=6 * MIB))
         result = await run(world)

@@ -1,4 +1,4 @@
-"""D3: the place of a real member that is paused in its turn. Its kernel still accepts connections."""
+"""The place of a real member that is paused in its turn. Its kernel still accepts connections."""
 
 import asyncio
 import socket

@@ -1,4 +1,4 @@
-"""`scripts/unframe` keeps to the quota, and to the keys that it is given: G24."""
+"""`scripts/unframe` keeps to the quota, and to the keys that it is given."""
 
 import subprocess
 import sys

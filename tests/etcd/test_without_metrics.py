@@ -32,7 +32,6 @@ def text(said):
 
 
 def test_the_size_of_the_full_file_stands_in_for_an_unknown_quota(etcd, run):
-    """D21, D40."""
     assert "set spec.quotaBackendBytes" in run("connect", "-o", "yaml").err
     fill_with_history(etcd)
     said = run("rescue", "--yes")
@@ -42,7 +41,7 @@ def test_the_size_of_the_full_file_stands_in_for_an_unknown_quota(etcd, run):
 
 
 def test_etcd_itself_refutes_that_where_its_quota_was_lowered(etcd, run):
-    """D40: the file is less than half of what it was, and still too large."""
+    """The file is less than half of what it was, and still too large."""
     (only,) = etcd.members
     etcd.fill(bytes_live=2_000_000)
     fill_with_history(etcd)
@@ -55,7 +54,7 @@ def test_etcd_itself_refutes_that_where_its_quota_was_lowered(etcd, run):
 
 
 def test_a_busy_member_is_left_alone_and_one_that_died_is_not_asked_again(etcd, run):
-    """D16, D34: a client that reads a snapshot holds the defragmentation, and then the member is killed."""
+    """A client that reads a snapshot holds the defragmentation, and then the member is killed."""
     (only,) = etcd.members
     only.stop()
     only.server.arguments.append("--quota-backend-bytes=200000000")
@@ -84,7 +83,7 @@ def test_a_busy_member_is_left_alone_and_one_that_died_is_not_asked_again(etcd, 
 
 
 def test_etcds_keys_tell_of_the_controllers_around_it(etcd, run, monkeypatch):
-    """D25: so a connection that states nothing gets the warning too."""
+    """So a connection that states nothing gets the warning too."""
     monkeypatch.setattr("etcdmaint.defrag.turn_limit.ASSUMED_RATE", 100)
     door = etcd.members[0].gateway
     for key, stacked in (

@@ -1,4 +1,4 @@
-"""Mutated streams: the library of Kubernetes 1.38 must refuse and accept exactly what we do (A14)."""
+"""Mutated streams: the library of Kubernetes 1.38 must refuse and accept exactly what we do."""
 
 from __future__ import annotations
 

@@ -25,7 +25,7 @@ OUTCOMES = ("untouched", "decoded", "checksum", "unsupported", "malformed")
 
 
 def decode(value: bytes) -> str:
-    """R64 to R67, R162: one of three classes or a plaintext within the ceiling; nothing changed."""
+    """One of three classes or a plaintext within the ceiling; nothing changed."""
     before = bytes(bytearray(value))
     try:
         plaintext = frame.decode(value)
@@ -42,7 +42,7 @@ def decode(value: bytes) -> str:
     assert value == before
     description = frame.describe(value)
     assert description.framed is (outcome != "untouched")
-    # R90: what carries its own checksum is never told to be damaged, and the other way round.
+    # What carries its own checksum is never told to be damaged, and the other way round.
     assert not description.framed or description.intact is (outcome != "checksum")
     return outcome
 

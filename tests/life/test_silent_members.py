@@ -15,7 +15,7 @@ from tests.life.virtual.stage import VirtualStage
 
 @pytest.mark.parametrize("from_the_start", [True, False])
 def test_connect_and_statuses_end_within_their_timeouts(from_the_start):
-    """D11: `connect` may take one and a half of its timeout."""
+    """`connect` may take one and a half of its timeout."""
     stage = VirtualStage(Scene.draw(0), with_product=False)
 
     async def main():

@@ -24,7 +24,7 @@ pytestmark = [pytest.mark.node, pytest.mark.timeout(600)]
 
 
 def test_the_policy_of_the_guide_acts_before_etcd_is_full(small: Node) -> None:
-    """P21, P22: nobody asks for this run; the file exceeds 80 % of the quota."""
+    """Nobody asks for this run; the file exceeds 80 % of the quota."""
     small.fill(live=0, deleted=120 * MIB)
 
     def last_run() -> Any:
@@ -78,7 +78,7 @@ def test_a_full_etcd_heals_with_no_person_acting(small):
 def test_the_command_that_the_alert_names_rescues_a_full_etcd_behind_the_api_server(
     small: Node,
 ) -> None:
-    """C8, D64: where quota protection is off. tests/release/test_bundle.py also runs this command."""
+    """Where quota protection is off. tests/release/test_bundle.py also runs this command."""
     protect(small, early=False, rescue=False)
     small.write_until_full()
     write = ("kubectl", "create", "configmap", "--namespace=default")

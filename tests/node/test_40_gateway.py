@@ -108,7 +108,7 @@ def join_and_upgrade(node, flags):
 
 
 def test_gateways_compress_between_the_api_servers_and_their_etcd(installed: Node) -> None:
-    """G4, G20, G21, G23, G26: the page, word for word, on three control planes."""
+    """The page, word for word, on three control planes."""
     node = installed
     page, widget = GATEWAY_PAGE.read_text(), ("widget", "--namespace=default", "large")
     node.apply(yaml.safe_load(WIDGETS))

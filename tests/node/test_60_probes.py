@@ -50,7 +50,7 @@ def replace_member(node: Node, manifest: kubeadm.Manifest) -> None:
 
 
 def test_a_turn_that_would_outlast_a_probe_is_not_begun(fragile: Node) -> None:
-    """D25, D26: a slow disk is measured on the first members, and the fragile one is left alone."""
+    """A slow disk is measured on the first members, and the fragile one is left alone."""
     for index in range(3):
         fragile.throttle(index, 6_000_000)
     status = run(fragile, "slow", rule={"all": True}, leaderTransfer="Never")
@@ -60,7 +60,7 @@ def test_a_turn_that_would_outlast_a_probe_is_not_begun(fragile: Node) -> None:
 
 
 def test_a_member_that_its_kubelet_killed_is_not_asked_again(fragile: Node) -> None:
-    """D25, D34: maxTurn overrules the probe, the kubelet kills the member, and that was the last time."""
+    """maxTurn overrules the probe, the kubelet kills the member, and that was the last time."""
     for index, limit in enumerate((0, 0, 2_000_000)):
         fragile.throttle(index, limit)
     status = run(fragile, "killed", rule={"all": True}, maxTurn="10m")

@@ -18,7 +18,6 @@ pytestmark = [pytest.mark.timeout(1800), pytest.mark.platform]
 
 
 def test_each_reads_what_the_other_writes(library):
-    """A14."""
     rng, objects = random.Random(138), Objects(138)
     units = [objects.pod(70_000), objects.custom(70_000), rng.randbytes(70_000), b"a", b"\0k8s"]
     for number in range(1500):
@@ -32,7 +31,6 @@ def test_each_reads_what_the_other_writes(library):
 
 
 def test_a_mutated_frame_gives_the_same_plaintext_or_the_same_error(library):
-    """R12, R69, A14."""
     outcomes = Counter()
     for _, value in islice(mutation.frames(138), 30_000):
         theirs = library.decode(value)

@@ -67,7 +67,6 @@ def min_sizes(policy):
 
 
 def test_a_file_is_valid_exactly_if_an_api_server_loads_it(library):
-    """R109, R110, R116."""
     rng, valid = random.Random(138), Counter()
     for _ in range(3000):
         top = "resources" if rng.random() < 0.05 else "compressionResources"
@@ -91,7 +90,7 @@ def test_a_file_is_valid_exactly_if_an_api_server_loads_it(library):
 def test_an_api_server_loads_every_file_that_is_rendered_and_it_means_the_same(
     library, etcdmaint, tmp_path
 ):
-    """R106, R112: by the operator, by `convert`, and by `storage validate --render` from either source."""
+    """By the operator, by `convert`, and by `storage validate --render` from either source."""
     rng, rendered, source = random.Random(6264), 0, tmp_path / "source.yaml"
     for number in range(1500):
         listed = entries(rng, odd=0 if number % 3 else 0.1)

@@ -1,4 +1,4 @@
-"""Reads from Pods the liveness probes of an etcd member, and of the API server on its node (D25). Pure.
+"""Reads from Pods the liveness probes of an etcd member, and of the API server on its node. Pure.
 
 Both fail while the member is defragmented, and the kubelet restarts a container whose probe fails too often. So
 the shortest probe limits how long that defragmentation may take.

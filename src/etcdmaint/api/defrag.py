@@ -54,7 +54,7 @@ class ClusterRef(Spec):
 
 
 class RuleSpec(Spec):
-    """The thresholds above which a member is defragmented (D20), with their defaults filled in."""
+    """The thresholds above which a member is defragmented, with their defaults filled in."""
 
     all: bool = False
     free_space_above: Size = DEFAULT_FREE_SPACE_ABOVE
@@ -163,10 +163,10 @@ class EtcdDefrag(CustomResource):
 
     @property
     def dry_run(self) -> bool:
-        """Whether the spec or the annotation asks for a dry run, which changes nothing (D8)."""
+        """Whether the spec or the annotation asks for a dry run, which changes nothing."""
         return self.spec.dry_run or is_dry_run(self.metadata.annotations)
 
     @property
     def allow_unsafe_version(self) -> str:
-        """The etcd version whose risk is accepted (D17), "" for none."""
+        """The etcd version whose risk is accepted, "" for none."""
         return allowed_unsafe_version(self.metadata.annotations)

@@ -126,7 +126,7 @@ Size = Annotated[int, BeforeValidator(_size)]
 MaxTurn = Annotated[
     float, BeforeValidator(lambda value: _duration(value, (1.0, MAX_TURN), "from 1s to 24h"))
 ]
-"""Seconds that one member's defragmentation may take, written as a Go duration from 1s to 24h (D25)."""
+"""Seconds that one member's defragmentation may take, written as a Go duration from 1s to 24h."""
 
 Share = Annotated[Fraction, BeforeValidator(parse_percent)]
 """A part of a whole, written as a percentage."""

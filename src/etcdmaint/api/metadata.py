@@ -19,7 +19,7 @@ from etcdmaint.api.schema import OBJECTS, Model, Status, parse
 
 
 def is_paused(annotations: object) -> bool:
-    """Whether the annotation stops the operator (D9): any value but `false` does.
+    """Whether the annotation stops the operator: any value but `false` does.
 
     In an emergency people write `yes` there, and mean it.
     """
@@ -27,12 +27,12 @@ def is_paused(annotations: object) -> bool:
 
 
 def is_dry_run(annotations: object) -> bool:
-    """Whether the annotation asks for a dry run (D8): any value but `false` does."""
+    """Whether the annotation asks for a dry run: any value but `false` does."""
     return _switched_on(annotations, DRY_RUN_ANNOTATION)
 
 
 def asks_for_dry_run(run: Mapping[str, Any]) -> bool:
-    """Whether an EtcdDefrag is a dry run, by its spec or its annotation (D8). The spec may be invalid."""
+    """Whether an EtcdDefrag is a dry run, by its spec or its annotation. The spec may be invalid."""
     annotations = part_of(run, "metadata").get("annotations")
     return part_of(run, "spec").get("dryRun") is True or is_dry_run(annotations)
 
@@ -49,7 +49,7 @@ def _switched_on(annotations: object, name: str) -> bool:
 
 
 def allowed_unsafe_version(annotations: Mapping[str, str]) -> str:
-    """Return the unsafe etcd version whose risk the annotation accepts (D17), or ""."""
+    """Return the unsafe etcd version whose risk the annotation accepts, or ""."""
     return annotations.get(ALLOW_UNSAFE_VERSION_ANNOTATION, "").strip()
 
 
@@ -73,7 +73,7 @@ class CustomResource(Model):
     def parse(cls, obj: Mapping[str, Any]) -> Self:
         """Parse an object from the API, however malformed it is.
 
-        Raises InvalidInput and nothing else, with the path of the first field at fault (D52).
+        Raises InvalidInput and nothing else, with the path of the first field at fault.
         """
         return parse(cls, obj)
 

@@ -137,10 +137,10 @@ class EtcdDefragPolicy(CustomResource):
 
     @property
     def suspended(self) -> bool:
-        """Whether the spec or the pause annotation stops the policy from creating runs (P14)."""
+        """Whether the spec or the pause annotation stops the policy from creating runs."""
         return self.spec.suspend or is_paused(self.metadata.annotations)
 
     @property
     def dry_run(self) -> bool:
-        """Whether the spec or the annotation makes the policy's runs dry runs (P14)."""
+        """Whether the spec or the annotation makes the policy's runs dry runs."""
         return self.spec.dry_run or is_dry_run(self.metadata.annotations)

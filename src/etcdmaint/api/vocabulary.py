@@ -17,7 +17,7 @@ class Severity(StrEnum):
 
 
 class Phase(StrEnum):
-    """The phase of a defragmentation run (D1). COMPLETE and FAILED are final, and NEW is never written."""
+    """The phase of a defragmentation run. COMPLETE and FAILED are final, and NEW is never written."""
 
     NEW = ""
     PENDING = "Pending"
@@ -50,11 +50,11 @@ class Role(StrEnum):
 
 DEFAULT_FREE_SPACE_ABOVE: Final = 200 << 20
 DEFAULT_MIN_RECLAIM: Final = 32 << 20
-"""The default thresholds, in bytes, of the rule that selects members for defragmentation (D20)."""
+"""The default thresholds, in bytes, of the rule that selects members for defragmentation."""
 
 
 class LeaderTransfer(StrEnum):
-    """Whether leadership is moved to another member before the leader is defragmented (D31)."""
+    """Whether leadership is moved to another member before the leader is defragmented."""
 
     ALWAYS = "Always"
     AUTO = "Auto"
@@ -69,7 +69,7 @@ class ClusterKind(StrEnum):
 
 
 class ConcurrencyPolicy(StrEnum):
-    """Whether a scheduled run is created while an earlier run of the policy is unfinished (P12)."""
+    """Whether a scheduled run is created while an earlier run of the policy is unfinished."""
 
     FORBID = "Forbid"
     ALLOW = "Allow"

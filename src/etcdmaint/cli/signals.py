@@ -66,7 +66,7 @@ async def finish(
         elif signals == 2:
             leave()
             task.cancel()
-            # Nothing is lost: a dead process' lock is taken over, and etcd does not wait for us (D63).
+            # Nothing is lost: a dead process' lock is taken over, and etcd does not wait for us.
             loop.call_later(LEAVING_SECONDS, os._exit, ExitCode.INTERRUPTED)
         else:
             os._exit(ExitCode.INTERRUPTED)

@@ -285,7 +285,7 @@ class PolicyEntry:
 def render(entries: Iterable[PolicyEntry]) -> bytes:
     """Render valid entries as a file for API servers of Kubernetes 1.38 that selects the same resources.
 
-    The same entries always give the same bytes, because API servers are compared by their hash (R127).
+    The same entries always give the same bytes, because API servers are compared by their hash.
     `rewrite` is never written: API servers do not know it, and behave as with `Eager`.
     """
     released = (

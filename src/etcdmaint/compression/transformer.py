@@ -123,7 +123,7 @@ class Transformer:
         self._metrics = metrics = adapted(metrics)
         self._redact = redact or _redactor_for(resource)
         self._limiter = limiter
-        # A process without a policy file counts only frames, so it has no series before the first (R137).
+        # A process without a policy file counts only frames, so it has no series before the first.
         self._unframed_metrics = None if rule.inert else metrics
 
     def to_storage(self, plaintext: bytes, key: bytes) -> bytes:

@@ -1,4 +1,4 @@
-"""Words the operator's warning that --active-deadline is too short for a run on three members (D4)."""
+"""Words the operator's warning that --active-deadline is too short for a run on three members."""
 
 from __future__ import annotations
 

@@ -2,7 +2,7 @@
 
 A liveness probe on /health restarts the members of a full etcd one after another, so a moment at which all
 answer may never come. The rescue therefore goes on without a member that has answered earlier and is now down.
-One that has never answered is not left out here: only a person can accept that (D28).
+One that has never answered is not left out here: only a person can accept that.
 
 A *rescue* compacts, defragments each member (its *turn*), and disarms NOSPACE.
 """

@@ -1,4 +1,4 @@
-"""Decides when a run may begin: one at a time on each etcd, the oldest first, and within a limit (D3).
+"""Decides when a run may begin: one at a time on each etcd, the oldest first, and within a limit.
 
 `RunQueue` orders the runs of one process, so that a hundred waiting runs do not all poll the same etcd.
 `Admission` takes one run through the queue, the health check and the lock. `Steps` and `Sweep` call it.
@@ -485,14 +485,14 @@ class Admission:
             raise LockHeld(str(lost)) from lost
 
     async def _begin(self) -> None:
-        """Repeat the health check under the lock, and save the run as Running, with its rows (D1)."""
+        """Repeat the health check under the lock, and save the run as Running, with its rows."""
         observation = await CheckContext(self._lock).require(GATE)
         if self._lock.locked:
             # etcd has accepted the lock key, so it is not full. Replace the keys that served as the lock in an
             # earlier outage: too few of them mean that quota protection leaves a full etcd to a person.
             await end_hold(self._lock, self._lock.client(), observation)
         if self._deps.stop.is_set():
-            # Do not begin during a shutdown: the record would stay Running beside another run (D3).
+            # Do not begin during a shutdown: the record would stay Running beside another run.
             raise StopRequested("asked to stop")
         rows = tuple(self._new_row(observation, member) for member in observation.members)
         count = len(self._deps.request.rule.members or rows)

@@ -1,4 +1,4 @@
-"""Decides whether the NOSPACE alarm may be disarmed, and disarms it at the end of a run (D40, D41).
+"""Decides whether the NOSPACE alarm may be disarmed, and disarms it at the end of a run.
 
 If it is disarmed too early, the next write raises it again. So each member must report a file well below its
 quota. CORRUPT is never disarmed. `Steps` calls `settle_alarms`, and a dry run asks `why_kept`.
@@ -108,7 +108,7 @@ def _obstacles(
 
 
 async def settle_alarms(lock: RunLock) -> bool:
-    """Disarm NOSPACE if that is safe (D40), and return whether it stays armed (D41).
+    """Disarm NOSPACE if that is safe, and return whether it stays armed.
 
     The reason goes into the record's notes and `alarm_left`. If the alarms cannot be read at all, this adds a
     note and returns False.

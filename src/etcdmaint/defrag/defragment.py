@@ -3,7 +3,7 @@
 `Steps` calls `Defragmenter` for each member's *turn*. A Defragment call cannot be cancelled, and a second call
 queues a second defragmentation. So everything is checked before it is sent. Without an answer, the member
 stays *in flight* in the run's record. This process or its successor then calls `resolve`, which waits until
-the member is idle, and works out the outcome from metrics and sizes (D33, D36).
+the member is idle, and works out the outcome from metrics and sizes.
 
 `deps.presence` exists only in the rescue of a full etcd, and tracks the members that come and go.
 `request.accept_down` names the members that a person allows to be down. A restart is *presumed* if it was not
@@ -87,7 +87,7 @@ class Defragmenter:
         """The total time of this run's Defragment calls."""
 
     async def defragment(self, observation: Observation, row: MemberRow, expected: float) -> None:
-        """Save the member as in flight, run the last checks, and send Defragment (D32, D37).
+        """Save the member as in flight, run the last checks, and send Defragment.
 
         `expected` is the predicted duration in seconds. If nothing is sent, the member is pending again.
         If the call ends without a known outcome, the member stays in flight for `resolve`.
@@ -125,7 +125,7 @@ class Defragmenter:
                     sent = True
                     finished_row = await self._send(turn)
         except (MemberUnreachable, WrongMember, LockLost):
-            # The member's identity or our lock could not be confirmed, so nothing was sent (D34).
+            # The member's identity or our lock could not be confirmed, so nothing was sent.
             sent = False
             raise
         finally:
@@ -135,7 +135,7 @@ class Defragmenter:
             await self._record_outcome(finished_row)
 
     async def _send(self, turn: MemberTurn) -> MemberRow | None:
-        """Send Defragment once. Return the member's row with its outcome, or None if that is unknown (D33)."""
+        """Send Defragment once. Return the member's row with its outcome, or None if that is unknown."""
         row = turn.row
         clock = self._deps.clock
         client = self._view.cluster.client(row.member_id)
@@ -165,7 +165,7 @@ class Defragmenter:
         return await self._measure(row, f"in {seconds:.1f} s")
 
     async def resolve(self, row: MemberRow) -> None:
-        """Find out the outcome of the member in flight, and record it (D33, D36).
+        """Find out the outcome of the member in flight, and record it.
 
         Raises ClusterNotHealthy while the member may still be defragmenting, and RunOver if another etcd has
         replaced the cluster. A member that an earlier process did not get defragmented can become due again.
@@ -215,7 +215,7 @@ class Defragmenter:
         return max(0.0, (clock.now() - (row.started_at or clock.now())).total_seconds())
 
     async def _stays_down(self, row: MemberRow) -> bool:
-        """Return whether the member in flight has stopped, and the run may go on without it (D28).
+        """Return whether the member in flight has stopped, and the run may go on without it.
 
         Only a rescue, or a run with `--accept-down`, may do so.
         """
@@ -236,7 +236,7 @@ class Defragmenter:
         return accepted and self._turn_age(row) > call.turn.timeout_seconds
 
     async def _measure(self, row: MemberRow, how: str, *, reason: str = "") -> MemberRow:
-        """Read the member's new size, and return its row as Defragmented (D35). `how` goes into the message."""
+        """Read the member's new size, and return its row as Defragmented. `how` goes into the message."""
         clock = self._deps.clock
         timing = self._deps.timing
         began = clock.monotonic()
@@ -259,7 +259,7 @@ class Defragmenter:
         return replace(done, db_size_after=size_after, reclaimed_bytes=reclaimed)
 
     async def _restarted_row(self, row: MemberRow, *, presumed: bool = False) -> MemberRow:
-        """Store the member's restart for later runs, and return its row as Failed (D34)."""
+        """Store the member's restart for later runs, and return its row as Failed."""
         now = self._deps.clock.now()
         seconds = self._busy_seconds
         at_most = self._sent_call.lost_after if self._sent_call else 0.0
@@ -268,7 +268,7 @@ class Defragmenter:
         return row.ended(Outcome.FAILED, "MemberRestarted", message, now)
 
     def _failed_row(self, row: MemberRow, error: EtcdError) -> MemberRow:
-        """Return the row as Failed, with a message that says what the error means for the member (D34)."""
+        """Return the row as Failed, with a message that says what the error means for the member."""
         message = str(error)
         if isinstance(error, NoDiskSpace):
             message += (
@@ -281,14 +281,14 @@ class Defragmenter:
         return row.ended(Outcome.FAILED, error.reason, message, now)
 
     async def record_gone(self, row: MemberRow) -> None:
-        """Record as Failed a member that was removed from the cluster during the run (D39)."""
+        """Record as Failed a member that was removed from the cluster during the run."""
         message = "the member was removed while the run went on"
         now = self._deps.clock.now()
         gone_row = row.ended(Outcome.FAILED, "MemberGone", message, now)
         await self._record_outcome(gone_row)
 
     async def record_down(self, row: MemberRow) -> None:
-        """Record that the run goes on without a member that is down (D28)."""
+        """Record that the run goes on without a member that is down."""
         message = "it is down, and was left out"
         now = self._deps.clock.now()
         await self._record_outcome(row.ended(Outcome.SKIPPED, "MemberDown", message, now))

@@ -2,7 +2,7 @@
 
 The functions are pure: an observation of the cluster goes in, and a member's row or ID comes out. A run asks
 again before each member, because leadership moves and sizes change meanwhile. A member is *due* if the rule in
-`rule.py` selects it. (D18, D21, D23, D24, D30, D31, D39)
+`rule.py` selects it.
 
 A *turn* is one member's defragmentation. It blocks the member, and a blocked leader renews no lease: one that
 is short is then *at risk* of expiring.
@@ -26,7 +26,7 @@ from etcdmaint.health.observation import Observation
 from etcdmaint.target import Target
 
 RESTARTS_LIMIT = 5
-"""From so many restarts on, another operator's self-heal may delete a member that is not ready (D18)."""
+"""From so many restarts on, another operator's self-heal may delete a member that is not ready."""
 
 AUTO_TRANSFER_SECONDS = 5.0
 """With `leaderTransfer: Auto`, leadership stays for a turn that is expected to be no longer, unless a lease
@@ -34,7 +34,7 @@ is at risk. A write that a transfer drops hangs for 7 s."""
 
 
 def member_sizes(target: Target, observation: Observation, member_id: int) -> MemberSizes:
-    """Return a member's sizes and quota (D21, D23). Raises ClusterNotHealthy if it did not answer."""
+    """Return a member's sizes and quota. Raises ClusterNotHealthy if it did not answer."""
     status = observation.status(member_id)
     name = observation.name(member_id)
     if status is None:
@@ -96,7 +96,7 @@ def desired_member(target: Target, member_id: int, name: str) -> DesiredMember |
 
 
 def next_member(waiting: Collection[int], observation: Observation) -> int | None:
-    """Return which of the `waiting` members is next: followers first, the most reclaimable bytes first (D30).
+    """Return which of the `waiting` members is next: followers first, the most reclaimable bytes first.
 
     A member that is down comes last, since it may be back by then.
     """
@@ -123,7 +123,7 @@ def transferee(
     then the least behind. `failed` names a voter once for each time that it did not take or keep leadership.
     After two failures, even a slow voter is better.
 
-    `observation` must have passed the health check, so that every voter is healthy and caught up (D31). The
+    `observation` must have passed the health check, so that every voter is healthy and caught up. The
     difference to an `earlier` one shows how fast the disks have been lately.
     """
     others = [m.id for m in observation.voters if m.id != observation.leader]
@@ -140,7 +140,7 @@ def transferee(
 
 
 def gone(rows: Iterable[int], observation: Observation) -> tuple[int, ...]:
-    """Return those of the member IDs in `rows` that were removed from the cluster (D39)."""
+    """Return those of the member IDs in `rows` that were removed from the cluster."""
     present = {member.id for member in (*observation.members, *observation.down)}
     return tuple(member_id for member_id in rows if member_id not in present)
 
@@ -148,7 +148,7 @@ def gone(rows: Iterable[int], observation: Observation) -> tuple[int, ...]:
 def why_leadership_stays(
     wanted: LeaderTransfer, observation: Observation, expected: float, *, no_backup: bool = False
 ) -> str:
-    """Return why the leader keeps its role during a turn of `expected` seconds, or "" if it should move (D31).
+    """Return why the leader keeps its role during a turn of `expected` seconds, or "" if it should move.
 
     With `Auto`, the caller must still check that no lease is at risk. `no_backup` says that the leader's count
     of open reads has ruled out a backup.

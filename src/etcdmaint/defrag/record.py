@@ -1,4 +1,4 @@
-"""Defines the record of a defragmentation run: all that a process needs to resume it (D2).
+"""Defines the record of a defragmentation run: all that a process needs to resume it.
 
 The operator keeps the record in the status of an EtcdDefrag, and a command keeps it in memory. It has one
 *row* for each member. This module has only data, and `record_writer.py` saves it.
@@ -20,12 +20,12 @@ from etcdmaint.api.vocabulary import Severity as Severity
 from etcdmaint.errors import EtcdmaintError
 
 IN_FLIGHT = "InFlight"
-"""The reason of a Pending row whose Defragment may have been sent (D32)."""
+"""The reason of a Pending row whose Defragment may have been sent."""
 
 OUTCOME_UNKNOWN = frozenset(
     {"RPCTimeout", "ConnectionLost", "RPCFailed", "NotEtcd", "OutcomeUnknown"}
 )
-"""The reasons of errors after which the member may still be defragmenting (D33)."""
+"""The reasons of errors after which the member may still be defragmenting."""
 
 AT_WORK = frozenset({"", "Accepted", "Running"})
 """Reasons of a run that waits for nothing."""
@@ -73,11 +73,10 @@ class MemberRow:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class RunState:
-    """The whole record of a run, from which it can be resumed (D2).
+    """The whole record of a run, from which it can be resumed.
 
     `reason` and `message` say what an unfinished run does or waits for, or how a finished one ended. `notes`
-    are sentences for the result, such as why an alarm stays armed (D41), or a warning about the etcd release
-    (D17).
+    are sentences for the result, such as why an alarm stays armed, or a warning about the etcd release.
 
     The last five fields are not stored:
     - `note_reasons`: the reason of each note, by its text.

@@ -1,7 +1,7 @@
 """Decides whether a member is *due*, that is, worth defragmenting, and whether its volume has room for that.
 
 The functions are pure, and sizes are in bytes. `Rule` is `spec.rule` of an EtcdDefrag. A value must be strictly
-above a threshold to exceed it. Runs, policies and `diagnose` all ask here. (D20 to D22, D24)
+above a threshold to exceed it. Runs, policies and `diagnose` all ask here.
 """
 
 from __future__ import annotations
@@ -22,7 +22,7 @@ UNKNOWN_QUOTA = 0
 
 @dataclass(frozen=True, slots=True)
 class Rule:
-    """The thresholds at which a member is due. One is enough, and `all` makes every member due (D20, P40).
+    """The thresholds at which a member is due. One is enough, and `all` makes every member due.
 
     `free_space_above` is the reclaimable bytes. `quota_usage_above` is the file's share of the quota, and
     `fragmentation_above` the free share of the file. Those two count only with `min_reclaim` bytes to reclaim.
@@ -39,7 +39,7 @@ class Rule:
 
 @dataclass(frozen=True, slots=True)
 class MemberSizes:
-    """The size of one member's file, the bytes in use in it, and its quota (D23).
+    """The size of one member's file, the bytes in use in it, and its quota.
 
     `quota` is None if there is no limit, and `UNKNOWN_QUOTA` if nothing states it.
     """
@@ -57,7 +57,7 @@ class MemberSizes:
 def evaluate(
     rule: Rule, sizes: MemberSizes, *, setting: str = "--fragmentation-above"
 ) -> tuple[bool, str]:
-    """Return whether the member is due, and a sentence with the figures that says why (D20, D22, P40).
+    """Return whether the member is due, and a sentence with the figures that says why.
 
     `setting` is the flag or field in which a person sets `fragmentation_above`.
     """
@@ -83,7 +83,7 @@ def evaluate(
         message += f", not {above}"
     texts = [text for _, text in verdicts]
     if rule.fragmentation_above is None and free * 2 > sizes.db_size:
-        # The usual alert on fragmentation fires here (P41).
+        # The usual alert on fragmentation fires here.
         texts.append(f"{_free_percent(sizes)}% of the file is free: see {setting}")
     return False, "; ".join((message, *texts))
 
@@ -120,7 +120,7 @@ def _quota_usage(share: Fraction, sizes: MemberSizes) -> tuple[bool, str]:
 
 
 def still_due(rule: Rule, sizes: MemberSizes) -> bool:
-    """Return whether a member still looks fragmented after a call without an answer (D36).
+    """Return whether a member still looks fragmented after a call without an answer.
 
     With `rule.all`, every member would stay due. So it then takes over 10 % of the file to be reclaimable.
     """
@@ -130,7 +130,7 @@ def still_due(rule: Rule, sizes: MemberSizes) -> bool:
 
 
 def effective_quota(status: int, *fallbacks: int | None) -> int | None:
-    """Return a member's quota in bytes, None if it has no limit, or `UNKNOWN_QUOTA` (D21).
+    """Return a member's quota in bytes, None if it has no limit, or `UNKNOWN_QUOTA`.
 
     `status` is StatusResponse.dbSizeQuota: positive for a quota, negative for none, and 0 for unknown. The
     first of `status` and `fallbacks` that is known decides. etcd's default is never assumed, because a member
@@ -145,7 +145,7 @@ def effective_quota(status: int, *fallbacks: int | None) -> int | None:
 def lacking_room(
     sizes: MemberSizes, volume_size: int, *, urgent: bool = False, wal: int = 0, copy: int = 0
 ) -> str | None:
-    """Return why the volume has too little room for the copy that Defragment writes, or None (D24).
+    """Return why the volume has too little room for the copy that Defragment writes, or None.
 
     `wal` is the size of the write-ahead log. If it is `urgent`, the reserve is no larger than the data in use.
     `copy` counts if it is larger than the usual one.

@@ -58,9 +58,9 @@ class RunRequest:
     patience: float | None = None
     """The seconds that each wait may last, or None for as long as the deadline allows."""
     max_turn: float | None = None
-    """The seconds that one turn may take (D25)."""
+    """The seconds that one turn may take."""
     accept_down: frozenset[str] = frozenset()
-    """The members that a person allows to be down (D28)."""
+    """The members that a person allows to be down."""
     defragment: bool = True
     """If false, the run only checks the cluster and disarms NOSPACE, which is safe on any etcd release."""
     urgent: bool = False
@@ -112,14 +112,14 @@ class Environment(Protocol):
         """
 
     async def probes(self, target: Target, cluster: ClusterClient, member: Member) -> Probes:
-        """Return the liveness probes that fail while this member defragments (D25). Raises EtcdError."""
+        """Return the liveness probes that fail while this member defragments. Raises EtcdError."""
 
     async def record(self, state: RunState) -> None:
         """Store the run's record, and return only when it is durable. Raises RunGone and LeadershipLost."""
 
 
 class LeadershipCheck(Protocol):
-    """Says whether this process may still act, and names it in the cluster's lock (D37, D60 to D63).
+    """Says whether this process may still act, and names it in the cluster's lock.
 
     This is about the operator's leader election, and not about etcd's leader.
     """
@@ -224,7 +224,7 @@ class Timing:
     """How long a rescue waits for a member that has gone."""
 
     def member_timeout(self, size: int, expected: float = 0.0) -> float:
-        """Return the timeout of a Defragment for `size` bytes in use and `expected` seconds (D33).
+        """Return the timeout of a Defragment for `size` bytes in use and `expected` seconds.
 
         By default, 2 GB get 30 s + 2 GB / 10 MB/s = 230 s, or three times `expected` if that is more.
         """
@@ -235,7 +235,7 @@ class Timing:
         return sum(timeouts) + len(timeouts) * self.settle_limit
 
     def deadline(self, timeouts: Collection[float]) -> float:
-        """Return the seconds from a run's creation to its deadline, waiting included (D4)."""
+        """Return the seconds from a run's creation to its deadline, waiting included."""
         return max(self.deadline_floor, self.waiting_budget + self.sweep_seconds(timeouts))
 
 

@@ -118,7 +118,7 @@ class Steps:
         self._candidate.backups.stop_waiting()
 
     async def _next_member(self) -> None:
-        """Check the cluster, then the remaining members in order, and act on the first that is due (D30)."""
+        """Check the cluster, then the remaining members in order, and act on the first that is due."""
         candidate = self._candidate
         observation = await candidate.require(checklist.BEFORE_MEMBER)
         candidate.leadership.confirm(observation)
@@ -176,7 +176,7 @@ class Steps:
         await self._defragmenter.defragment(candidate.seen, row, candidate.expected)
 
     async def _dry_run(self) -> None:
-        """Do a whole dry run: record the decision for each member, and what would stop a real run (D8)."""
+        """Do a whole dry run: record the decision for each member, and what would stop a real run."""
         candidate = self._candidate
         rows = []
         candidate.compactions.forget()  # A dry run has not waited for those of an earlier attempt.
@@ -205,10 +205,10 @@ class Steps:
         )
 
     async def _finish(self) -> None:
-        """End an admitted run: disarm NOSPACE if that is safe (D40), release the lock, and save the result."""
+        """End an admitted run: disarm NOSPACE if that is safe, release the lock, and save the result."""
         # Under NOSPACE, the run may lack the lock key, which keeps other clients away.
         if not self._lock.locked and self.over is None:
-            # Another client may have defragmented a member during the last turn (D64).
+            # Another client may have defragmented a member during the last turn.
             with contextlib.suppress(EtcdError, ClusterNotHealthy):
                 self._lock.check_foreign(await self._view.observe())
         stays_armed = await settle_alarms(self._lock)
@@ -267,7 +267,7 @@ def only_skipped(state: RunState) -> bool:
 
 
 def stopped_rows(state: RunState, why: str, now: datetime) -> tuple[MemberRow, ...]:
-    """Return the rows of a run that ends: a member in flight has failed, and pending ones are skipped (D34)."""
+    """Return the rows of a run that ends: a member in flight has failed, and pending ones are skipped."""
 
     def stopped(row: MemberRow) -> MemberRow:
         if row.in_flight:

@@ -244,7 +244,7 @@ class Sweep:
             await wait_for_event(clock, pause, self._deps.stop)
 
     async def _record_wait(self, error: EtcdmaintError) -> None:
-        """Write to the record why the run is waiting (D19).
+        """Write to the record why the run is waiting.
 
         A new reason is written at once. A new message for the same reason, which may name another member, is
         written at most once a minute. While a member is in flight, a new message is written only once in

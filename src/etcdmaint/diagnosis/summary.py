@@ -129,7 +129,7 @@ def _size(size: int | None) -> str:
 
 @dataclass(frozen=True, slots=True)
 class Holder:
-    """Who holds the cluster's lock, for which run, since when, and which member is in flight (D60)."""
+    """Who holds the cluster's lock, for which run, since when, and which member is in flight."""
 
     holder: str
     run: str
@@ -143,8 +143,8 @@ class ClusterSummary:
 
     - `alarms`: those that belong to no member.
     - `lock`: None if no run holds it, or if `lock_error` says why that is not known.
-    - `read_error`: why no linearizable read is answered (H2).
-    - `compaction`: a sentence on how far `history` is compacted, and what compact_rev_key says of it (C30).
+    - `read_error`: why no linearizable read is answered.
+    - `compaction`: a sentence on how far `history` is compacted, and what compact_rev_key says of it.
     """
 
     cluster_id: int

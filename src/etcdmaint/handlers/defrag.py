@@ -298,7 +298,7 @@ class DefragController(Controller[SharedObject]):
         return {name: member_id for member_id, name in names.items()}
 
     async def _fail_invalid(self, tracked: Tracked, error: InvalidInput) -> None:
-        """Fail a run whose spec is invalid, with a message that names the field (D52)."""
+        """Fail a run whose spec is invalid, with a message that names the field."""
         deps = self._deps
         reason = error.reason
         state = replace(
@@ -331,7 +331,7 @@ class DefragController(Controller[SharedObject]):
                     self.on_update(obj)
 
     async def _apply_ttl(self, tracked: Tracked) -> float | None:
-        """Delete a finished EtcdDefrag whose TTL has passed (D5), or else fix its status.
+        """Delete a finished EtcdDefrag whose TTL has passed, or else fix its status.
 
         Return the seconds that are left of the TTL, or None if no deletion is left to do.
         """
@@ -356,7 +356,7 @@ def _is_unfinished(tracked: Tracked) -> bool:
 
 
 def _expiry_time(obj: Json) -> datetime | None:
-    """Return when `ttlSecondsAfterFinished` ends (D5), or None for an unfinished run or without a valid TTL."""
+    """Return when `ttlSecondsAfterFinished` ends, or None for an unfinished run or without a valid TTL."""
     ttl = part_of(obj, "spec").get("ttlSecondsAfterFinished")
     if not isinstance(ttl, int) or isinstance(ttl, bool) or ttl < 0:
         return None

@@ -5,7 +5,7 @@ Conditions are judged by *samples*, the measurements that the controllers in `cl
 
 `reconcile` calls `_decide_and_act`. That collects the facts (`_situation`), lets `decide` in
 `defrag/scheduling/policy.py` choose, and carries the decision out. This happens whenever a run, the cluster or
-the policy changes, and at least once a minute. While nothing is due, the API server gets no request (P35).
+the policy changes, and at least once a minute. While nothing is due, the API server gets no request.
 
 A *slot* is one of --max-concurrent-runs. A run is `fresh` until it has a phase, and counts against the slots
 meanwhile. Another operator may serve these kinds too. A *deferral* says why an object is left to it: for at
@@ -197,7 +197,7 @@ class PolicyController(Controller[PolicyState]):
         return state
 
     def watches(self, cluster: ObjectRef) -> bool:
-        """Return whether a policy has `spec.when` for this cluster, so that it must be measured (P20)."""
+        """Return whether a policy has `spec.when` for this cluster, so that it must be measured."""
         return any(
             _when(state) is not None and self._cluster_of(state.obj) == cluster.key
             for state in self._index.naming(cluster)
@@ -299,7 +299,7 @@ class PolicyController(Controller[PolicyState]):
                     each.changed.set()
 
     def _rank(self, state: PolicyState) -> tuple[bool, datetime, str]:
-        """Return the sort key by which policies get a free slot: the longest wait first (P13).
+        """Return the sort key by which policies get a free slot: the longest wait first.
 
         Policies whose work is delayed for a rescue come last.
         """
@@ -488,7 +488,7 @@ class PolicyController(Controller[PolicyState]):
         )
 
     async def _check_crd(self, state: PolicyState) -> Condition | None:
-        """Return a refusal if an older CRD may have dropped fields of the policy (P33). Raises KubeError."""
+        """Return a refusal if an older CRD may have dropped fields of the policy. Raises KubeError."""
         spec = state.obj["spec"]
         state.checked = None
         try:
@@ -636,7 +636,7 @@ class PolicyController(Controller[PolicyState]):
         """Count an outcome in the metrics, and post its Event.
 
         A condition that stays true is judged at every measurement. So a repeated outcome gets no Event, and is
-        counted only for a tick (P36). A created run is always reported.
+        counted only for a tick. A created run is always reported.
         """
         previous = state.told
         state.told = attempt

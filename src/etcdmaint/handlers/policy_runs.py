@@ -103,7 +103,7 @@ class RunIndex:
 def controller_of(obj: Mapping[str, Any]) -> str:
     """Return the UID of the policy that controls an EtcdDefrag, or "" if there is none.
 
-    Only the ownerReference counts, because a label proves nothing (P12).
+    Only the ownerReference counts, because a label proves nothing.
     """
     for owner in part_of(obj, "metadata").get("ownerReferences") or ():
         if owner.get("controller") and owner.get("kind") == DEFRAG_POLICIES.kind:
@@ -112,9 +112,9 @@ def controller_of(obj: Mapping[str, Any]) -> str:
 
 
 def manifest(policy: EtcdDefragPolicy, spec: Mapping[str, Any], run: NewRun) -> Json:
-    """Build the EtcdDefrag for a policy's run (P10). `spec` is the policy's spec as it was written.
+    """Build the EtcdDefrag for a policy's run. `spec` is the policy's spec as it was written.
 
-    Fields at their defaults are left out, because an older CRD that lacks such a field would refuse it (P33).
+    Fields at their defaults are left out, because an older CRD that lacks such a field would refuse it.
     """
     reference = policy.spec.cluster_ref
     run_spec: Json = {"clusterRef": {"name": reference.name}}
@@ -157,7 +157,7 @@ def manifest(policy: EtcdDefragPolicy, spec: Mapping[str, Any], run: NewRun) -> 
 
 
 def is_same_run(found: Json, wanted: Json) -> bool:
-    """Return whether the EtcdDefrag `found` has the same policy and spec as `wanted`, with defaults (P11)."""
+    """Return whether the EtcdDefrag `found` has the same policy and spec as `wanted`, with defaults."""
     if controller_of(found) != controller_of(wanted):
         return False
     try:
@@ -174,7 +174,7 @@ async def make(
     run: NewRun,
     made: Callable[[Json], object],
 ) -> Attempt:
-    """Check that the cluster exists and is not paused (P30), create the run (P11), and return the outcome.
+    """Check that the cluster exists and is not paused, create the run, and return the outcome.
 
     `spec` is the policy's spec as it was written. The new EtcdDefrag is passed to `made` at once, because the
     watch may take a while to show it. Raises KubeError if the outcome is not known.
@@ -224,7 +224,7 @@ async def _cluster_fault(
 def cluster_fault(
     key: ClusterKey, cluster: Mapping[str, Any] | None
 ) -> tuple[PolicyResult, str] | None:
-    """Return the reason and message if a cluster gets no run, because it is missing or paused (P30).
+    """Return the reason and message if a cluster gets no run, because it is missing or paused.
 
     `cluster` is the EtcdConnection or EtcdCluster, or None if there is none.
     """

@@ -37,7 +37,7 @@ def stated_quota(stated: StatedQuotas, member_id: int, name: str) -> int | None:
 
 
 def quota_of(status: MemberStatus | None, metrics: MemberMetrics | None, stated: int | None) -> int:
-    """Return a member's quota: negative for none, and 0 if it is not known (D21).
+    """Return a member's quota: negative for none, and 0 if it is not known.
 
     What the member reports comes first. etcd's default is no answer, since a member may well have another.
     """

@@ -104,7 +104,7 @@ def measured(
     """Return the measurement for an observation. `quota_bytes` applies to members that report no quota.
 
     `defragmenting` are the members that do not answer because they defragment. `probe_error` is why no
-    linearizable read was answered (H2).
+    linearizable read was answered.
     """
     busy = dict.fromkeys(defragmenting, MemberMetrics(defrag_inflight=1))
     with_busy = replace(observation, metrics={**observation.metrics, **busy})

@@ -2,7 +2,7 @@
 
 `observe` asks the members, and `judge` decides without any request. It goes by what etcd itself says, not by
 Kubernetes objects: under NOSPACE every Pod of an etcd is NotReady, so a check of readiness would refuse exactly
-the clusters that need help (D10).
+the clusters that need help.
 
 NOSPACE is the alarm with which a full etcd refuses writes. A *run* is one pass of defragmentation over the
 members, and a member's *backend* is its database file.
@@ -30,7 +30,7 @@ from etcdmaint.health._defragmenting import DEFRAGMENTING, find_defragmenting, w
 from etcdmaint.quantities import format_count, format_part
 
 START_LAG = 1000
-"""Raft entries that a voter may be behind when a member's defragmentation begins (D14)."""
+"""Raft entries that a voter may be behind when a member's defragmentation begins."""
 
 SETTLED_LAG = 100
 """Raft entries that a voter may be behind between the defragmentations of two members."""
@@ -80,7 +80,7 @@ class Observation:
 
     @property
     def alarms(self) -> frozenset[Alarm]:
-        """Every armed alarm that any member names (D15). Member ID 0: etcd does not say whose."""
+        """Every armed alarm that any member names. Member ID 0: etcd does not say whose."""
         armed = set()
         for member in self.members:
             status = self.status(member.id)
@@ -179,7 +179,7 @@ async def activity(
 ) -> tuple[MemberMetrics | None, EtcdError | None]:
     """Return the member's metrics, and the error of a read of its backend, if any.
 
-    That read is made only if the metrics do not say whether the member is being defragmented (D16).
+    That read is made only if the metrics do not say whether the member is being defragmented.
     """
     metrics = await cluster.metrics(member_id, timeout=metrics_timeout)
     if metrics is not None and metrics.defrag_inflight is not None:
@@ -211,7 +211,7 @@ def judge(
     desired: Collection[DesiredMember] | None = None,
     lag: int = START_LAG,
 ) -> None:
-    """Raise ClusterNotHealthy with the first objection to defragmenting a member, if any (D10 to D16)."""
+    """Raise ClusterNotHealthy with the first objection to defragmenting a member, if any."""
     for check in (
         _presence(observation),
         _agreement(observation, desired),

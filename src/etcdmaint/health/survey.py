@@ -98,7 +98,7 @@ class Survey:
                 yield member.id, observation.name(member.id), status
 
     def quota(self, member_id: int) -> int | None:
-        """Return a member's quota in bytes: negative for none, None if it is not known (D21)."""
+        """Return a member's quota in bytes: negative for none, None if it is not known."""
         status = self.observation.status(member_id)
         metrics = self.latest.members.get(member_id)
         return quota_of(status, metrics, self.quota_bytes) or None

@@ -1,4 +1,4 @@
-"""Lists the etcd releases with known defects, and finds those of a given release (D17).
+"""Lists the etcd releases with known defects, and finds those of a given release.
 
 Each `Hazard` names a defect and the first good release of each minor line. For a defragmentation, `REFUSE`
 means that data can be lost. `WARN` means that it can be lost only together with something else, which the

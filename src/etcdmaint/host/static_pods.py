@@ -1,4 +1,4 @@
-"""Reads the liveness probes of etcd and the API server from the static Pods of a control-plane host (D25).
+"""Reads the liveness probes of etcd and the API server from the static Pods of a control-plane host.
 
 These are the files from which the kubelet starts both, so they can be read while the API server is away.
 """

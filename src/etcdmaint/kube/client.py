@@ -134,7 +134,7 @@ class KubeApi:
             await self._session.close()
 
     def server_now(self) -> datetime:
-        """Return the API server's time, to the second, based on the Date header of its last answer (D4).
+        """Return the API server's time, to the second, based on the Date header of its last answer.
 
         A step of this machine's clock does not move it.
         """

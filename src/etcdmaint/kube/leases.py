@@ -118,12 +118,12 @@ class Elector:
 
     @property
     def holder(self) -> str:
-        """The Lease's namespace, name and UID: all replicas of one operator are one holder (D62)."""
+        """The Lease's namespace, name and UID: all replicas of one operator are one holder."""
         return f"{self._namespace}/{self._name}/{self._lease['metadata'].get('uid')}"
 
     @property
     def epoch(self) -> str:
-        """An identifier of this process's present term of leadership, unlike that of any other (D62)."""
+        """An identifier of this process's present term of leadership, unlike that of any other."""
         return f"{int(self._lease['spec'].get('leaseTransitions') or 0)}-{self._token}"
 
     @property

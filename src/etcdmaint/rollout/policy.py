@@ -1,7 +1,7 @@
 """Renders a StorageCompressionConfiguration as the file that API servers load, and checks that they can. Pure.
 
 An API server does not start with a file that its release does not understand. So a file that compresses is
-published in its ConfigMap only if the release is known to be new enough (R116 to R119).
+published in its ConfigMap only if the release is known to be new enough.
 """
 
 from __future__ import annotations
@@ -34,7 +34,7 @@ FIRST_WITH_REWRITE: Final[Release] = (1, 39)
 
 FILE_NAME: Final = "storage-compression.yaml"
 SECRETS_SELECTED: Final = "SecretsSelected"
-"""The reason of Valid, with a warning, if the policy compresses Secrets (R121)."""
+"""The reason of Valid, with a warning, if the policy compresses Secrets."""
 UNKNOWN_RESOURCE: Final = "UnknownResource"
 """The reason of Valid where the only warnings are of names that select nothing."""
 
@@ -178,7 +178,7 @@ def load_refusal(
     refused = f"{_describe_server(server)}; it would not start with this file: "
     others = " Behind a load balancer other replicas may differ"
     first_reader = FIRST_READER[algorithms[compressing_index]]
-    # An unreported minimum compatibility version cannot be newer than the emulated release (R118).
+    # An unreported minimum compatibility version cannot be newer than the emulated release.
     oldest = (
         _release(server.min_compatibility)
         if server.min_compatibility

@@ -1,10 +1,10 @@
 """Decides whether it is safe to go back to a Kubernetes release that cannot read compressed values. Pure.
 
-`storage verify-downgrade` reads etcd, asks the API servers, and calls this (KEP-6264, Downgrade; R148 to R151).
+`storage verify-downgrade` reads etcd, asks the API servers, and calls this (KEP-6264, Downgrade).
 A compressed value is a *frame*, and begins with a zero byte once decrypted. Two things must be proven:
 
 - No frame is stored (`judge`). Every value that the API server lists must have been read, at the same revision.
-  Counters prove nothing (R141), and neither does a scan that found nothing.
+  Counters prove nothing, and neither does a scan that found nothing.
 - No API server goes on writing frames (`fleet_faults`). One of which that is not known is a reason to refuse.
 """
 

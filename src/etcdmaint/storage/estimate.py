@@ -4,7 +4,7 @@
 is a compressed value, and a *bare* value is one that is stored as it is.
 
 Every value is framed once, which serves every `minSize`, since a value's frame does not depend on it. The
-result shows how well stored objects compress, which is a side channel for Secrets (R138): they are left out
+result shows how well stored objects compress, which is a side channel for Secrets: they are left out
 unless the caller asks for them.
 
 Rewriting a value writes it once more before the old one can go: etcd grows first. It refuses writes

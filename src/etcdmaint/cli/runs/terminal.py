@@ -143,7 +143,7 @@ class TerminalRun:
                 return Probes()
 
     def assert_held(self) -> None:
-        """Do nothing: a command has no leadership to lose. The lock in etcd keeps runs apart (D63)."""
+        """Do nothing: a command has no leadership to lose. The lock in etcd keeps runs apart."""
 
     # What a run reports.
 

@@ -5,7 +5,7 @@ and each value stores that wrapped seed. Unwrapped seeds are cached, so few valu
 
 This reads all that kube-apiserver has written with KMS v2, and writes the form that it has used since 1.29. The
 older form wraps a data key directly. Such a key is never used to encrypt: its nonces count up within one
-process, so a second writer would repeat them (A23).
+process, so a second writer would repeat them.
 
 Once the plugin's status is a minute old, the next caller asks for it again. A new key ID leads to a new seed,
 and makes values with other key IDs *stale*: they should be rewritten. So should values of the older form. This

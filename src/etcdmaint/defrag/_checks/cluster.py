@@ -26,7 +26,7 @@ from etcdmaint.health.versions import find_hazards, refused_releases
 
 
 async def not_paused(context: CheckContext) -> RunCheckResult:
-    """Connect to the cluster. Wait while it is not ready, or an annotation pauses the run (D9)."""
+    """Connect to the cluster. Wait while it is not ready, or an annotation pauses the run."""
     try:
         await context.view.reach()
     except ClusterNotReady as error:
@@ -35,7 +35,7 @@ async def not_paused(context: CheckContext) -> RunCheckResult:
 
 
 async def healthy(context: CheckContext) -> RunCheckResult:
-    """Ask every member, and wait unless the cluster is healthy (D10 to D16). Sets `context.seen`."""
+    """Ask every member, and wait unless the cluster is healthy. Sets `context.seen`."""
     try:
         context.seen = await context.view.observe(patient=True)
         judge(context.seen, desired=context.view.target.desired)
@@ -75,7 +75,7 @@ def pages_read(context: CheckContext) -> RunCheckResult:
 
 
 def safe_release(context: CheckContext) -> RunCheckResult:
-    """Refuse etcd releases whose defragmentation loses data, and warn of others (D17)."""
+    """Refuse etcd releases whose defragmentation loses data, and warn of others."""
     members = context.seen.members if context.deps.request.defragment else ()
     versions = [status.version for each in members if (status := context.seen.status(each.id))]
     if refused := refused_releases(versions, context.deps.request.allow_unsafe_version):
@@ -117,7 +117,7 @@ def record_passed_check(context: CheckContext) -> RunCheckResult:
 
 
 def no_other_defragmenter(context: CheckContext) -> RunCheckResult:
-    """Fail a run without the lock if another client has defragmented a member (D64)."""
+    """Fail a run without the lock if another client has defragmented a member."""
     try:
         context.lock.check_foreign(context.seen)
     except RunOver as error:
@@ -126,7 +126,7 @@ def no_other_defragmenter(context: CheckContext) -> RunCheckResult:
 
 
 async def caught_up(context: CheckContext) -> RunCheckResult:
-    """After each defragmentation, wait until every voter has kept up in several checks in a row (D14)."""
+    """After each defragmentation, wait until every voter has kept up in several checks in a row."""
     # A member was defragmented since the voters were last seen to have caught up.
     if context.settled < context.record.state.defragmented:
         try:
@@ -158,14 +158,14 @@ def room_for_run(context: CheckContext) -> RunCheckResult:
 
 
 def time_for_run(context: CheckContext) -> RunCheckResult:
-    """Fail unless all members can be defragmented before the deadline, even at their timeouts (D4)."""
+    """Fail unless all members can be defragmented before the deadline, even at their timeouts."""
     return time_for(
         context, context.deps.timing.sweep_seconds(context.view.timeouts.values()), "the run"
     )
 
 
 def before_deadline(context: CheckContext) -> RunCheckResult:
-    """Fail if the run's deadline has passed (D4)."""
+    """Fail if the run's deadline has passed."""
     return time_for(context, 0, "the rest of the members")
 
 

@@ -1,4 +1,4 @@
-"""Skips a member whose defragmentation would take too long, and warns of what its pause can cause (D25 to D27).
+"""Skips a member whose defragmentation would take too long, and warns of what its pause can cause.
 
 A member answers no request during its *turn*, that is, its defragmentation. The turn's *budget* is the time
 that liveness probes or `maxTurn` allow. An unknown budget stops nothing: the run's result then names the
@@ -68,7 +68,7 @@ async def within_time_limit(candidate: Candidate) -> RunCheckResult:
 
 
 def _note_unchecked(candidate: Candidate, budget: Budget) -> None:
-    """Add a note for each check that cannot be made, with the setting that would enable it (D27)."""
+    """Add a note for each check that cannot be made, with the setting that would enable it."""
     fields = candidate.view.target.fields
     note = candidate.record.note_once
     if without_metrics := [

@@ -1,4 +1,4 @@
-"""The checks directly before Defragment or MoveLeader is sent, since much can change after a decision (D37).
+"""The checks directly before Defragment or MoveLeader is sent, since much can change after a decision.
 
 `checklist.py` has their order.
 """
@@ -17,7 +17,7 @@ _CHANGED = RunCheckResult(Verdict.WAIT, "MemberChanged")
 
 
 def not_stopped(call: PendingCall) -> RunCheckResult:
-    """Stop the run if its object is being deleted, or the process is ending (D7)."""
+    """Stop the run if its object is being deleted, or the process is ending."""
     return wait(StopRequested("asked to stop")) if call.deps.stop.is_set() else GO
 
 
@@ -38,7 +38,7 @@ def is_outdated_or_unlocked(call: PendingCall) -> bool:
 async def try_lock(call: PendingCall) -> RunCheckResult:
     """If the run has no lock, try to take it now, since etcd may accept writes again.
 
-    A random sleep comes first, so that two runs without a lock do not begin together (D64).
+    A random sleep comes first, so that two runs without a lock do not begin together.
     """
     if not call.lock.held:
         jitter = random.uniform(0, call.deps.timing.lockless_pause)  # noqa: S311 - no secret
@@ -48,24 +48,24 @@ async def try_lock(call: PendingCall) -> RunCheckResult:
 
 
 def still_leads(call: PendingCall) -> RunCheckResult:
-    """Pass if the member is still the leader, and another voter can take over (D31)."""
+    """Pass if the member is still the leader, and another voter can take over."""
     return GO if call.seen.leader == call.row.member_id and len(call.seen.voters) > 1 else _CHANGED
 
 
 def same_role(call: PendingCall) -> RunCheckResult:
-    """Pass if the member is still in the cluster, and has not become the leader (D30, D39)."""
+    """Pass if the member is still in the cluster, and has not become the leader."""
     leads = call.seen.leader == call.row.member_id
     present = any(member.id == call.row.member_id for member in call.seen.members)
     return _CHANGED if not present or (leads and not call.led) else GO
 
 
 def time_for_member(call: PendingCall) -> RunCheckResult:
-    """Fail unless the call's timeout ends before the run's deadline (D4)."""
+    """Fail unless the call's timeout ends before the run's deadline."""
     return time_for(call, call.timeout, f"member {call.row.name}")
 
 
 async def lock_names_member(call: PendingCall) -> RunCheckResult:
-    """Write the member into the lock, which proves that the run still holds it (D36)."""
+    """Write the member into the lock, which proves that the run still holds it."""
     member_id = call.row.member_id
     client = call.lock.client(prefer=call.seen.leader)
     try:

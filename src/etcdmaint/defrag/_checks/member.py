@@ -45,7 +45,7 @@ _SAMPLE_MARGIN = 1.05
 
 
 def selected_by_rule(candidate: Candidate) -> RunCheckResult:
-    """Skip the member unless it is a voter that the rule selects (D18, D20). Fills in its row."""
+    """Skip the member unless it is a voter that the rule selects. Fills in its row."""
     # Hide the disk here. `room_on_disk` checks it, and knows whether the run is urgent.
     target = replace(candidate.view.target, volume_size=None, measure_disk=None)
     row = candidate.row = judge_member(
@@ -59,7 +59,7 @@ def selected_by_rule(candidate: Candidate) -> RunCheckResult:
 
 
 async def room_on_disk(candidate: Candidate) -> RunCheckResult:
-    """Skip the member if its disk is stated or measured, and has no room for the copy (D24)."""
+    """Skip the member if its disk is stated or measured, and has no room for the copy."""
     return await _copy_fits(candidate, candidate.view.target)
 
 
@@ -213,7 +213,7 @@ def _can_check_open_reads(candidate: Candidate, inputs: MemberInputs) -> bool:
 
 
 async def leadership_may_move(candidate: Candidate) -> RunCheckResult:
-    """For the leader: decide whether leadership moves first, stays, or the leader is skipped (D31).
+    """For the leader: decide whether leadership moves first, stays, or the leader is skipped.
 
     A transfer delays the expiry of leased keys, which must then still fit in the quota.
     """

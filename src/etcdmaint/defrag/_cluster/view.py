@@ -1,7 +1,7 @@
 """Connects one defragmentation run to its etcd cluster, and keeps the run's observations and its deadline.
 
 Before each health check, the run reads the endpoints, the credentials and the pause annotation again, so that a
-change counts at once. It reconnects if the endpoints or credentials have changed (D51). All parts of a run
+change counts at once. It reconnects if the endpoints or credentials have changed. All parts of a run
 share one `ClusterView`. A *turn* is the defragmentation of one member.
 
 The *target* is those settings, as `environment.look` reads them. A member is left out as *down* if it does not
@@ -31,7 +31,7 @@ from etcdmaint.moved import with_moved_methods
 from etcdmaint.target import Target
 
 PAUSED = "Paused"
-"""The reason of a run that an annotation has paused (D9)."""
+"""The reason of a run that an annotation has paused."""
 
 Connect = Callable[..., Awaitable[ClusterClient]]
 """A function with the signature of `ClusterClient.connect`."""
@@ -195,7 +195,7 @@ class ClusterView(ClusterConnection):
 
     @property
     def remaining(self) -> float:
-        """Seconds until the run's deadline (D4)."""
+        """Seconds until the run's deadline."""
         return self._deps.timing.deadline(self.timeouts.values()) - self.age
 
     def check_time(self, needed: float, what: str) -> None:
@@ -218,7 +218,7 @@ class ClusterView(ClusterConnection):
     async def reach(self, *, heed_pause: bool = True) -> ClusterClient:
         """Connect with the current endpoints and credentials. This begins a new health check.
 
-        With `heed_pause`, raises ClusterNotReady if the run is paused (D9). Reading the target costs several
+        With `heed_pause`, raises ClusterNotReady if the run is paused. Reading the target costs several
         requests. So while connected, it is read again only after each member, or after a second.
         """
         # The last check no longer counts, even if this one fails.
@@ -243,7 +243,7 @@ class ClusterView(ClusterConnection):
     async def reach_somehow(self) -> ClusterClient:
         """Reconnect if possible, and ignore a pause. Otherwise keep the old connection.
 
-        This is for work that must go on in any case, such as watching a member that may be defragmenting (D7).
+        This is for work that must go on in any case, such as watching a member that may be defragmenting.
         """
         self.is_redirected = False
         try:
@@ -302,7 +302,7 @@ class ClusterView(ClusterConnection):
             self.counted_at = self._deps.clock.monotonic()
 
     async def settled(self) -> None:
-        """Raise ClusterNotHealthy unless every voter has caught up in several samples in a row (D14)."""
+        """Raise ClusterNotHealthy unless every voter has caught up in several samples in a row."""
         await self.reach()
         clock = self._deps.clock
         timing = self._deps.timing

@@ -1,4 +1,4 @@
-"""Predicts how long a member's defragmentation takes, and decides whether it may take that long (D25, D26).
+"""Predicts how long a member's defragmentation takes, and decides whether it may take that long.
 
 A *turn* is the defragmentation of one member. etcd answers no liveness probe meanwhile, so the kubelet restarts
 a member whose turn is too long. Nothing is then reclaimed, and a copy of the database may be left on the disk.
@@ -127,7 +127,7 @@ def restart_of(member_id: int, kept: Sequence[Turn]) -> Turn | None:
 
 
 def predict(member_id: int, size: int, run: Sequence[Turn], kept: Sequence[Turn]) -> Prediction:
-    """Predict how long a member's turn with `size` bytes in use takes (D26).
+    """Predict how long a member's turn with `size` bytes in use takes.
 
     The rate comes from the turns of this `run`, else from the history `kept`, else it is assumed. If a time
     limit has restarted this member, its rate in that turn is an upper bound: after 1 GB did not finish in 50 s,
@@ -193,7 +193,7 @@ def within(budget: Budget, controllers: Controllers | None) -> Budget:
 def refusal(
     prediction: Prediction, budget: Budget, restart: Turn | None, field: str, size: int = 0
 ) -> tuple[str, str] | None:
-    """Return the reason and message if the turn must not begin, else None (D25, D34).
+    """Return the reason and message if the turn must not begin, else None.
 
     It must not if the prediction, with its reserve, exceeds the budget. After a `restart` of this member, it
     must also fit into the time that the member had then, unless the budget is known to have changed. If that
@@ -234,7 +234,7 @@ def refusal(
 
 
 def restarted_message(seconds: float, size: int, *, presumed: bool = False) -> str:
-    """Return the message for a member that restarted in its turn (D34).
+    """Return the message for a member that restarted in its turn.
 
     It was seen working for `seconds`, and had `size` bytes in use. `presumed` says that the restart was not
     seen.

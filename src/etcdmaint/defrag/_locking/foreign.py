@@ -1,4 +1,4 @@
-"""Detects defragmentations by other clients, for a run that has no lock because etcd is full (D64)."""
+"""Detects defragmentations by other clients, for a run that has no lock because etcd is full."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ from etcdmaint.health.observation import Observation
 
 
 def shrank_unasked(state: RunState, status: MemberStatus | None) -> bool:
-    """Whether the file of a member that this run has not asked yet is smaller than it was (D64)."""
+    """Whether the file of a member that this run has not asked yet is smaller than it was."""
     return status is not None and any(
         status.db_size < (row.db_size_before or 0)
         for row in state.waiting_members

@@ -1,4 +1,4 @@
-"""Defines and reads the cluster's lock: one key in the etcd itself that says who defragments it (D60 to D64).
+"""Defines and reads the cluster's lock: one key in the etcd itself that says who defragments it.
 
 Whoever defragments this cluster, by whatever name it reaches it, must hold the key. The key is attached to an
 etcd lease, so it expires when its holder is gone for good, but not while a member is blocked. Other releases
@@ -35,7 +35,7 @@ class LockValue:
     `holder` names an operator or a command's process, and `epoch` one process of that holder. `run` and `uid`
     name the run, and `since` is when the value was written. `member` is the last member that the run was about
     to defragment. `defrag_count` and `process_start` are its metrics from before the call, by which a successor
-    finds out whether the call ran (D36).
+    finds out whether the call ran.
     """
 
     holder: str
@@ -141,9 +141,9 @@ async def delete_if(
 def blocked_by(held: HeldLock | None, holder: str, uid: str) -> LockValue | None:
     """Return the lock's value if it blocks the run `uid` of `holder`, else None.
 
-    A lock does not block if it is this run's, or its holder is proven dead (D63). Another run of the same
+    A lock does not block if it is this run's, or its holder is proven dead. Another run of the same
     holder blocks only if its lock names a member, because that run needs the value to find out the member's
-    outcome (D36).
+    outcome.
     """
     if held is None or is_dead(held.value.holder):
         return None
@@ -173,8 +173,8 @@ class ClusterLockObserver:
         return ""
 
 
-# A command names its process in the lock, so that a later command on the same machine can see that it is dead
-# (D63). That can be proven only within the same boot and the same PID namespace.
+# A command names its process in the lock, so that a later command on the same machine can see that it is dead.
+# That can be proven only within the same boot and the same PID namespace.
 
 _HOLDER = re.compile(r"(\S+@\S+) boot=(\S+) pidns=(\S+) pid=([0-9]{1,9}) start=([0-9]+)")
 

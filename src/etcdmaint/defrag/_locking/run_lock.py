@@ -1,4 +1,4 @@
-"""Takes a cluster's lock for one run, keeps it alive, and releases it (D60 to D64).
+"""Takes a cluster's lock for one run, keeps it alive, and releases it.
 
 The lock is a key in etcd (`lock.py`). A full etcd refuses to write it, so the run then takes a *ticket*, which
 needs only deletions (`tickets.py`). If there are none, the run goes without a lock. Neither is released while a
@@ -101,7 +101,7 @@ class RunLock:
         self.leases: set[int] = set()
         """The IDs of the leases that were granted for the lock."""
         self.evidence: LockValue | None = None
-        """The last mark of this run, by this process or an earlier one (D36)."""
+        """The last mark of this run, by this process or an earlier one."""
         self._counts = DefragCounts()
         """Tracks how often each member was defragmented, for `check_foreign`."""
 
@@ -111,7 +111,7 @@ class RunLock:
         return self.locked or self.tickets.held
 
     def check_foreign(self, observation: Observation) -> None:
-        """Raise RunOver if the run lacks the lock key, and another client has defragmented a member (D64)."""
+        """Raise RunOver if the run lacks the lock key, and another client has defragmented a member."""
         foreign = self._counts.foreign(self.record.state, observation)
         if foreign and not self.locked:
             raise RunOver(
@@ -131,7 +131,7 @@ class RunLock:
         return self.view.client(prefer=prefer, avoid=avoid)
 
     async def take(self, is_running: Callable[[str], bool] = lambda run: False) -> None:
-        """Take the lock, or take it over from an earlier process of ours, by compare-and-swap (D61, D62).
+        """Take the lock, or take it over from an earlier process of ours, by compare-and-swap.
 
         Raises LockHeld if another client has it. On a full etcd, this takes a ticket instead, or may return
         with neither: check `held`. `is_running` says whether another run of that name is under way in this
@@ -293,7 +293,7 @@ class RunLock:
             raise _just_taken(LockLost)
 
     async def assert_ours(self, client: MemberClient) -> None:
-        """Raise unless the operator's Lease and the lock are still ours. Call it before each change (D37)."""
+        """Raise unless the operator's Lease and the lock are still ours. Call it before each change."""
         await self._retry(lambda: self._assert_ours(client))
 
     async def _assert_ours(self, client: MemberClient) -> None:
@@ -310,7 +310,7 @@ class RunLock:
         self.tickets.assert_fresh()
 
     async def refresh_sizes(self, took: float) -> None:
-        """Make the members update their size in use, which an idle etcd never does, by writing the lock (D23).
+        """Make the members update their size in use, which an idle etcd never does, by writing the lock.
 
         That needs three commits. One releases the pages that were freed before, unless the read transaction
         that it replaces is still open, so it may take a second. Each commit reports what was free before it,
@@ -373,7 +373,7 @@ class RunLock:
         return (value.holder, value.epoch, value.uid) == (mine.holder, mine.epoch, mine.uid)
 
     async def _read_own(self, client: MemberClient) -> HeldLock:
-        """Read the lock, and raise LockLost unless this process still holds it for this run (D37).
+        """Read the lock, and raise LockLost unless this process still holds it for this run.
 
         Raises LeadershipLost if a successor has resumed this very run. Then nothing may be recorded.
         """

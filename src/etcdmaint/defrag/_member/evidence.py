@@ -1,4 +1,4 @@
-"""Works out from an idle member's metrics and sizes whether a Defragment without an answer ran (D33, D36).
+"""Works out from an idle member's metrics and sizes whether a Defragment without an answer ran.
 
 Before the call, a run writes a *mark* into its lock: the member, its count of defragmentations, and its
 process's start time. Comparing those is the best evidence, and the size of the file the second best. The
@@ -37,7 +37,7 @@ class Resolution(Enum):
     PRESUMED_RESTARTED = auto()
     """Without /metrics, a restart looks like a request that never arrived. Asking again could kill it again."""
     GONE = auto()
-    """Removed from the cluster meanwhile (D39)."""
+    """Removed from the cluster meanwhile."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -95,7 +95,7 @@ def weigh(
 
 
 def _ran_by_count(mark: LockValue | None, metrics: MemberMetrics | None) -> bool | None:
-    """Return whether etcd's count of defragmentations has risen since the mark (D36).
+    """Return whether etcd's count of defragmentations has risen since the mark.
 
     Return None if a count is missing, or the member has restarted and counts from zero.
     """

@@ -1,4 +1,4 @@
-"""Moves etcd's leadership away from a member before its defragmentation, and reads what that would cost (D31).
+"""Moves etcd's leadership away from a member before its defragmentation, and reads what that would cost.
 
 The cost is in leases: a new leader gives each its whole TTL again, so expiring keys pile up. The checks call
 `observe` and decide. `Steps` then calls `move`, and `confirm` after the next health check.

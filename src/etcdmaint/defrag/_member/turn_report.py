@@ -1,4 +1,4 @@
-"""Warns after a member's defragmentation if it has taken longer than something could wait (D25).
+"""Warns after a member's defragmentation if it has taken longer than something could wait.
 
 The member answers nothing during its *turn*. That can pass four deadlines: the controllers' leader election,
 the nodes' patience with their API server, a liveness probe, and `maxTurn`. `Defragmenter` calls

@@ -1,4 +1,4 @@
-"""Computes how long an EtcdDefragPolicy waits after runs that failed or had no effect (P25).
+"""Computes how long an EtcdDefragPolicy waits after runs that failed or had no effect.
 
 `status.failures` counts those runs, and the wait doubles with each: 5, 10, 20 minutes, up to 6 hours. After
 *empty* runs, which found no member to defragment, the wait applies only to the thresholds in `spec.when`.

@@ -1,4 +1,4 @@
-"""Recognizes an *empty* run: a policy's threshold triggered it, but it found no member to defragment (P25)."""
+"""Recognizes an *empty* run: a policy's threshold triggered it, but it found no member to defragment."""
 
 from __future__ import annotations
 

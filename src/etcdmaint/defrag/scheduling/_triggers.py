@@ -1,4 +1,4 @@
-"""Decides whether a condition in an EtcdDefragPolicy's `spec.when` triggers a run (P21 to P24).
+"""Decides whether a condition in an EtcdDefragPolicy's `spec.when` triggers a run.
 
 NOSPACE triggers at once. A *threshold*, for quota usage or for fragmentation, triggers when the same member
 exceeds it in two measurements in a row. That threshold is then added to the run's rule. `policy.decide` calls
@@ -96,7 +96,7 @@ def member_waits(
 ) -> list[Withheld]:
     """Return the waits that keep a member from triggering a run by a threshold.
 
-    They follow its last defragmentation (P24), a skip as the leader, or runs that found nothing to do.
+    They follow its last defragmentation, a skip as the leader, or runs that found nothing to do.
     """
     when = situation.policy.spec.when
     interval = timedelta(seconds=when.min_interval_seconds if when else 0)
@@ -198,7 +198,7 @@ def _sizes(member: ConnectionMember) -> MemberSizes:
 
 
 def _exceeds(when: WhenSpec, cause: Cause, rule: Rule, member: ConnectionMember) -> bool:
-    """Return whether a voter exceeds the threshold, and `rule` selects it, so that a run would help (P21)."""
+    """Return whether a voter exceeds the threshold, and `rule` selects it, so that a run would help."""
     if member.role in (None, Role.LEARNER) or member.db_size is None:
         return False
     sizes = _sizes(member)
@@ -206,7 +206,7 @@ def _exceeds(when: WhenSpec, cause: Cause, rule: Rule, member: ConnectionMember)
 
 
 def _rule_for(situation: Situation, cause: Cause) -> Rule:
-    """Return the rule of a run for this cause: the policy's, with the lower of the two thresholds (P22).
+    """Return the rule of a run for this cause: the policy's, with the lower of the two thresholds.
 
     A run for NOSPACE selects files above 90 % of the quota, which would keep the alarm armed.
     """

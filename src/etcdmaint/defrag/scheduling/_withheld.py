@@ -97,7 +97,7 @@ def under_way(run: OwnRun) -> Withheld:
 
 
 def resting(until: datetime) -> Withheld:
-    """Return the reason for a member that the policy has defragmented a short time ago (P24)."""
+    """Return the reason for a member that the policy has defragmented a short time ago."""
     text = (
         f"The policy rests until {moment(until)} (spec.when.minIntervalSeconds). Before that, a member that "
         "it has just defragmented triggers no run, unless etcd is full."
@@ -115,7 +115,7 @@ def leader_skipped(until: datetime) -> Withheld:
 
 
 def found_nothing(until: datetime) -> Withheld:
-    """Return the reason after several runs in a row have found nothing to defragment (P25)."""
+    """Return the reason after several runs in a row have found nothing to defragment."""
     text = (
         f"The last runs found nothing to do. spec.when triggers no other until {moment(until)}, unless a "
         "file grows much or etcd is full."
@@ -124,7 +124,7 @@ def found_nothing(until: datetime) -> Withheld:
 
 
 def backing_off(status: EtcdDefragPolicyStatus, until: datetime) -> Withheld:
-    """Return the reason after runs that failed or did not help (P25)."""
+    """Return the reason after runs that failed or did not help."""
     runs = "run" if status.failures == 1 else f"{status.failures} runs"
     text = (
         f"No run is made until {moment(until)}, because the last {runs} failed or did not help. "
@@ -134,7 +134,7 @@ def backing_off(status: EtcdDefragPolicyStatus, until: datetime) -> Withheld:
 
 
 def missed(tick: datetime) -> Withheld:
-    """Return the reason for a scheduled run that has missed its starting deadline (P5)."""
+    """Return the reason for a scheduled run that has missed its starting deadline."""
     return Withheld(
         f"The run of {moment(tick)} was missed: it could not be made within spec.startingDeadlineSeconds."
     )

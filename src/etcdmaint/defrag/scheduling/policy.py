@@ -56,7 +56,7 @@ from etcdmaint.errors import InvalidInput
 
 SUSPENDED: Final = "Suspended"
 LONGEST_PAUSE: Final = 60.0
-"""The most seconds between two decisions, so that a corrected clock is noticed (P7)."""
+"""The most seconds between two decisions, so that a corrected clock is noticed."""
 
 START: Final = datetime(1970, 1, 1, tzinfo=UTC)
 
@@ -113,7 +113,7 @@ def decide(it: Situation) -> Decision:
     if refusal is not None:
         status = status.model_copy(update={"next_schedule_time": None})
         return _build_decision(it, status, refusal, _Choice())
-    # After an edit or a suspension, the schedule starts from now, and missed ticks are dropped (P4).
+    # After an edit or a suspension, the schedule starts from now, and missed ticks are dropped.
     resumed = edited or (
         active_before is not None and active_before.get("reason") not in _SCHEDULING_REASONS
     )
@@ -153,14 +153,14 @@ def decide(it: Situation) -> Decision:
 
 @dataclass(frozen=True, slots=True)
 class _Ticks:
-    """The schedule of one policy. Each run is due at its tick plus the policy's jitter (P6)."""
+    """The schedule of one policy. Each run is due at its tick plus the policy's jitter."""
 
     situation: Situation
     schedule: Schedule
     jitter: timedelta
 
     def due(self, status: EtcdDefragPolicyStatus, *, from_now: bool) -> datetime:
-        """Return when the next run is due, which may be past. `from_now` ignores the stored time (P4)."""
+        """Return when the next run is due, which may be past. `from_now` ignores the stored time."""
         # With more jitter than before, the last tick would be due once more.
         start = max(
             self.situation.now - self.jitter,
@@ -180,7 +180,7 @@ class _Ticks:
         return next(self.schedule.after(tick)) + self.jitter
 
     def newest(self, due: datetime) -> datetime:
-        """Return the newest tick that is due. Earlier ones that were missed get no run (P5)."""
+        """Return the newest tick that is due. Earlier ones that were missed get no run."""
         return self.schedule.newest(due - self.jitter, self.situation.now - self.jitter)
 
 
@@ -225,7 +225,7 @@ def _at_tick(
     if wait := back_off(situation, status):
         return _refused(run, PolicyResult.BACKING_OFF, wait)
     unfinished = [own.name for own in situation.runs if not own.phase.terminal]
-    # `Forbid` permits no unfinished run, and `Allow` one (P12).
+    # `Forbid` permits no unfinished run, and `Allow` one.
     if len(unfinished) > (spec.concurrency_policy is ConcurrencyPolicy.ALLOW):
         message = f"No run is made, since {unfinished[0]} is not over."
         return _Choice(told=Attempt(run, PolicyResult.FORBIDDEN, message))
@@ -233,7 +233,7 @@ def _at_tick(
 
 
 def _on_condition(situation: Situation, status: EtcdDefragPolicyStatus) -> _Choice:
-    """Decide whether a condition in `spec.when` creates a run now (P21 to P25)."""
+    """Decide whether a condition in `spec.when` creates a run now."""
     cause = trigger(situation, status)
     if not isinstance(cause, Cause):
         return _Choice(reason=cause)

@@ -70,7 +70,7 @@ class NewRun:
     """A run that the policy wants to create.
 
     `tick` is its scheduled time, if any. `shares` are thresholds that override those in the policy's rule,
-    so that the run selects the member that triggered it (P22).
+    so that the run selects the member that triggered it.
     """
 
     name: str
@@ -103,11 +103,11 @@ class Situation:
     samples: Sequence[Sample] = ()
     """The last two measurements, the newest last. Empty if the cluster is not measured."""
     busy: bool = False
-    """Whether the cluster has an unfinished EtcdDefrag, of this policy or not (P23)."""
+    """Whether the cluster has an unfinished EtcdDefrag, of this policy or not."""
     only_paused: bool = False
     """Whether all those unfinished runs are paused. They then hold no lock, and defragment no member."""
     room: bool = True
-    """Whether --max-concurrent-runs lets a run begin now, and no other policy has waited longer (P13)."""
+    """Whether --max-concurrent-runs lets a run begin now, and no other policy has waited longer."""
     refusal: Condition | None = None
     """Why this operator must not act on the policy."""
     attempt: Attempt | None = None
@@ -221,7 +221,7 @@ def exceeds_share(when: WhenSpec, cause: Cause, sizes: MemberSizes) -> bool:
 
 
 def expired_runs(it: Situation) -> list[OwnRun]:
-    """Return the finished runs beyond the history limit, the oldest first, for deletion (P15)."""
+    """Return the finished runs beyond the history limit, the oldest first, for deletion."""
     spec = it.policy.spec
     limit = spec.history_limit
     if limit is None:

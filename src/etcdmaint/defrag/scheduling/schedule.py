@@ -1,4 +1,4 @@
-"""The ticks of a cron schedule in a time zone (P1 to P3, P6).
+"""The ticks of a cron schedule in a time zone.
 
 The grammar is that of robfig/cron, which Kubernetes and the other etcd operator parse with. Each field is
 expanded into its values here, because cronsim reads a few forms differently; cronsim then does the
@@ -156,12 +156,12 @@ def parse_schedule(cron: str, timezone: str = "") -> Schedule:
 
 
 def jitter(uid: str, most: int) -> timedelta:
-    """Return the delay of this object's ticks: always the same, from 0 to `most` seconds (P6)."""
+    """Return the delay of this object's ticks: always the same, from 0 to `most` seconds."""
     return timedelta(seconds=int.from_bytes(sha256(uid.encode()).digest()) % (most + 1))
 
 
 def _clock_field(field: _Field, text: str) -> str:
-    """Expand the minute or hour for cronsim. A leading star is kept, so that it counts real time (P3)."""
+    """Expand the minute or hour for cronsim. A leading star is kept, so that it counts real time."""
     values = ",".join(map(str, field.values(text)[0]))
     # */60 is 0 alone, which such a field has anyway.
     return f"*/60,{values}" if text[0] in "*?" else values
@@ -179,7 +179,7 @@ def _calendar_field(field: _Field, text: str) -> str:
 
 @lru_cache(maxsize=64)
 def _zone(name: str) -> tzinfo:
-    """Load a time zone from the package tzdata, and not from the host (P2)."""
+    """Load a time zone from the package tzdata, and not from the host."""
     if not name:
         return UTC
     data = resources.files("tzdata")

@@ -3,7 +3,7 @@
 `CompressionController._audit` calls `count_stored`. A value's *form* is how it is stored, such as plain,
 compressed (a *frame*) or encrypted. Nothing is decrypted.
 
-How well a value compresses reveals something of its content (R138), and many may read a status who may not read
+How well a value compresses reveals something of its content, and many may read a status who may not read
 Secrets. So values are counted by resource and form, but bytes are summed by form alone, and only where there
 are many values. The saving is one coarse sum, without Secrets. No key and no object's name is shown.
 

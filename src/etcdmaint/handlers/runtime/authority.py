@@ -126,7 +126,7 @@ class Authority:
             await self._check_schema(obj)
 
     async def check_policy(self, obj: Json, age: float) -> None:
-        """Raise ClusterNotReady if an older CRD may have dropped fields of an EtcdDefragPolicy (P33).
+        """Raise ClusterNotReady if an older CRD may have dropped fields of an EtcdDefragPolicy.
 
         `age` is for how many seconds the current spec has been known. Such a refusal lasts until the spec is
         edited. So for a new spec, Unavailable is raised first, because the CRD may just be being replaced.

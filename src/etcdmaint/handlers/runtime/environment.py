@@ -1,7 +1,7 @@
 """Connects a defragmentation run to its EtcdDefrag: finds the cluster, writes the status, and posts Events.
 
 The run (`etcdmaint.defrag`) knows nothing of Kubernetes. `DefragController` gives it a `DefragEnvironment`,
-which it calls for all of that (D2, D32, D38). The run's *record* is its whole state, and is kept in the status.
+which it calls for all of that. The run's *record* is its whole state, and is kept in the status.
 
 Each call of `look` reads the object and its cluster anew, and checks that this operator may act. No failed
 request is retried here. The run itself waits and tries again.

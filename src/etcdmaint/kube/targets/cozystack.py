@@ -40,7 +40,7 @@ Json = Mapping[str, Any]
 def read_cluster(cluster: Json, members: Sequence[Json], snapshots: Sequence[Json]) -> Target:
     """Return the cluster's Target, without its credentials and its members' restart counts.
 
-    Raises ClusterNotReady with a reason for each state in which to wait (D6).
+    Raises ClusterNotReady with a reason for each state in which to wait.
     """
     name = cluster["metadata"]["name"]
     namespace = cluster["metadata"]["namespace"]
@@ -113,7 +113,7 @@ def root_secret(cluster: Json) -> str:
 
 
 def paused_by(kind: str, obj: Json) -> str | None:
-    """Return a sentence that says that this object's pause annotation stops runs, or None (D9)."""
+    """Return a sentence that says that this object's pause annotation stops runs, or None."""
     metadata = obj["metadata"]
     if not is_paused(metadata.get("annotations")):
         return None
@@ -121,7 +121,7 @@ def paused_by(kind: str, obj: Json) -> str | None:
 
 
 def restart_count(pod: Json) -> int:
-    """Return how often the Pod's etcd container has restarted (D18)."""
+    """Return how often the Pod's etcd container has restarted."""
     statuses = part_of(pod, "status").get("containerStatuses") or ()
     counts = [s.get("restartCount") or 0 for s in statuses if s.get("name") == _CONTAINER]
     return max(counts, default=0)

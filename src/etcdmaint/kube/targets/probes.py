@@ -1,4 +1,4 @@
-"""Reads the liveness probes of an etcd member, and of the API server on its node, from their Pods (D25).
+"""Reads the liveness probes of an etcd member, and of the API server on its node, from their Pods.
 
 A failing probe restarts its container, so the probes limit how long a member may defragment. The operator uses
 this, and so does a command that was given an EtcdConnection. `host/static_pods.py` reads the same from a host's

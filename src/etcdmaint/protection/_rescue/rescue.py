@@ -622,7 +622,7 @@ class Rescue:
         return tuple(sorted(ArmedAlarm(AlarmKind.NOSPACE, i, names.get(i)).owner for i in armed))
 
     async def _holder(self, client: MemberClient) -> str:
-        """Say which other client holds the cluster's lock and since when, or return "" (D61, D64)."""
+        """Say which other client holds the cluster's lock and since when, or return ""."""
         lock = await read_lock(client, timeout=self.deps.timing.rpc_timeout)
         other = blocked_by(lock, self.deps.leadership.holder, self.deps.request.uid)
         return f"{shown(other.holder)}{age(other.since, self.deps.clock.now())}" if other else ""

@@ -71,7 +71,7 @@ def _refuse_file(seen: Observation, server: ApiServerStatus | Condition) -> Cond
     """Return why the file must not be published, or None.
 
     The policy may be invalid, another object may be for the same etcd, or an API server may not start with the
-    file (R116 to R119, R127).
+    file.
     """
     file = seen.file
     fault = seen.etcd.fault
