@@ -88,5 +88,5 @@ class Release:
         chart.wait_bound(self.plane, list(filter(None, yaml.safe_load_all(self.hooks))), HOOK)
         said = self.etcdmaint(*self.arguments(), f"--kubeconfig={self.plane.kubeconfig(USER)}")
         assert said.code == 0, said.everything
-        assert not (quiet and said.err)
+        assert not (quiet and said.err), said.err
         return said.out
