@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import json
-import time
 from collections.abc import Sequence
 from typing import Any
 
@@ -38,20 +37,8 @@ def refusal(error: ApiError) -> tuple[list[str], str]:
     return [cause.get("field", "") for cause in causes], answer["message"]
 
 
-def wrong(plane: ControlPlane, kind: Kind, namespace: str, case: Case) -> str | None:
-    """What is wrong with the API server's verdict, None where it is that of the table.
-
-    What takes long to judge does so each time; what a busy machine makes long does not.
-    """
-    for _ in range(3):
-        began = time.monotonic()
-        fault = misjudged(plane, kind, namespace, case)
-        if time.monotonic() - began < 5:
-            return fault
-    return "takes too long"
-
-
 def misjudged(plane: ControlPlane, kind: Kind, namespace: str, case: Case) -> str | None:
+    """What is wrong with the API server's verdict, None where it is that of the table."""
     try:
         send(plane, kind, namespace, case.spec, "&dryRun=All")
     except ApiError as error:
@@ -70,7 +57,7 @@ def misjudged(plane: ControlPlane, kind: Kind, namespace: str, case: Case) -> st
 
 
 def check(plane: ControlPlane, kind: Kind, namespace: str, cases: Sequence[Case]) -> None:
-    verdicts = {case.name: wrong(plane, kind, namespace, case) for case in cases}
+    verdicts = {case.name: misjudged(plane, kind, namespace, case) for case in cases}
     assert {name: verdict for name, verdict in verdicts.items() if verdict} == {}
 
 

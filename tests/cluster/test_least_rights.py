@@ -137,7 +137,11 @@ def test_the_guide_needs_no_other_right_and_a_missing_one_is_named(tmp_path, cap
         release = Release(plane, tmp_path, team.etcdmaint)
         release.hooks = team.helm("get", "hooks", "x")
         with release.uninstalling():
-            release.run_hook()
+            release.run_hook(quiet=False)
+        # The other connection names the client's Secret.
+        secrets = plane.kubectl("get", "secrets", "--namespace=kube-system", "-oname").stdout
+        assert "secret/kube-etcd-client" in secrets
+        assert "secret/kube-etcd-ca" not in secrets
         assert condition(team.get(CONNECTION), "Protected")["reason"] == "OperatorStopped"
         kinds = "roles,rolebindings,clusterroles,clusterrolebindings"
         assert not plane.kubectl("get", kinds, "-A", "-lapp.kubernetes.io/instance=x").stdout
