@@ -157,6 +157,14 @@ def test_restarts_under_nospace_point_to_the_probe():
         assert ("rescue --accept-down" in str(commands(found))) is not bool(restarted)
 
 
+def test_a_rescue_does_not_wait_for_a_member_that_never_started():
+    full = member(size=64, in_use=64, quota=64)
+    unstarted = replace(down("m3"), role="unstarted")
+    found = diagnosed(full, full, unstarted, alarms=FULL, live=MIB, restarted=("m0",))
+    assert "rescue --accept-down=m3" in str(commands(found))
+    assert "waits for members that restart" not in str(found.findings)
+
+
 def test_steps_that_lose_data_need_more_than_a_timeout():
     hanging = RPCTimeout("no answer", endpoint="http://a:2379")
     one_down = diagnosed(member(), member("m1"), down("m2"), majority=False)
