@@ -129,3 +129,14 @@ def test_the_plan_has_no_guess_about_a_disk_that_the_rescue_checks_itself():
     for without_alarm in (False, True):
         told = " ".join(timeless(replace(rescue, without_alarm=without_alarm).look()).warnings)
         assert ("Unless dropping history" in told) is not without_alarm
+
+
+def test_the_plan_of_a_rescue_waits_for_no_sample():
+    world = full(live=True)
+    rescue = replace(rescuing(world, FakeHistory(world)), warns=True)
+    environment = rescue.deps.environment
+    # The usual copy fits this volume, and the largest does not.
+    environment.target = replace(environment.target, volume_size=5600 * MIB)
+    sample = AsyncMock(return_value=None)
+    timeless(replace(rescue, deps=replace(rescue.deps, sample_copy=sample)).look())
+    assert sample.await_count == 0

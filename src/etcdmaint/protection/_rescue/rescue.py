@@ -596,7 +596,9 @@ class Rescue:
     async def _run(self, *, break_lock: bool = False, **changes: Any) -> RunResult:
         """Start a run with these changes to the request, and return its result."""
         request = replace(self.deps.request, **changes)
-        deps = replace(self.deps, request=request, presence=self._presence)
+        # A plan takes no sample: it would prolong the outage, and describe the file before its compaction.
+        sample_copy = None if request.dry_run else self.deps.sample_copy
+        deps = replace(self.deps, request=request, presence=self._presence, sample_copy=sample_copy)
         return await Sweep(
             deps, break_lock=break_lock, connect=self.connect, tickets=self._tickets
         ).run()
