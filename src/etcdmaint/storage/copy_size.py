@@ -31,20 +31,20 @@ async def sample_copy(
             live = await sample_live(member, Keyspace(prefix.encode()))
     except (EtcdError, TimeoutError):
         return None
-    history = _history_bytes(live, status.header.revision, metrics)
+    old, mean = _history(live, status.header.revision, metrics)
     # History is only a guess. So limit the sum to what the copy takes if the file is packed most tightly.
     growth = sum(max(0, file_bytes(size) - tightest_bytes(size)) * count for size, count in live)
     limit = status.db_size_in_use + round(growth)
     least, likely, _ = live.size
-    return CopySize(min(least + history, limit), min(likely + history, limit))
+    # Writes of mixed sizes waste far less of their pages than writes that all have the mean size.
+    return CopySize(min(least + old * mean, limit), min(likely + old * file_bytes(mean), limit))
 
 
-def _history_bytes(live: LiveSample, revision: int, metrics: MemberMetrics | None) -> int:
-    """Estimate the old revisions, each at the mean size of the member's writes. 0 without /metrics."""
+def _history(live: LiveSample, revision: int, metrics: MemberMetrics | None) -> tuple[int, int]:
+    """Return the number of old revisions, and the mean size of the member's writes. 0 without /metrics."""
     if not (metrics and metrics.puts and metrics.put_bytes and metrics.compacted_revision):
-        return 0
+        return 0, 0
     compacted = max(0, metrics.compacted_revision)
     parts = (part for parts in live.resources.values() for part in parts)
     created = sum(p.weight for p in parts for each in p.read if each.create_revision > compacted)
-    old = max(0, revision - compacted - created)
-    return round(old * file_bytes(metrics.put_bytes // metrics.puts))
+    return max(0, revision - compacted - round(created)), metrics.put_bytes // metrics.puts

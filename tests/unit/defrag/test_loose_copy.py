@@ -1,15 +1,20 @@
 """A run skips a member whose copy, by a sample of its values, does not fit the quota or the disk."""
 
+import random
 from dataclasses import replace
-from unittest.mock import AsyncMock
+from unittest.mock import AsyncMock, Mock
 
 import pytest
 
 from etcdmaint.defrag.record import Ending
 from etcdmaint.defrag.sweep import Sweep
 from etcdmaint.errors import PermissionDenied
-from etcdmaint.health._pages import tightest_bytes
+from etcdmaint.etcd.types import KeyValue
+from etcdmaint.health._pages import Packer, tightest_bytes
 from etcdmaint.health.room import CopySize
+from etcdmaint.storage import copy_size
+from etcdmaint.storage._sampling.live_sample import LiveSample
+from etcdmaint.storage._sampling.parts import SampledRange
 from etcdmaint.storage.copy_size import sample_copy
 from etcdmaint.storage.usage import file_bytes
 
@@ -62,6 +67,21 @@ def test_the_disk_must_hold_the_sampled_copy(volume, copy, defragmented, samples
     result, *counts = run(1300, 1000, copy, volume=volume)
     assert counts == [defragmented, samples]
     assert result.state.reason == ("Complete" if defragmented else "NoDiskSpace")
+
+
+def test_history_of_mixed_sizes_does_not_make_the_copy_larger_than_the_file(monkeypatch):
+    """Leases and Pods have a mean of 2.2 kB. Values that all had this size would take a page each."""
+    history = Packer()
+    sizes = random.Random(0).choices([500, 6500], [72, 28], k=20_000)
+    history.add_all(sizes)
+    live = SampledRange(b"0", 50_000, [KeyValue(b"/", b"", 1, 1, 1, 0)] * 100, [4500] * 100)
+    sample = LiveSample({(b"/", b"0"): [live]})
+    monkeypatch.setattr(copy_size, "sample_live", AsyncMock(return_value=sample))
+    in_use = sample.size.likely + history.bytes
+    status = Mock(db_size_in_use=in_use, header=Mock(revision=1 + len(sizes)))
+    metrics = Mock(puts=len(sizes), put_bytes=sum(sizes), compacted_revision=1)
+    copy = timeless(sample_copy(None, "/registry", status, metrics))
+    assert sample.size.least < copy.least < in_use < copy.likely
 
 
 def test_values_that_may_not_be_read_give_no_estimate():
