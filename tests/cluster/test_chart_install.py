@@ -130,7 +130,7 @@ def test_what_stays_goes_with_the_commands_of_the_page_that_the_notes_name(
     notes = helm("get", "notes", release, "--namespace=sys", folder=tmp_path, kubeconfig=admin)
     gone = ("uninstall", release, "--namespace=sys", "--no-hooks")
     helm(*gone, folder=tmp_path, kubeconfig=admin)
-    page = re.search(r"Before you uninstall, read (\S+)\. ", notes.stdout)[1]
+    page = re.search(r"Before you uninstall, read (\S+\.md)", notes.stdout)[1]
     stays = (CHART.parents[2] / page).read_text().partition("## The uninstall Job")[0]
     stays = stays.replace("\\\n", "").replace("-n etcdmaint etcdmaint", "-n sys x-etcdmaint")
     commands = re.findall(r"kubectl (delete [^#`\n]*)", stays)

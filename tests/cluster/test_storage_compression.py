@@ -416,7 +416,7 @@ def test_what_is_stored_is_counted_and_damage_is_told_without_a_name(
     policies.wait("Published", "True", "Published")
     policies.wait("Audited", "Unknown", "AuditPending")
     gateway.delete(LOCK_KEY)
-    policies.wait("Audited", "True", "Consistent")
+    policies.wait("Audited", "False", "NewerFormat")
     audit = policies.audit()
     assert audit["values"] == len(values) + 1
     assert {row["resource"]: row["forms"] for row in audit["resources"]} == {
@@ -443,12 +443,12 @@ def test_what_is_stored_is_counted_and_damage_is_told_without_a_name(
     assert "broken" not in told
 
     etcd.members[0].kill()
-    until(lambda: policies.says("Audited")[0] == "False", "it is away")
-    assert "is kept" in policies.message("Audited")
+    until(lambda: "is kept" in policies.message("Audited"), "it is away")
+    assert policies.says("Audited")[0] == "False"
     assert policies.audit() == audit
     assert policies.says("Published") == ("True", "Published")
     etcd.members[0].start()
-    policies.wait("Audited", "True", "Consistent")
+    policies.wait("Audited", "False", "NewerFormat")
     policies.change(audit={"interval": "0s"})
     policies.wait("Audited", "Unknown", "AuditOff")
     assert policies.audit() == audit
