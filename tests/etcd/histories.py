@@ -8,9 +8,8 @@ SMALL = frame.encode(b'{"kind":"ConfigMap","apiVersion":"v1","data":{"a":"' + b"
 
 
 def committed_size(member):
-    for _ in range(3):
-        member.gateway.put(b"commit", b"")
-        member.gateway.delete(b"commit")
+    """Return the file's size with all writes. etcd commits before it hashes."""
+    member.gateway.post("/v3/maintenance/hash", {}, 60)
     return member.status().db_size
 
 

@@ -58,8 +58,7 @@ async def test_a_few_large_values_do_not_stand_for_many_small_ones(etcd_cluster_
     async with await connect(cluster) as client:
         values = await ValueSizeSampler(SystemClock()).read(client, Keyspace())
     (member,) = cluster.members
-    member.gateway.post("/v3/maintenance/hash", {}, 60)  # It commits the large values first.
-    assert values.bytes == pytest.approx(member.status().db_size, rel=0.2)
+    assert values.bytes == pytest.approx(committed_size(member), rel=0.2)
 
 
 @pytest.mark.parametrize("version", ["3.4", "3.7"])

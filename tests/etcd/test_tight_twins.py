@@ -53,13 +53,15 @@ def test_one_hot_object_beside_helms_secrets_is_rescued(tmp_path, stack):
 
 
 @pytest.mark.parametrize("new", [0, 1])
-def test_a_person_is_warned_only_of_copies_that_do_not_fit(tmp_path, stack, etcdmaint, new):
-    """The volume is larger than stated, since the command goes on."""
+def test_a_persons_rescue_is_refused_only_for_copies_that_do_not_fit(
+    tmp_path, stack, etcdmaint, new
+):
+    """The volume is larger than stated, so that a wrong compaction does not stop the member."""
     scene, stated = (TightScene(spare * MIB, new) for spare in (128, 16))
     scene.fill(cluster := scene.start(tmp_path, stack))
     said = etcdmaint("rescue", "--yes", f"--volume-size={stated.volume}", endpoints(cluster))
-    assert ("warning: a compaction can need" in said.everything) == bool(new)
-    assert compacted_to(cluster.members[0]) > 1
+    assert ("not now: a compaction can need" in said.everything) == bool(new)
+    assert (compacted_to(cluster.members[0]) > 1) != bool(new)
 
 
 def test_a_writer_that_goes_on_is_stopped_by_nospace_before_its_log_fills_the_volume(

@@ -435,8 +435,8 @@ class Controller(ABC, Generic[T]):
         while (cluster := self.routine_for(tracked)) and (delay := job.delay(cluster)):
             if not self.knows(tracked.ref.uid) or _intent_of(tracked.obj) != intent:
                 return
-            # Sleep for a random time, so that the waiting jobs do not all go on at once.
-            await self._deps.clock.sleep(min(delay, random.uniform(1.0, _TICK_SECONDS)))  # noqa: S311
+            pause = random.uniform(1.0, _TICK_SECONDS)  # noqa: S311  # so that jobs go on one by one
+            await self._deps.clock.sleep(min(delay, pause))
 
     def _aligned(self, pause: float) -> float:
         """Shorten a long pause so that it ends on a tick: at the time 102, a pause of 30 s becomes 28 s."""
