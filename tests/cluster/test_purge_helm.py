@@ -39,6 +39,9 @@ def test_a_release_keeps_its_revisions_until_a_rollback_succeeds(etcdmaint, diag
 
         def advice_for_a_snapshot():
             member = plane.etcd.members[0]
+            # The API server's next write copies the file's last leaf. Keep Helm's large values out of it.
+            for number in range(20):
+                member.gateway.put(b"/small/%d" % number, bytes(1000))
             member.gateway.compact(member.status().revision)
             plane.etcd.etcdctl("defrag")
             file = tmp_path / "snapshot.db"
