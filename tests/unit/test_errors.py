@@ -13,13 +13,17 @@ import etcdmaint
 from etcdmaint.errors import InvalidInput
 from etcdmaint.files import naming
 from etcdmaint.health.consistency import Difference
+from etcdmaint.health.room import QuotaUsage
 
 WAYS = {
     "pickle": lambda error: pickle.loads(pickle.dumps(error)),
     "copy": copy.copy,
     "deepcopy": copy.deepcopy,
 }
-ARGUMENTS = {"difference": Difference("HashesDiffer", "the members differ", (7,))}
+ARGUMENTS = {
+    "difference": Difference("HashesDiffer", "the members differ", (7,)),
+    "usage": QuotaUsage(0, 2 << 30, 1 << 30),
+}
 """For the parameters that cannot be text."""
 
 

@@ -40,7 +40,8 @@ automountServiceAccountToken: false
 # Source: etcdmaint/templates/crds/etcdconnections.etcdmaint.io.yaml
 # The source of truth for EtcdConnection; the chart's copy is checked against it. Needs Kubernetes
 # 1.30: 1.29 takes quantity() in CEL rules, but estimates these above its cost limit. Each text is
-# matched before quantity() or duration() reads it.
+# matched before quantity() or duration() reads it. A stored size passes while it is unchanged: before
+# Kubernetes 1.33, a spec that breaks a rule also blocks the status that would report it.
 apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
