@@ -16,6 +16,15 @@ class Severity(StrEnum):
     WARNING = "Warning"
 
 
+class SizeSource(StrEnum):
+    """Where the size of a member's memory or volume comes from."""
+
+    STATED = "Stated"
+    MEASURED = "Measured"
+    POD = "Pod"
+    OTHER_MEMBER = "OtherMember"
+
+
 class Phase(StrEnum):
     """The phase of a defragmentation run. COMPLETE and FAILED are final, and NEW is never written."""
 
