@@ -232,8 +232,9 @@ spec:
                   maximum: 65535
                 volumeSize:
                   description: >-
-                    The size of the volume with each member's data. If set, a member is skipped when its
-                    volume has too little space for the copy and the write-ahead log. At most 1Ei.
+                    The size of the volume with each member's data. A member is skipped when its volume has
+                    too little space for the copy and the write-ahead log. If the volume is also measured, the
+                    smaller size counts. At most 1Ei.
                   x-kubernetes-int-or-string: true
                   maxLength: 64
                   x-kubernetes-validations:
@@ -244,6 +245,29 @@ spec:
                         quantity(string(self)).compareTo(quantity('1Ei')) <= 0
                       optionalOldSelf: true
                       message: volumeSize must be a quantity such as 200Mi, greater than 0 and at most 1Ei, and m means thousandths of a byte
+                memorySize:
+                  description: >-
+                    The memory that each member can have, including what it uses already. Quota protection
+                    stops making room for a writer that would exhaust it. If the memory is also measured, the
+                    smaller size counts. At most 1Ei.
+                  x-kubernetes-int-or-string: true
+                  maxLength: 64
+                  x-kubernetes-validations:
+                    - rule: >-
+                        oldSelf.hasValue() && oldSelf.value() == self ||
+                        string(self).matches('^[+-]?([0-9]+(\\.[0-9]*)?|\\.[0-9]+)([KMGTPE]i|[numkMGTPE]|[eE][+-]?[0-9]{1,3})?$') &&
+                        quantity(string(self)).compareTo(quantity(string(self).endsWith('m') ? '1Ki' : '1')) >= 0 &&
+                        quantity(string(self)).compareTo(quantity('1Ei')) <= 0
+                      optionalOldSelf: true
+                      message: memorySize must be a quantity such as 200Mi, greater than 0 and at most 1Ei, and m means thousandths of a byte
+                snapshotCount:
+                  description: >-
+                    The members' --snapshot-count, which etcd does not report. Set it if it is not etcd's default
+                    and status.hosts does not show it.
+                  type: integer
+                  format: int64
+                  minimum: 1
+                  maximum: 1000000000
                 quotaBackendBytes:
                   description: >-
                     The members' --quota-backend-bytes; used only for members that do not report their quota, as

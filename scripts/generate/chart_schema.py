@@ -34,10 +34,11 @@ def schema() -> dict[str, Any]:
         spec["properties"].pop("clusterRef", None)
         whole.setdefault("definitions", {})[name] = _value(spec)
     # `volumeSize: 20` lacks its unit: no disk has 20 bytes.
-    whole["definitions"]["connection"]["properties"]["volumeSize"] |= {
-        "minimum": 1 << 20,
-        "allOf": [{"pattern": "^$|[kKMGTPEe]|[0-9]{7}"}],
-    }
+    for size in ("volumeSize", "memorySize"):
+        whole["definitions"]["connection"]["properties"][size] |= {
+            "minimum": 1 << 20,
+            "allOf": [{"pattern": "^$|[kKMGTPEe]|[0-9]{7}"}],
+        }
     return whole
 
 

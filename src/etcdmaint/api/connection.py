@@ -108,6 +108,8 @@ class EtcdConnectionSpec(Spec):
     auth: AuthSpec | None = None
     metrics_port: int | None = None
     volume_size: Size | None = None
+    memory_size: Size | None = None
+    snapshot_count: int | None = None
     quota_backend_bytes: Size | None = None
     max_turn: MaxTurn | None = None
     compaction: CompactionSpec | None = None

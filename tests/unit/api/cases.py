@@ -291,6 +291,8 @@ def _connection_accepted() -> Iterator[Case]:
             "auth": {"credentialsSecretRef": {"name": "etcd-root"}},
             "metricsPort": 2381,
             "volumeSize": "20Gi",
+            "memorySize": "8Gi",
+            "snapshotCount": 10000,
             "quotaBackendBytes": "8Gi",
             "maxTurn": "2m",
             "compaction": {"interval": "5m"},
@@ -303,6 +305,7 @@ def _connection_accepted() -> Iterator[Case]:
         yield Case(f"metricsPort {port}", connection(metricsPort=port))
     for size in ("20Gi", 21474836480, "1Ei", "2.5", "8e9"):
         yield Case(f"volumeSize {size}", connection(volumeSize=size))
+        yield Case(f"memorySize {size}", connection(memorySize=size))
         yield Case(f"quotaBackendBytes {size}", connection(quotaBackendBytes=size))
     for turn in TURNS:
         yield Case(f"maxTurn {turn!r}", connection(maxTurn=turn))
@@ -424,8 +427,12 @@ def _connection_refused() -> Iterator[Case]:
         yield Case(f"serverName {value!r:.80}", spec, "spec.tls.serverName")
     for value in (0, -1, 65536, 2**62, "2381", "", True, 2381.5, [], {}):
         yield Case(f"metricsPort {value!r}", connection(metricsPort=value), "spec.metricsPort")
+    for value in (0, -1, 2**62, "10000", "", True, 1.5, [], {}):
+        spec = connection(snapshotCount=value)
+        yield Case(f"snapshotCount {value!r}", spec, "spec.snapshotCount")
     for value in (*NO_SIZES, *WRONG_SIZES):
         yield Case(f"volumeSize {value!r:.70}", connection(volumeSize=value), "spec.volumeSize")
+        yield Case(f"memorySize {value!r:.70}", connection(memorySize=value), "spec.memorySize")
         spec = connection(quotaBackendBytes=value)
         yield Case(f"quotaBackendBytes {value!r:.70}", spec, "spec.quotaBackendBytes")
     for value in NO_TURNS:

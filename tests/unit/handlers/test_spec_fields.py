@@ -306,6 +306,8 @@ CONNECTION_ROWS = {
     ),
     "metricsPort": Row(target, 2381, "metrics_port", None, 2381),
     "volumeSize": Row(target, "20Gi", "volume_size", None, 20 * GIB),
+    "memorySize": Row(target, "8Gi", "memory_size", None, 8 * GIB),
+    "snapshotCount": Row(target, 5000, "snapshot_count", None, 5000),
     "quotaBackendBytes": Row(target, "8Gi", "quota_bytes", None, 8 * GIB),
     "maxTurn": Row(target, "5m", "max_turn", None, 300),
     "controlPlane.renewDeadline": Row(

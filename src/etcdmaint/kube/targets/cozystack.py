@@ -32,6 +32,7 @@ _FIELDS = Fields(
     metrics=f"port {METRICS_PORT} of their Pods",
     quota="spec.options.quotaBackendBytes of the EtcdCluster",
     volume_size="spec.storage.size of the EtcdCluster",
+    memory_size="spec.resources.limits.memory of the EtcdCluster",
 )
 
 Json = Mapping[str, Any]
