@@ -8,7 +8,7 @@ import re
 import subprocess
 from pathlib import Path
 
-from tests.node.machine import CGROUPS, has_cgroup_v2
+from tests.controlplane.memory import memory_cgroup
 
 _PROCESS_MADVISE, _MADV_PAGEOUT = 440, 21
 _PIECE = 2 << 20
@@ -37,15 +37,9 @@ def cached(member):
 @contextlib.contextmanager
 def limited(member, size):
     """Limit what the member takes from now on, page cache included. It is killed at the end."""
-    parent, limit = CGROUPS, "memory.max"
-    if not has_cgroup_v2():
-        own = re.search(r":memory:/(.*)", Path("/proc/self/cgroup").read_text())[1]
-        parent, limit = CGROUPS / "memory" / own, "memory.limit_in_bytes"
-    (group := parent / f"etcdmaint-bench-{member.pid}").mkdir()
-    try:
-        (group / limit).write_text(str(size))
-        (group / "cgroup.procs").write_text(str(member.pid))
-        yield
-    finally:
-        member.kill()
-        group.rmdir()
+    with memory_cgroup(size) as group:
+        try:
+            (group / "cgroup.procs").write_text(str(member.pid))
+            yield
+        finally:
+            member.kill()

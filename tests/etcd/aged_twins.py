@@ -1,8 +1,6 @@
 """Members that have taken raft snapshots, on volumes that a runaway writer's log can fill."""
 
 import random
-import re
-import urllib.request
 from dataclasses import dataclass
 
 from tests.controlplane.bulk import BulkWriter
@@ -101,8 +99,7 @@ def is_alive(cluster):
 
 
 def raft_snapshots(member):
-    with urllib.request.urlopen(f"{member.client_url}/metrics") as page:
-        return int(re.search(rb"\netcd_snap_fsync_duration_seconds_count (\d+)", page.read())[1])
+    return int(member.metric("etcd_snap_fsync_duration_seconds_count"))
 
 
 def log_on_disk(member):
