@@ -2,10 +2,19 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterable
 from dataclasses import dataclass
-from datetime import datetime
+from datetime import UTC, datetime
 
 from etcdmaint.api.vocabulary import SizeSource
+from etcdmaint.quantities import format_size
+
+_ORIGINS = {
+    SizeSource.STATED: "stated",
+    SizeSource.MEASURED: "measured",
+    SizeSource.POD: "from its Pod",
+    SizeSource.OTHER_MEMBER: "that of another member",
+}
 
 
 @dataclass(frozen=True, slots=True)
@@ -15,6 +24,16 @@ class Size:
     bytes: int
     source: SizeSource
     measured_at: datetime | None = None
+
+    @property
+    def origin(self) -> str:
+        """A phrase that says where the size comes from, and so what a person has to correct."""
+        if self.measured_at and self.source is SizeSource.MEASURED:
+            return f"measured on {self.measured_at.astimezone(UTC):%Y-%m-%d at %H:%M} UTC"
+        return _ORIGINS[self.source]
+
+    def __str__(self) -> str:
+        return f"{format_size(self.bytes)} ({self.origin})"
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -30,3 +49,8 @@ class Host:
 
     That is more than `memory` if a container limits the member.
     """
+
+
+def smallest(sizes: Iterable[Size | None]) -> Size | None:
+    """Return the smallest of the sizes that are known, or None."""
+    return min(filter(None, sizes), key=lambda size: size.bytes, default=None)

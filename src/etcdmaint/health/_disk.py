@@ -1,8 +1,8 @@
 """Works out how much room a member's disk has, for checks, forecasts, advice, runs and protection.
 
-A volume size that the user has stated comes first, and its free space is then an estimate. Without one, a
-command on the member's host measures the disk. The *log* is etcd's write-ahead log (WAL), which consists of
-files called *segments*. All sizes are in bytes.
+A volume's size is *stated* by a person, or *recorded* by an earlier measurement. Its free space is then an
+estimate. A command on the member's host measures the disk itself. `hosts` says which of these counts.
+The *log* is etcd's write-ahead log (WAL), which consists of files called *segments*. All sizes are in bytes.
 
 etcd removes old segments only after a raft snapshot, and leaves `STEADY_SEGMENTS` of them. A *steady* log
 is no longer than that, and a longer one *piles up*. `NEARLY_FULL` is 80 %.
@@ -11,12 +11,14 @@ is no longer than that, and a longer one *piles up*. `NEARLY_FULL` is 80 %.
 from __future__ import annotations
 
 from bisect import bisect_left
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from typing import Protocol
 
+from etcdmaint.api.vocabulary import SizeSource
 from etcdmaint.etcd._local_disk import SEGMENT, MeasuredDisk
 from etcdmaint.etcd._raft_log import STEADY_SEGMENTS
+from etcdmaint.etcd.host import Host, Size, smallest
 from etcdmaint.etcd.metrics import MemberMetrics
 from etcdmaint.etcd.types import MemberStatus
 from etcdmaint.health.quota import NEARLY_FULL
@@ -35,6 +37,22 @@ class Volumes(Protocol):
         """The size of each member's volume, if the user has stated it."""
 
     @property
+    def overrides(self) -> frozenset[str]:
+        """Has "volume_size" if that comes from a command's flag."""
+
+    @property
+    def hosts(self) -> Mapping[int, Host]:
+        """What is recorded of the members' hosts, by member ID."""
+
+    @property
+    def other_volume(self) -> Size | None:
+        """The size that counts for a member without a measurement of its own."""
+
+    @property
+    def has_volume_size(self) -> bool:
+        """Whether any of those gives a size."""
+
+    @property
     def measure_disk(self) -> Callable[[MemberStatus], MeasuredDisk | None] | None:
         """A function that measures the volume of a member on this host, if there is one."""
 
@@ -45,6 +63,7 @@ class Disk:
 
     `wal` is what the log takes of it; 0 if the log is elsewhere. `measured` is False if `free` and `wal` are
     estimates. `leftovers` has the path and size of each copy that a failed defragmentation has left.
+    `volume` is the size that the estimates rest on.
     """
 
     status: MemberStatus
@@ -53,6 +72,7 @@ class Disk:
     wal: int
     measured: bool = False
     leftovers: tuple[tuple[str, int], ...] = ()
+    volume: Size | None = None
 
     @property
     def size(self) -> int:
@@ -144,7 +164,7 @@ class Disk:
         if self.measured:
             return f"{free} free on its volume"
         log = f", if its write-ahead log takes {format_size(self.wal)}" if self.wal else ""
-        return f"about {free} free on its volume of {format_size(self.size)}{log}"
+        return f"about {free} free on its volume of {self.volume or format_size(self.size)}{log}"
 
 
 def with_sizes(files: tuple[tuple[str, int], ...]) -> str:
@@ -155,13 +175,40 @@ def with_sizes(files: tuple[tuple[str, int], ...]) -> str:
 def disk_of(
     volumes: Volumes, status: MemberStatus | None, metrics: MemberMetrics | None = None
 ) -> Disk | None:
-    """Return a member's disk as it is now; None if it is unknown, or if the file exceeds the stated size."""
+    """Return a member's disk as it is now; None if it is unknown."""
     if status is None:
         return None
-    if size := volumes.volume_size:
-        wal = disk_need(status.db_size, 0, size, wal_size(status, metrics)).wal
-        free = size - status.db_size - wal
-        return Disk(status, metrics, free, wal) if free >= 0 else None
-    if volumes.measure_disk and (measured := volumes.measure_disk(status)):
-        return Disk(status, metrics, measured.free, measured.wal, True, measured.leftovers)
-    return None
+    measure = None if _is_overridden(volumes) else volumes.measure_disk
+    if not (here := measure and measure(status)):
+        volume = volume_of(volumes, status.header.member_id, status.db_size)
+        return volume and _estimated(volume, status, metrics)
+    disk = Disk(status, metrics, here.free, here.wal, True, here.leftovers)
+    if (size := volumes.volume_size) and status.db_size <= size < disk.size:
+        stated = _estimated(Size(size, SizeSource.STATED), status, metrics)
+        # The measured log can be longer than the estimate.
+        return min(disk, stated, key=lambda each: each.free)
+    return disk
+
+
+def volume_of(volumes: Volumes, member_id: int, file: int = 0) -> Size | None:
+    """Return the smaller of a member's stated and recorded size, or None.
+
+    A size that is given for the whole volume must be wrong if the member's `file` is larger, and is left out.
+    A measurement stays in force then. It shows that other files had left little room, and none shows more.
+    """
+    stated = Size(volumes.volume_size, SizeSource.STATED) if volumes.volume_size else None
+    recorded = volumes.hosts.get(member_id, Host()).volume or volumes.other_volume
+    return smallest(
+        size
+        for size in (stated, None if _is_overridden(volumes) else recorded)
+        if size and (size.bytes >= file or size.source not in (SizeSource.STATED, SizeSource.POD))
+    )
+
+
+def _is_overridden(volumes: Volumes) -> bool:
+    return bool(volumes.volume_size) and "volume_size" in volumes.overrides
+
+
+def _estimated(volume: Size, status: MemberStatus, metrics: MemberMetrics | None) -> Disk:
+    wal = disk_need(status.db_size, 0, volume.bytes, wal_size(status, metrics)).wal
+    return Disk(status, metrics, max(0, volume.bytes - status.db_size - wal), wal, volume=volume)

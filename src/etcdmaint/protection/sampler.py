@@ -21,6 +21,7 @@ from etcdmaint.etcd.cluster import ClusterClient
 from etcdmaint.etcd.types import AlarmKind, MemberStatus
 from etcdmaint.health._outdated import may_have_restarted
 from etcdmaint.health._restore_detection import RestoreDetector, answers_in
+from etcdmaint.health.hosts import with_other_volume
 from etcdmaint.health.observation import Observation
 from etcdmaint.health.quota import HEADROOM_LIMIT
 from etcdmaint.quantities import format_size
@@ -70,7 +71,10 @@ class Sampler:
         return {each.header.member_id for each in statuses if each.leader} & self.sizes.keys()
 
     def believed(self, target: Target) -> Target:
-        """Return the target without the settings that the samples contradict."""
+        """Return the target without the settings that the samples contradict, and with `other_volume`."""
+        return with_other_volume(self._uncontradicted(target), self.observation)
+
+    def _uncontradicted(self, target: Target) -> Target:
         if any(each.db_size > (target.volume_size or math.inf) for each in self.sizes.values()):
             target = replace(target, volume_size=None)
         if self.contradiction and _stated_quotas(target) == self._stated:
@@ -96,14 +100,14 @@ class Sampler:
         if (stated := _stated_quotas(target)) != self._stated:
             self._stated = stated
             self.contradiction = ""
-        status = await self._sample(cluster, self.believed(target), urgent, everyone)
+        status = await self._sample(cluster, self._uncontradicted(target), urgent, everyone)
         if self._detector.is_restored(answers_in(self.observation)):
             self.restores += 1
             self.sizes = {}
             self.observation = Observation(members=(), statuses={})
             self.contradiction = ""
             self._scraped_at = -math.inf
-            return await self._sample(cluster, self.believed(target), urgent, everyone)
+            return await self._sample(cluster, self._uncontradicted(target), urgent, everyone)
         earlier = before.status(status.header.member_id)
         if earlier and not was_full and (why := self._contradicts_quota(earlier, status)):
             self.contradiction = why

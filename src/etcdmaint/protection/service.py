@@ -86,7 +86,9 @@ class ProtectionService:
         while True:
             await self._deps.clock.sleep(_SCRAPE if self.metrics else _RETRY)
             with contextlib.suppress(EtcdmaintError):
-                if (await self._deps.environment.look()).volume_size and (cluster := self.cluster):
+                if (await self._deps.environment.look()).has_volume_size and (
+                    cluster := self.cluster
+                ):
                     self.metrics = {
                         each.id: await cluster.metrics(each.id) or self.metrics.get(each.id)
                         for each in cluster.members

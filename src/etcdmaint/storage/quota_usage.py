@@ -79,6 +79,8 @@ async def usage_of(
 async def _read_disk(
     cluster: ClusterClient, member_id: int, status: MemberStatus, volumes: Volumes
 ) -> Disk | None:
-    """Return the member's disk, if it is known. Only a stated size needs /metrics, to estimate the log."""
-    metrics = await cluster.metrics(member_id, _METRICS_SECONDS) if volumes.volume_size else None
+    """Return the member's disk, if it is known. /metrics serve to estimate the log on a given size."""
+    metrics = (
+        await cluster.metrics(member_id, _METRICS_SECONDS) if volumes.has_volume_size else None
+    )
     return disk_of(volumes, status, metrics)

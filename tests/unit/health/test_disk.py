@@ -37,7 +37,7 @@ def surveyed(target, file, quota=2048, logged=0):
         pytest.param(surveyed(volume(1024), 20, logged=90_000), False, id="small and steady"),
         pytest.param(surveyed(volume(480), 40, 64, 900), False, id="the quota ends first"),
         pytest.param(surveyed(volume(100), 110), False, id="stated wrongly"),
-        pytest.param(surveyed(volume(8192, free=0), 110), False, id="stated goes first"),
+        pytest.param(surveyed(volume(8192, free=0), 110), True, id="less is measured"),
         pytest.param(surveyed(volume(), 110), False, id="not known"),
     ],
 )
@@ -77,7 +77,7 @@ def test_measured_room_is_compared_with_the_copy_alone():
         sizes = MemberSizes(file * MIB, 100 * MIB, 2048 * MIB)
         return why_copy_does_not_fit(target, status(1, alike=True), None, sizes, urgent=False)
 
-    assert why(volume(free=115, wal=367)) is why(volume()) is why(volume(8192, free=0)) is None
+    assert why(volume(free=115, wal=367)) is why(volume()) is None
     assert why(volume(free=105)) == "its copy needs 110Mi, and it has 105Mi free on its volume"
     assert why(volume(free=115), file=400).endswith("or about 15Mi at its quota")
     assert "Delete /data/member/snap/db.tmp.7 (20Mi)" in why(volume(free=0, leftovers=LEFTOVER))

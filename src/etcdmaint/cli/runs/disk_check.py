@@ -1,8 +1,8 @@
 """Keeps a command from compacting if that could fill a member's disk, or if no defragmentation can follow.
 
 A compaction copies the live values next to the revisions that it deletes, so etcd's file can grow. A member
-whose disk is full exits, and may not start again. Only known disks are checked: those of a stated size, and
-those on this host.
+whose disk is full exits, and may not start again. Only known disks are checked: those of a stated or recorded
+size, and those on this host.
 """
 
 from __future__ import annotations
@@ -122,7 +122,7 @@ class DiskCheck:
         )
 
     async def _survey(self, cluster: ClusterClient) -> Observation:
-        if not (self._target.volume_size or self._target.measure_disk):
+        if not (self._target.has_volume_size or self._target.measure_disk):
             return Observation(members=(), statuses={})
         return await read_members(cluster, self._timeout)
 

@@ -54,7 +54,7 @@ class TerminalRun:
         self, connection: ConnectionOptions, limits: dict[str, Any], *, quiet: bool = False
     ) -> None:
         # With the default `Fields`, messages name the command's options, and not an EtcdConnection's fields.
-        self._target = replace(connection.target, fields=Fields(), **limits)
+        self._target = replace(connection.target, fields=Fields()).with_flags(**limits)
         self._connection = connection
         self._quiet = quiet
         self._progress = ProgressLine(self._progress_line)

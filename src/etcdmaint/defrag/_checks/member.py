@@ -30,11 +30,11 @@ from etcdmaint.defrag.record import Outcome, Role
 from etcdmaint.errors import NoDiskSpace
 from etcdmaint.etcd.metrics import MemberMetrics
 from etcdmaint.health._backups import BackupState, backup_of
+from etcdmaint.health._disk import disk_of
 from etcdmaint.health.quota import HEADROOM_LIMIT
 from etcdmaint.health.room import largest_copy
 from etcdmaint.health.versions import parse_version
 from etcdmaint.quantities import format_size
-from etcdmaint.target import Target
 
 _NEVER_DUE = frozenset({"NotSelected", "Learner", "RestartCountTooHigh"})
 """The reasons for a skip that no compaction changes."""
@@ -47,7 +47,7 @@ _SAMPLE_MARGIN = 1.05
 def selected_by_rule(candidate: Candidate) -> RunCheckResult:
     """Skip the member unless it is a voter that the rule selects. Fills in its row."""
     # Hide the disk here. `room_on_disk` checks it, and knows whether the run is urgent.
-    target = replace(candidate.view.target, volume_size=None, measure_disk=None)
+    target = candidate.view.target.without_volumes()
     row = candidate.row = judge_member(
         candidate.deps.request.rule,
         target,
@@ -59,8 +59,8 @@ def selected_by_rule(candidate: Candidate) -> RunCheckResult:
 
 
 async def room_on_disk(candidate: Candidate) -> RunCheckResult:
-    """Skip the member if its disk is stated or measured, and has no room for the copy."""
-    return await _copy_fits(candidate, candidate.view.target)
+    """Skip the member if its disk is known, and has no room for the copy."""
+    return await _copy_fits(candidate)
 
 
 async def room_in_quota(candidate: Candidate) -> RunCheckResult:
@@ -103,15 +103,18 @@ async def read_earlier_turns(candidate: Candidate) -> RunCheckResult:
 async def room_beside_leftover(candidate: Candidate) -> RunCheckResult:
     """Skip the member if the copy does not fit next to one that its last restart may have left.
 
-    That concerns etcd 3.7 and later, and a volume whose size is stated.
+    That concerns etcd 3.7 and later, and a volume whose size is stated, or was recorded before that restart.
     """
-    volume_size = candidate.view.target.volume_size
     status = candidate.seen.status(candidate.row.member_id)
     # A full etcd cannot store a restart, so a rescue remembers its own.
     unstored = candidate.deps.presence.restarts.values() if candidate.deps.presence else ()
     restart = restart_of(candidate.row.member_id, (*candidate.earlier_turns, *unstored))
     version = status and parse_version(status.version)
-    if not (restart and volume_size) or (version and version < (3, 7)):
+    if not restart or (version and version < (3, 7)):
+        return GO
+    disk = disk_of(candidate.view.target, status)
+    volume = disk.volume if disk else None
+    if not volume or (volume.measured_at and volume.measured_at > restart.finished_at):
         return GO
     size = format_size(restart.size)
     key = TURNS_KEY.decode()
@@ -121,18 +124,20 @@ async def room_beside_leftover(candidate: Candidate) -> RunCheckResult:
     # The restart was not seen, but could not be ruled out.
     if restart.presumed:
         leftover = f"its last defragmentation gave no answer, and may have left a copy of {size} ({RUNBOOK})"
-    smaller = replace(candidate.view.target, volume_size=max(1, volume_size - restart.size))
-    return await _copy_fits(candidate, smaller, f"{leftover}. Beside it, ")
+    return await _copy_fits(candidate, restart.size, f"{leftover}. Beside it, ")
 
 
-async def _copy_fits(candidate: Candidate, target: Target, preface: str = "") -> RunCheckResult:
-    """Skip the member unless the copy fits on the disk of `target`. `preface` begins the message."""
+async def _copy_fits(candidate: Candidate, leftover: int = 0, preface: str = "") -> RunCheckResult:
+    """Skip the member unless the copy fits on its disk, beside a `leftover`. `preface` begins the message."""
+    target = candidate.view.target
     member_id = candidate.row.member_id
     urgent = candidate.deps.request.urgent
     status = candidate.seen.status(member_id)
     metrics = candidate.seen.metrics.get(member_id)
     sizes = member_sizes(target, candidate.seen, member_id)
-    shortage = partial(why_copy_does_not_fit, target, status, metrics, sizes, urgent=urgent)
+    shortage = partial(
+        why_copy_does_not_fit, target, status, metrics, sizes, urgent=urgent, leftover=leftover
+    )
     lacking = shortage()
     is_in_doubt = not lacking and shortage(copy=largest_copy(sizes.db_size_in_use))
     if is_in_doubt and (copy := await candidate.sampled_copy()):

@@ -523,13 +523,12 @@ class Rescue:
         """Return the members' rows if defragmenting them is known to fit and to be enough, else none."""
         statuses = await self._read_versions(connection)
         target = await self.deps.environment.look()
-        volume = target.volume_size
         disks = {each: disk_of(target, status) for each, status in statuses.items()}
-        if self._unsafe or not (volume or any(disks.values())):
+        if self._unsafe or not any(disks.values()):
             return ()
         planned = await self._run(dry_run=True, patience=0.0, defragment=True)
         rows = planned.state.rows
-        heals = (_heals_without_compaction(row, volume, disks.get(row.member_id)) for row in rows)
+        heals = (_heals_without_compaction(row, disks.get(row.member_id)) for row in rows)
         return rows if all(heals) else ()
 
     async def _read_versions(self, connection: ClusterConnection) -> dict[int, MemberStatus]:
@@ -671,21 +670,17 @@ def _is_small(row: MemberRow, limit: Fraction = HEADROOM_LIMIT) -> bool:
     return row.role is Role.LEARNER or (row.db_size_before or 0) <= limit * (row.quota_bytes or 0)
 
 
-def _heals_without_compaction(row: MemberRow, volume: int | None, disk: Disk | None = None) -> bool:
-    """Whether a member of a dry run is small enough already, or will be after a defragmentation that fits.
-
-    `volume` is the stated size. Without one, the member's `disk` must have been measured.
-    """
+def _heals_without_compaction(row: MemberRow, disk: Disk | None) -> bool:
+    """Whether a member of a dry run is small enough already, or will be after a defragmentation that fits."""
     file = row.db_size_before or 0
     in_use = row.db_size_in_use_before or 0
     if row.reason != "WouldDefragment":
         return _is_small(row)
     # A copy that does not fit can stop the member. Keeping the history is not worth that risk.
-    copy = largest_copy(in_use)
-    if volume:
-        # The history that filled the member may all be in its WAL.
-        fits = disk_need(file, copy, volume, wal_of_history(file)).total <= volume
-    else:
-        fits = disk is not None and disk_need(file, copy, disk.size, disk.wal).total <= disk.size
+    if disk is None:
+        return False
+    # Unless the WAL is measured, all the history that filled the member may be in it.
+    wal = disk.wal if disk.measured else wal_of_history(file)
+    fits = disk_need(file, largest_copy(in_use), disk.size, wal).total <= disk.size
     # Where the quota is not known, the alarm is disarmed at half the size of the full file.
     return fits and in_use <= (NEARLY_FULL * row.quota_bytes if row.quota_bytes else file / 2)

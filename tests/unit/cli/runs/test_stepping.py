@@ -7,6 +7,7 @@ import pytest
 from etcdmaint.cli.runs import _stepping
 from etcdmaint.errors import ClusterNotHealthy, MemberUnreachable
 from etcdmaint.storage.scan import MOST_FAILURES
+from etcdmaint.target import Target
 from tests.unit.clock import FakeClock
 from tests.unit.storage.fake_etcd import FakeEtcd
 
@@ -41,9 +42,7 @@ def steps(monkeypatch):
 
 
 async def compact():
-    target = Mock(
-        kubernetes_prefix="/registry", quota_bytes=None, volume_size=None, measure_disk=None
-    )
+    target = Target(seeds=())
     await _stepping.compact_after(Mock(command_timeout=5, target=target), FakeEtcd(), HISTORY, None)
 
 
