@@ -39,15 +39,17 @@ data:
     if not is.Ready or status.observedGeneration ~= obj.metadata.generation then
       return { status = "Progressing", message = "Waiting for the operator." }
     end
+    -- Some hosts cannot be measured. That must not fail a sync, so it only changes the message.
+    local lacksSize = is.Protected and is.Protected.reason == "SizeUnknown" and is.Protected
     for _, name in ipairs({ "Ready", "Protected", "Compacting" }) do
-      if is[name] and is[name].status == "False" then
+      if is[name] and is[name].status == "False" and is[name] ~= lacksSize then
         return { status = is[name].reason == "Paused" and "Suspended" or "Degraded", message = is[name].message }
       end
     end
     if is.Reconciling or is.Ready.status ~= "True" then
       return { status = "Progressing", message = (is.Reconciling or is.Ready).message }
     end
-    return { status = "Healthy", message = is.Ready.message }
+    return { status = "Healthy", message = (lacksSize or is.Ready).message }
 
   resource.customizations.health.etcdmaint.io_StorageCompressionConfiguration: |
     local status, is = obj.status or {}, {}

@@ -24,6 +24,8 @@ from scripts.distribution.registry import Registry, RegistryError
 from tests.controlplane.build import ProgramUnavailable
 
 CHART = image.ROOT / "deploy/chart/etcdmaint"
+# Time for the operator to read the Job's measurements.
+_SETTLE_SECONDS = 60
 _PAUSE_SECONDS = 2.0
 
 
@@ -287,6 +289,7 @@ def _wait(
     cluster: Cluster, release: Release, name: str, earlier_pods: Collection[str], seconds: int
 ) -> None:
     deadline, shown = time.monotonic() + seconds, ""
+    settled_at = deadline
     while True:
         try:
             outcome, text = progress(cluster.read(release), name, earlier_pods)
@@ -294,13 +297,19 @@ def _wait(
             # An API server stands still while its member of etcd is defragmented.
             outcome, text = Outcome.WAIT, str(error)
         text = _printable(text)
+        if outcome is Outcome.SETTLE:
+            settled_at = min(settled_at, time.monotonic() + _SETTLE_SECONDS)
+            if time.monotonic() >= settled_at:
+                outcome = Outcome.DONE
+            else:
+                text = "the operator does not know the sizes of etcd's hosts"
         if outcome is Outcome.DONE:
             print(text)
             return
         stays = f"Release {release} stays installed. Repeat this command when the cause is mended."
         if outcome is Outcome.FAIL:
             raise CannotDeploy(f"{text}\n{stays}")
-        if time.monotonic() >= deadline:
+        if outcome is Outcome.WAIT and time.monotonic() >= deadline:
             raise CannotDeploy(
                 f"after {seconds} s, {text}\n"
                 f"Release {release} stays installed. Repeat this command to go on waiting."

@@ -5,10 +5,8 @@ from __future__ import annotations
 from collections.abc import Mapping
 
 BEFORE_PROTECTION = """\
-Before you turn protection on (docs/getting-started.md#end-the-trial):
-  1. Check the hosts' disk and memory. With a runaway writer, etcd can need many GB more of both.
-  2. Suspend any CronJob that defragments this etcd.
-  3. Set connect.connection.volumeSize to the size of etcd's disk, with VALUES=FILE."""
+Before you turn protection on (docs/getting-started.md#end-the-trial), suspend any CronJob that
+defragments this etcd."""
 
 _ACTIONS = "compacts, defragments, and drops all history of a full etcd"
 _EFFECTS = {

@@ -26,6 +26,8 @@ class Outcome(Enum):
     DONE = auto()
     WAIT = auto()
     FAIL = auto()
+    SETTLE = auto()
+    """It is done, unless the operator reports something else within a minute."""
 
 
 Progress = tuple[Outcome, str]
@@ -136,6 +138,13 @@ def _connection(reading: Reading) -> Progress:
         return Outcome.DONE, _paused(name, connection)
     for kind in ("Reachable", "Protected") if protected else ("Reachable",):
         condition = _condition(connection, kind)
+        # The operator may not have read the Job's measurements yet, or the hosts cannot be measured.
+        if condition.get("reason") == "SizeUnknown":
+            return Outcome.SETTLE, (
+                f"{name} is Reachable. {condition['message']}\n"
+                "To state a size, set connect.connection.volumeSize or connect.connection.memorySize, "
+                "with VALUES=FILE."
+            )
         if condition.get("status") != "True":
             cause = condition and f"{condition['reason']}: {condition.get('message', '')}"
             return _wait(f"{name} is not {kind}", [cause or None])

@@ -22,6 +22,9 @@ CRDS = (
 )
 FOREIGN = ("etcdclusters", "etcdmembers", "etcdsnapshots")
 
+ROOMY = {"volumeSize": "1Ti", "memorySize": "1Ti"}
+"""Sizes of a host that limit no quota protection."""
+
 
 def install_crds(plane: ControlPlane, *, cozystack: bool = False) -> None:
     """Install our CRDs, and Cozystack's if asked, and wait until they are served."""
@@ -89,9 +92,13 @@ def connect(
     annotations: dict[str, str] | None = None,
     **spec: Any,
 ) -> dict[str, Any]:
-    """Create an EtcdConnection to a cluster, or to these URLs."""
+    """Create an EtcdConnection to a cluster, or to these URLs.
+
+    One with quota protection states sizes that limit nothing. A field that is None is left out.
+    """
     urls = cluster.client_urls if isinstance(cluster, EtcdCluster) else list(cluster)
-    spec = {"endpoints": urls, **spec}
+    spec = {"endpoints": urls, **(ROOMY if "quotaProtection" in spec else {}), **spec}
+    spec = {field: value for field, value in spec.items() if value is not None}
     return create(plane, namespace, "EtcdConnection", name, spec, annotations=annotations or {})
 
 

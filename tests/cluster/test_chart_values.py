@@ -80,7 +80,7 @@ def test_trial_on_another_schedule_rollback_off_and_uninstall(team):
     def next_run():
         return team.get(POLICY)["status"].get("nextScheduleTime", "")
 
-    disk = {"volumeSize": "20Gi"}
+    disk = {"volumeSize": "20Gi", "memorySize": "16Gi"}
     eager = {"when": {"quotaUsageAbove": "1%"}, "rule": {"all": True}}
     assert "trial" in team.release(mode="observe", connection=disk, defragPolicy=eager).err
     assert team.settings() == disk

@@ -12,7 +12,7 @@ import pytest
 import yaml
 
 from tests.cluster.chart import helm
-from tests.cluster.objects import DEFRAG_API, ROOT, ask, condition, connect, create, path_of
+from tests.cluster.objects import DEFRAG_API, ROOMY, ROOT, ask, condition, connect, create, path_of
 from tests.cluster.operators import until
 from tests.cluster.other_operator import OtherOperator
 from tests.compat import surface
@@ -112,6 +112,10 @@ def test_every_kind_is_ready_only_while_it_does_what_its_spec_says(
 
     assert connection.column("Protected") == "Off"
     assert health(connection.patch(spec={"quotaProtection": {"rescue": True}})) == WAITING
+    until(lambda: connection.column("Protected") == "False", "no size is known")
+    connection.becomes(READY)
+    assert "set spec.volumeSize" in judge(json.dumps(connection.get()))[-1]
+    connection.patch(spec=ROOMY)
     connection.becomes(READY)
     assert connection.column("Protected") == "True"
     connection.patch(metadata={"annotations": {"etcdmaint.io/paused": "true"}})

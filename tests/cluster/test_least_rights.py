@@ -125,7 +125,8 @@ def test_the_guide_needs_no_other_right_and_a_missing_one_is_named(tmp_path, cap
             compress(team)
             # Early compaction would keep etcd from filling.
             late = "connect.connection.quotaProtection.minHistory=1h"
-            team.sync("--reuse-values", f"--set=connect.mode=protect,{late}")
+            sizes = "connect.connection.volumeSize=20Gi,connect.connection.memorySize=16Gi"
+            team.sync("--reuse-values", f"--set=connect.mode=protect,{late},{sizes}")
             wait_said(team, CONNECTION, "Protected", "True")
             rescue(team)
             metrics = operator.get("/metrics")[1]

@@ -6,11 +6,12 @@ import re
 
 import pytest
 
-from tests.cluster.objects import condition, connect, events_of, install_crds, path_of
+from tests.cluster.objects import ROOMY, condition, connect, events_of, install_crds, path_of
 from tests.cluster.operators import OperatorProcess, grant_everywhere, until
 from tests.controlplane.apiserver import ControlPlane
 from tests.controlplane.etcd import EtcdCluster
 from tests.controlplane.kubeapi import ApiError
+from tests.controlplane.quota import fill_exactly
 from tests.etcd.protecting import QUOTA, fill, is_full
 
 pytestmark = pytest.mark.cluster
@@ -97,6 +98,37 @@ def test_a_replica_stays_up_without_its_lease_and_a_restarted_one_heals(tmp_path
         assert cause == {"resource": "secrets", "namespace": "default", "writer": "syncer"}
         assert "written by syncer" in told
         assert "merger-plans" not in told
+
+
+def test_on_an_unknown_disk_a_full_etcd_is_left_alone_until_its_size_is_stated(
+    plane, namespace, start_operator, etcd_cluster_factory
+):
+    etcd = etcd_cluster_factory(size=1, quota_backend_bytes=QUOTA)
+    (member,) = etcd.members
+    asked = {"quotaProtection": {"rescue": True}, "compaction": {"interval": "10s"}}
+    connect(plane, namespace, etcd, volumeSize=None, memorySize=None, **asked)
+    path = path_of("etcdconnections", namespace, "etcd")
+    operator = start_operator(**QUICK)
+
+    def says(kind, words):
+        def message():
+            return condition(plane.api.request("GET", path), kind).get("message", "")
+
+        until(lambda: words in message(), f"{kind} says {words}")
+
+    says("Protected", "set spec.volumeSize of the EtcdConnection and spec.memorySize")
+    assert protected(plane, namespace) == "SizeUnknown"
+    assert 'reason="SizeUnknown"} 0' in operator.metrics()
+    before = member.status().revision
+    fill_exactly(etcd, lambda _: member.gateway.put(b"/app/busy", bytes(200_000)))
+    for kind in ("Protected", "Compacting"):
+        says(kind, "`etcdmaint rescue --volume-size=SIZE`")
+    assert (is_full(etcd), member.defrag_count()) == (True, 0)
+    assert member.metric("etcd_debugging_mvcc_compact_revision") <= before
+
+    plane.api.request("PATCH", path, {"spec": ROOMY})
+    until(lambda: protected(plane, namespace) == "Protected", "it is rescued")
+    assert (is_full(etcd), member.defrag_count()) == (False, 1)
 
 
 def test_two_replicas_heal_once_and_not_while_paused(

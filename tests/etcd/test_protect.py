@@ -36,6 +36,7 @@ from tests.etcd.protecting import (
     write_tickets,
 )
 from tests.sampling import soak
+from tests.unit.protection.parts import ROOMY
 
 pytestmark = pytest.mark.etcd
 
@@ -424,7 +425,9 @@ async def test_a_release_that_cannot_be_rescued_is_reported_before_the_outage(
     protector = Protector(deps, None)
     async with await connect(etcd_cluster_factory(size=1)) as cluster:
         for rescue, reason in [(True, "UnsafeEtcdVersion"), (False, "Protected")]:
-            await protector.step(cluster, Target(seeds=()), Protection(Retention(75, 10), rescue))
+            await protector.step(
+                cluster, Target(seeds=(), **ROOMY), Protection(Retention(75, 10), rescue)
+            )
             assert protector.condition.reason == reason
 
 
@@ -460,7 +463,7 @@ def test_a_volume_size_below_the_file_is_ignored_with_one_warning(etcd_cluster_f
         "The volume size of 1Mi is ignored, because etcd's file is larger: correct --volume-size."
     )
     with protect(cluster, "--volume-size=1Mi") as service:
-        wait_said(service, f"The rescue is on. {warning}")
+        wait_said(service, f"are not limited. {warning}")
         fill(cluster)
-        wait_said(service, "Rescued: dropped history")
+        wait_said(service, "Not rescued: the size of etcd's volume is not known")
         assert service.log_text().count("VolumeSizeIgnored") == 1

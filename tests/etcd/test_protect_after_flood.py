@@ -25,6 +25,7 @@ from tests.controlplane.quota import fill_exactly
 from tests.etcd.compacting import compacted_to, compactions, connect, started_rpcs
 from tests.etcd.histories import expire_events_between_secrets
 from tests.etcd.protecting import QUOTA
+from tests.unit.protection.parts import ROOMY
 
 pytestmark = pytest.mark.etcd
 
@@ -57,7 +58,7 @@ class Store:
         clock, end = self.clock, self.clock.monotonic() + seconds
         while self.due < end:
             clock.skipped += max(0, self.due - clock.monotonic())
-            pause = await self.protector.step(self.cluster, Target(seeds=()), self.allowed)
+            pause = await self.protector.step(self.cluster, Target(seeds=(), **ROOMY), self.allowed)
             self.due = clock.monotonic() + pause
         clock.skipped += max(0, end - clock.monotonic())
 

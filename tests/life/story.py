@@ -21,12 +21,17 @@ _PROMISES = ("Ready", "Healthy", "Protected")
 
 
 def default_setup(endpoints):
-    """The specs of the EtcdConnection and of the EtcdDefragPolicy, as `connect --protect` makes them."""
+    """The specs of the EtcdConnection and of the EtcdDefragPolicy, as `connect --protect` makes them.
+
+    A person has added the sizes of hosts that have room.
+    """
     connection = {
         "endpoints": sorted(endpoints),
         "kubernetesStorage": {"prefix": "/registry"},
         "compaction": connect.COMPACTION,
         "quotaProtection": connect.QUOTA_PROTECTION,
+        "volumeSize": "1Ti",
+        "memorySize": "1Ti",
     }
     return connection, connect.POLICY
 

@@ -1,11 +1,13 @@
 """When `make deploy` is done, waits, or gives up."""
 
 from dataclasses import replace
+from unittest.mock import Mock
 
 import pytest
 
 from etcdmaint.api.metadata import is_paused
 from etcdmaint.cli.console import print_note
+from scripts.distribution import deploy
 from scripts.distribution.deploy import check_upgrade, job_warnings
 from scripts.distribution.deploy_cluster import CannotDeploy, Cluster, Release
 from scripts.distribution.deploy_mode import describe_mode
@@ -83,6 +85,7 @@ CRASHED = pod("c", "Job", terminated={"exitCode": 1, "message": "no etcd\n"})
         ({"connection": connection(generation=2, Protected=True)}, Outcome.WAIT, "not reported"),
         ({"connection": connection()}, Outcome.WAIT, "is not Protected"),
         ({"connection": connection(Protected="Learner")}, Outcome.WAIT, "Protected: Learner: why"),
+        ({"connection": connection(Protected="SizeUnknown")}, Outcome.SETTLE, "Reachable. why"),
     ],
 )
 def test_the_first_thing_that_is_missing_decides(changes, outcome, text):
@@ -170,9 +173,25 @@ def test_a_paused_etcd_that_is_down_is_named_and_not_waited_for():
     assert text.endswith("It is not Reachable: NoMemberAnswers: why")
 
 
+@pytest.mark.parametrize(
+    ("measured_at", "timeout", "ends_at", "said"),
+    [(20, 300, 20, "is Protected"), (999, 300, 60, "memorySize"), (999, 10, 10, "memorySize")],
+)
+def test_an_unknown_size_is_waited_for_briefly_and_fails_no_install(
+    monkeypatch, capsys, measured_at, timeout, ends_at, said
+):
+    slept = []
+    monkeypatch.setattr(deploy, "time", Mock(monotonic=lambda: sum(slept), sleep=slept.append))
+    unknown = replace(GOOD, connection=connection(Protected="SizeUnknown"))
+    cluster = Mock(read=lambda _: unknown if sum(slept) < measured_at else GOOD)
+    deploy._wait(cluster, "release", IMAGE, (), timeout)
+    assert sum(slept) == ends_at
+    assert said in capsys.readouterr().out
+
+
 def test_a_trial_ends_with_what_to_check_before_protection():
     _, text = progress(replace(GOOD, connection=connection({})), IMAGE, ())
-    for words in ("MODE=protect", "quotaProtection", "memory", "CronJob", "volumeSize"):
+    for words in ("MODE=protect", "quotaProtection", "CronJob"):
         assert words in text
 
 
@@ -195,7 +214,7 @@ def test_the_question_names_the_mode_and_what_to_check(earlier, planned, beginni
     profile = {"profile": "kubeadm"}
     text = describe_mode(profile | planned, {} if earlier is None else profile | earlier)
     assert text.startswith(beginning)
-    assert ("volumeSize" in text) == turns_on
+    assert ("CronJob" in text) == turns_on
 
 
 def test_versions_are_compared_as_numbers():

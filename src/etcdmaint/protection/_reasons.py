@@ -13,6 +13,7 @@ class NotProtected(StrEnum):
     PAUSED = "Paused"
     INVALID = "InvalidQuotaProtection"
     QUOTA_UNKNOWN = "QuotaUnknown"
+    SIZE_UNKNOWN = "SizeUnknown"
     RESCUE_OFF = "RescueOff"
     NO_TICKETS = "NoTickets"
     LIVE_DATA_GROWS = "LiveDataGrows"

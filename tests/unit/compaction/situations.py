@@ -12,6 +12,7 @@ from etcdmaint.compaction.election import State
 from etcdmaint.health.room import ValueSizes
 from etcdmaint.storage.value_sizes import ValueSizeSampler
 from tests.unit.defrag.pretended import MIB, QUOTA, PretendedClient, PretendedCluster
+from tests.unit.protection.parts import ROOMY
 from tests.unit.protection.protected import Protected
 
 SMALL = ValueSizes.of([(1000, 1000)])
@@ -27,7 +28,7 @@ class Situation:
     values: ValueSizes = LARGE
     snapshot: bool = False
     nospace: bool = False
-    volume: int | None = None
+    volume: int | None = ROOMY["volume_size"]
     tells_quota: bool = True
 
 
@@ -38,6 +39,7 @@ STATES = {
     "snapshot": Situation(snapshot=True),
     "NOSPACE": Situation(nospace=True),
     "tight disk": Situation(nospace=True, volume=QUOTA + 1024 * MIB),
+    "unknown disk": Situation(nospace=True, volume=None),
     "unknown quota": Situation(tells_quota=False),
 }
 

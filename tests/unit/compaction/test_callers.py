@@ -95,7 +95,8 @@ HELD = "is not compacted early: a snapshot is being read"
 NO_ROOM = "is not compacted early: the pages that a compaction copies would not fit"
 EARLY = "compacted early to revision"
 WAY_OUT = "`etcdmaint rescue --without-alarm --keep=5m --profile=k3s`"
-MESSAGES = (FILLS, DISK, COPIES, UNCHECKED, WAITS, HELD, NO_ROOM, EARLY, "warning:")
+NO_SIZE = "`etcdmaint rescue --volume-size=SIZE`"
+MESSAGES = (NO_SIZE, FILLS, DISK, COPIES, UNCHECKED, WAITS, HELD, NO_ROOM, EARLY, "warning:")
 
 # For each caller and state: the compactions, the writes of compact_rev_key, and all that is said.
 TABLE = {
@@ -113,6 +114,7 @@ TABLE = {
         ),
         "NOSPACE": ("all", 0, "0 raw"),
         "tight disk": ("nothing", 0, "1 NoDiskSpace", DISK),
+        "unknown disk": ("all", 0, "0 raw"),
         "unknown quota": ("all", 1, "0 won", "warning:", UNCHECKED),
     },
     dry_run: {
@@ -122,6 +124,7 @@ TABLE = {
         "snapshot": ("nothing", 0, "3 SnapshotInProgress", FILLS),
         "NOSPACE": ("nothing", 0, "0 dry_run"),
         "tight disk": ("nothing", 0, "1 NoDiskSpace", DISK),
+        "unknown disk": ("nothing", 0, "0 dry_run"),
         "unknown quota": ("nothing", 0, "0 dry_run", "warning:", UNCHECKED),
     },
     advice: dict.fromkeys(STATES, ("nothing", 0))
@@ -142,6 +145,7 @@ TABLE = {
         "snapshot": ("all", 1),
         "NOSPACE": ("all", 0),
         "tight disk": ("nothing", 0, DISK),
+        "unknown disk": ("nothing", 0, NO_SIZE),
         "unknown quota": ("all", 1),
     },
     protect_round: {
@@ -151,6 +155,7 @@ TABLE = {
         "snapshot": ("nothing", 0, COPIES),
         "NOSPACE": ("all", 0),
         "tight disk": ("nothing", 0, DISK),
+        "unknown disk": ("nothing", 0, NO_SIZE),
         "unknown quota": ("all", 1),
     },
     purge: {
@@ -166,6 +171,7 @@ TABLE = {
         "snapshot": ("steps", 1, WAITS),
         "NOSPACE": ("all", 0),
         "tight disk": ("nothing", 0, "NoDiskSpace", DISK),
+        "unknown disk": ("all", 0),
         "unknown quota": ("all", 1, "warning:", UNCHECKED),
     },
     early_compaction: {
@@ -175,6 +181,7 @@ TABLE = {
         "snapshot": ("nothing", 0, HELD),
         "NOSPACE": ("nothing", 0),
         "tight disk": ("nothing", 0),
+        "unknown disk": ("nothing", 0),
         "unknown quota": ("nothing", 0),
     },
     automatic_rescue: {
@@ -184,6 +191,7 @@ TABLE = {
         "snapshot": ("nothing", 0),
         "NOSPACE": ("all", 1, "Rescued"),
         "tight disk": ("nothing", 0, "NoDiskSpace", DISK),
+        "unknown disk": ("nothing", 0, "SizeUnknown", NO_SIZE),
         "unknown quota": ("nothing", 0),
     },
     check_of_rescue: dict.fromkeys(STATES, ("nothing", 0)) | {"tight disk": ("nothing", 0, DISK)},

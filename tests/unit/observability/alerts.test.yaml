@@ -730,6 +730,35 @@ tests:
         description: The label reason says why, and the log of etcdmaint has the details.
         runbook: docs/runbooks/QuotaProtection.md
 
+- name: The hosts of three etcds are not known
+  interval: 1m
+  input_series:
+  - series: etcdmaint_quota_protection_ready{namespace="a", kind="EtcdConnection", name="etcd", reason="SizeUnknown"}
+    values: 0x20
+  - series: etcdmaint_quota_protection_ready{namespace="a", kind="EtcdCluster", name="etcd", reason="SizeUnknown"}
+    values: 0x20
+  - series: etcdmaint_quota_protection_ready{namespace="a", kind="Standalone", name="etcd", reason="SizeUnknown"}
+    values: 0x20
+  alert_rule_test:
+  - alertname: EtcdProtectionCannotAct
+    eval_time: 10m
+    exp_alerts:
+    - exp_labels: {severity: warning, namespace: a, name: etcd, kind: EtcdConnection, reason: SizeUnknown}
+      exp_annotations:
+        summary: Quota protection cannot act on etcd a/etcd.
+        description: The size of its volume or memory is not known. Set spec.volumeSize and spec.memorySize of the EtcdConnection.
+        runbook: docs/runbooks/QuotaProtection.md
+    - exp_labels: {severity: warning, namespace: a, name: etcd, kind: EtcdCluster, reason: SizeUnknown}
+      exp_annotations:
+        summary: Quota protection cannot act on etcd a/etcd.
+        description: The size of its volume or memory is not known. Set spec.resources.limits.memory of the EtcdCluster.
+        runbook: docs/runbooks/QuotaProtection.md
+    - exp_labels: {severity: warning, namespace: a, name: etcd, kind: Standalone, reason: SizeUnknown}
+      exp_annotations:
+        summary: Quota protection cannot act on etcd a/etcd.
+        description: The size of its volume or memory is not known. Set --volume-size and --memory-size of `etcdmaint protect`.
+        runbook: docs/runbooks/QuotaProtection.md
+
 - name: One etcd is rescued by a replica that then ends, another by one that was never scraped, and a third is compacted early
   interval: 1m
   input_series:

@@ -330,7 +330,11 @@ CAUSES = {
         for kind in IncidentType
     },
     "EtcdProtectionCannotAct": {
-        each: Cause(protection(False, each), {f'quota_protection_ready{{reason="{each}"}}': 0}, 2)
+        each: Cause(
+            protection(False, each),
+            {f'quota_protection_ready{{reason="{each}"}}': 0},
+            7 if each is NotProtected.SIZE_UNKNOWN else 2,
+        )
         for each in NotProtected
         if each is not NotProtected.PAUSED
     }

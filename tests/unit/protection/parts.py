@@ -13,7 +13,9 @@ from etcdmaint.target import Target
 from tests.unit.health.observations import status
 
 QUOTA = 100 << 20
-TARGET = Target(seeds=("seed",))
+ROOMY = {"volume_size": 1 << 50, "memory_size": 1 << 50}
+"""Stated sizes that limit nothing."""
+TARGET = Target(seeds=("seed",), **ROOMY)
 
 
 def cluster_of(*statuses, cluster_id=7):

@@ -12,6 +12,7 @@ from etcdmaint.protection.contents import Contents
 from etcdmaint.protection.protector import Protection, Protector, rescue_dependencies
 from tests.unit.compaction.history import HistoryScene
 from tests.unit.defrag.pretended import MIB, QUOTA, World
+from tests.unit.protection.parts import ROOMY
 
 RESCUE = Protection(rescue=True)
 BOTH = Protection(Retention(10, 5), rescue=True)
@@ -20,6 +21,7 @@ BOTH = Protection(Retention(10, 5), rescue=True)
 class Protected(HistoryScene):
     def __init__(self, monkeypatch, *, alike=False):
         super().__init__(World([0.1, 0.1, 0.1], alike=alike))
+        self.target = replace(self.target, **ROOMY)
         self.wanted, self.values, self.brake = True, ValueSizes(), None
         monkeypatch.setattr(prevention, "read_changes", AsyncMock(return_value=([], 0)))
         monkeypatch.setattr(Contents, "values", self._answer("values"))

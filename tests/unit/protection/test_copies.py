@@ -6,12 +6,10 @@ from unittest.mock import AsyncMock, Mock
 import pytest
 
 from etcdmaint.compaction.election import Result, State, run_round
-from etcdmaint.compression.resources import Keyspace
 from etcdmaint.errors import NoDiskSpace, RPCTimeout
 from etcdmaint.etcd.metrics import MemberMetrics
 from etcdmaint.health.room import ValueSizes
 from etcdmaint.protection._rescue import copies
-from etcdmaint.protection._rescue.live_data import LiveData
 from etcdmaint.protection.protector import Protection
 from tests.unit.clock import FakeClock
 from tests.unit.compaction.stepped import WatchedStore
@@ -19,7 +17,6 @@ from tests.unit.defrag.pretended import MIB, QUOTA, timeless
 from tests.unit.protection.full_member import FullMember, judge_of
 from tests.unit.protection.parts import GIB, TARGET, cluster_of, using
 from tests.unit.protection.protected import Protected
-from tests.unit.storage.stores import platform_store
 
 LARGE, SMALL = ValueSizes.of([(MIB, 2000)]), ValueSizes.of([(2048, 1_000_000)])
 
@@ -108,26 +105,3 @@ async def test_only_a_round_under_nospace_asks_for_room_and_the_next_has_a_newer
     held = await run_round(store, State(0, 5), require_room=AsyncMock(side_effect=NoDiskSpace("")))
     assert (held.result, bool(store.compactions)) == (result, not nospace)
     assert held.state.revision == store.revision
-
-
-STORES = {
-    "results": lambda: [(b"/app/results/%04d" % n, MIB) for n in range(2000)],
-    "folders": lambda: [(b"/app%d/results/%d" % divmod(n, 10), MIB) for n in range(2000)],
-    "mixed": lambda: [(b"/app/results/%04d" % n, 99 if n % 3 else MIB) for n in range(6000)],
-    "kubernetes": lambda: platform_store(1, 6144),
-}
-
-
-@pytest.mark.parametrize(
-    ("store", "has_room", "counts"),
-    [
-        ("results", False, True),
-        ("folders", False, True),
-        ("mixed", False, True),
-        ("results", True, False),
-        ("kubernetes", False, False),
-    ],
-)
-def test_on_an_unknown_disk_only_many_large_values_are_counted_first(store, has_room, counts):
-    member, live = FullMember(STORES[store]()), LiveData(FakeClock(), 5)
-    assert (timeless(live.estimate(member, Keyspace(), has_room=has_room)) == 0) == counts

@@ -110,7 +110,8 @@ def test_a_regular_compaction_is_left_out_if_its_copies_do_not_fit(scene, size, 
 @pytest.mark.parametrize("allowed", [EARLY, Protection(rescue=True)])
 def test_a_user_without_the_role_root_is_refused_ahead_of_time(scene, allowed):
     scene.root = False
-    assert (timeless(scene.step(allowed)), scene.writes) == ("PermissionDenied", [])
+    assert (timeless(scene.step(allowed)), scene.compactions) == ("PermissionDenied", [])
+    assert not (allowed.rescue and scene.writes)
 
 
 def hold_round(scene, revision, version=0, *, released=False):

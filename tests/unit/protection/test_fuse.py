@@ -262,7 +262,8 @@ def test_an_etcd_that_was_rescued_since_the_sample_keeps_its_tickets(scene):
 
 def test_early_compaction_alone_writes_no_tickets_where_no_hold_can_come(scene):
     scene.world.keys.clear()
-    assert timeless(scene.step(replace(BOTH, rescue=False))) == "Protected"
+    scene.target = replace(scene.target, volume_size=None)
+    assert timeless(scene.step(replace(BOTH, rescue=False))) == "SizeUnknown"
     assert not scene.world.keys
 
 

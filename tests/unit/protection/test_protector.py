@@ -190,7 +190,7 @@ async def test_a_rescue_does_not_fall_back_on_members_that_are_outdated_or_were_
         ({}, {"max_turn": 30}, None, 4, "TurnTooLong"),
         ({}, {"volume_size": 10 * GIB}, None, 0.5, "Protected"),
         ({}, {"volume_size": 10 * GIB}, None, 4, "NoDiskSpace"),
-        ({}, {"volume_size": GIB}, None, 4, "Protected"),
+        ({}, {"volume_size": GIB}, None, 4, "SizeUnknown"),
         ({"db_size_in_use": 7.8 * GIB}, {}, None, 7.3, "LiveDataTooLarge"),
     ],
 )

@@ -71,10 +71,11 @@ def test_nothing_is_written_beside_an_obstacle(scene, reason):
 
 
 @pytest.mark.parametrize(
-    ("free", "reason"), [(0, "NoDiskSpace"), (9000, "Rescued"), (None, "Rescued")]
+    ("free", "reason"), [(0, "NoDiskSpace"), (9000, "Rescued"), (None, "SizeUnknown")]
 )
 def test_the_measured_disk_of_one_member_counts(scene, free, reason):
-    state(scene, measure_disk=with_disk(free=free, member_id=scene.last_full).measure_disk)
+    measure = with_disk(free=free, member_id=scene.last_full).measure_disk
+    state(scene, volume_size=None, measure_disk=measure)
     assert (timeless(scene.step(RESCUE)), bool(scene.writes)) == (reason, reason == "Rescued")
 
 

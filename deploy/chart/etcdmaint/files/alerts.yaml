@@ -128,6 +128,7 @@ groups:
     # An absent member is left to EtcdUnreachable while a majority answers and etcd is not full.
     # That alert misses a member that keeps coming back, so this one waits for half an hour of absence at most.
     # Each process tells whether it reaches a majority. Up to 0.10.0, only the leader's check Quorum does.
+    # An unknown size waits five minutes longer: in an upgrade, the new operator runs before the Job has measured.
     expr: |-
       max by (cluster, namespace, name, kind, reason) (
         etcdmaint_quota_protection_ready{reason!="Paused"}
@@ -146,6 +147,10 @@ groups:
           unless ignoring (reason) etcdmaint_quota_protection_reaches_majority == 0
           unless on (cluster, namespace, name, kind) etcdmaint_cluster_check{check="Quorum", result="failed"}
         )
+        unless (
+          etcdmaint_quota_protection_ready{reason="SizeUnknown"}
+          unless on (cluster, namespace, name, kind) etcdmaint_quota_protection_ready{reason="SizeUnknown"} offset 5m
+        )
       ) == 0
     for: 2m
     keep_firing_for: 10m
@@ -153,7 +158,12 @@ groups:
       severity: warning
     annotations:
       summary: Quota protection cannot act on etcd {{ $labels.namespace }}/{{ $labels.name }}.
-      description: The label reason says why, and the log of etcdmaint has the details.
+      description: >-
+        {{ if ne $labels.reason "SizeUnknown" }}The label reason says why, and the log of etcdmaint has the details.
+        {{- else }}The size of its volume or memory is not known. Set
+        {{ if eq $labels.kind "Standalone" }}--volume-size and --memory-size of `etcdmaint protect`.
+        {{- else if eq $labels.kind "EtcdCluster" }}spec.resources.limits.memory of the EtcdCluster.
+        {{- else }}spec.volumeSize and spec.memorySize of the EtcdConnection.{{ end }}{{ end }}
       runbook: docs/runbooks/QuotaProtection.md
   - alert: EtcdUnreachable
     expr: |-

@@ -19,7 +19,12 @@ from etcdmaint.quantities import format_size
 NO_COLUMNS: Final = dict.fromkeys(("size", "quota_used", "message"))
 
 # The reasons with which quota protection lets etcd fill, to spare a member's disk or memory.
-_HOLD_REASONS: Final = (NotProtected.HOLDS, NotProtected.LOG_IN_MEMORY, NoDiskSpace.reason)
+_HOLD_REASONS: Final = (
+    NotProtected.HOLDS,
+    NotProtected.LOG_IN_MEMORY,
+    NotProtected.SIZE_UNKNOWN,
+    NoDiskSpace.reason,
+)
 _PROBLEM_STATUSES: Final = {
     ConnectionCondition.HEALTHY: ("False", "Unknown"),
     ConnectionCondition.REACHABLE: ("False",),

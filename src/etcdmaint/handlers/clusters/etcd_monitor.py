@@ -186,6 +186,11 @@ class EtcdMonitor:
         self.reread_members()
         self._surveyor.expire_scrape()
 
+    def reread_target(self, max_age: float) -> None:
+        """Have the next `open` read the object and its Secrets again, if they were read so many seconds ago."""
+        if self._deps.clock.monotonic() - self._target_read_at >= max_age:
+            self._target_read_at = -math.inf
+
     def reread_members(self) -> None:
         """Have the next `open` read the member list again. That needs no Kubernetes API."""
         # The flag is per monitor, so only this one waits for a member that does not answer. Quota protection

@@ -39,6 +39,7 @@ from etcdmaint.kube.resources import ETCD_CLUSTERS, ObjectRef
 from etcdmaint.observability import metrics
 from etcdmaint.observability.protection import show_flood
 from etcdmaint.protection._floods.flood_watch import FLOODED, FloodWatch
+from etcdmaint.protection._reasons import NotProtected
 
 # One read of the latest revisions can take 10 MiB of memory.
 _MAX_CONCURRENT_READS: Final = 4
@@ -86,7 +87,8 @@ class FloodController(Controller[WatchedStore]):
         if denied and protected.status:
             return Condition(True, "Braked", f"{denied} {protected.message}")
         # Name the brakes here too. The flood itself can make a sample time out, and the next is minutes away.
-        if denied and protected.reason == "LiveDataUnknown":
+        # An unknown size limits no brake.
+        if denied and protected.reason in ("LiveDataUnknown", NotProtected.SIZE_UNKNOWN):
             return replace(protected, message=f"{denied} {protected.message}")
         return protected
 

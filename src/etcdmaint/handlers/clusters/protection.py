@@ -52,6 +52,8 @@ from etcdmaint.protection.protector import Protection, Protector, rescue_depende
 
 # For this many seconds after a burst was last seen, it counts as only pausing.
 _PAUSE_OF_BURST = 60.0
+# The Secrets are read again after this share of the time for which a size has been unknown.
+_REREAD_SHARE = 0.2
 # The failures that a renewed Secret may fix.
 _CREDENTIAL_REASONS = (TLSFailed.reason, AuthenticationFailed.reason)
 _UNPROVEN = Condition(None, "Starting", "Quota protection has yet to sample the cluster again.")
@@ -78,6 +80,8 @@ class ProtectedCluster(Tracked):
     """Whether it is known to ask for no protection."""
     reread_at: float = -math.inf
     """The earliest time at which a failure may have the object or the member list read again."""
+    size_unknown_since: float = math.inf
+    """Since when the reason of the protector's condition is an unknown size."""
     burst_at: float = -math.inf
     """When only early compaction last kept etcd from filling up."""
 
@@ -299,7 +303,20 @@ class ProtectionController(Controller[ProtectedCluster]):
         elif rescue_refused and now >= tracked.reread_at:
             tracked.reread_at = now + self._intervals.retry
             etcd.reread_members()
+        if tracked.was_full or pause >= self._intervals.rpc_timeout:
+            self._look_for_sizes(tracked, now)
         return min(pause, self._intervals.interval), tracked.protector.condition
+
+    def _look_for_sizes(self, tracked: ProtectedCluster, now: float) -> None:
+        """While a size is unknown, have the object and its Secrets read again, ever less often.
+
+        After an upgrade, the chart's Job stores its measurements in a Secret, which changes no generation.
+        """
+        if tracked.protector.condition.reason != NotProtected.SIZE_UNKNOWN:
+            tracked.size_unknown_since = math.inf
+            return
+        since = tracked.size_unknown_since = min(tracked.size_unknown_since, now)
+        tracked.etcd.reread_target(max(_REREAD_SHARE * (now - since), self._intervals.retry))
 
     def _set_condition(self, tracked: ProtectedCluster, condition: Condition | None) -> None:
         """Store the condition, and call `on_condition` if its reason or the spec has changed."""

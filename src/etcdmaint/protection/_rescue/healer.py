@@ -24,7 +24,6 @@ from functools import partial
 from etcdmaint.api.conditions import Condition
 from etcdmaint.api.vocabulary import Severity
 from etcdmaint.compaction.manual import ManualCompaction
-from etcdmaint.compression.resources import Keyspace
 from etcdmaint.defrag._cluster.view import ClusterConnection, Connect
 from etcdmaint.defrag._duration.turn_limit import predict, still_valid
 from etcdmaint.defrag._locking.lock import blocked_by, read_lock, shown
@@ -238,12 +237,6 @@ class Healer:
         action = unreported.action
         unreported.action = ""
         return action and f"{action} The process that did this has not reported it."
-
-    async def estimate_live(
-        self, member: MemberClient, keyspace: Keyspace, *, has_room: bool = False
-    ) -> int:
-        """Under NOSPACE: return a quick estimate of the live bytes. See `LiveData.estimate`."""
-        return await self._live.estimate(member, keyspace, has_room=has_room)
 
     @property
     def live(self) -> LiveData:

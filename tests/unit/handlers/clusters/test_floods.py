@@ -69,6 +69,7 @@ async def test_the_condition_names_a_brake_also_while_the_live_data_is_unknown()
     named = f"An EtcdBrake denies new {brake.scope}. Why."
     assert told(True, "Protected") == Condition(True, "Braked", named)
     assert told(None, "LiveDataUnknown") == Condition(None, "LiveDataUnknown", named)
+    assert told(False, "SizeUnknown") == Condition(False, "SizeUnknown", named)
     # The brakes of a paused etcd are not read, so this one may have been lifted.
     assert told(False, "Paused") == Condition(False, "Paused", "Why.")
     world.watched.brakes.brakes.clear()

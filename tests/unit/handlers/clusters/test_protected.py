@@ -78,3 +78,24 @@ async def test_a_rescue_by_a_replica_that_is_gone_shows_from_the_status(world):
     with shown(world.controller.show_metrics) as value:
         at = value("quota_protection_last_rescue_timestamp_seconds", **LABELS | {"namespace": "ns"})
     assert at == world.clock.now().timestamp() - 300
+
+
+@pytest.mark.parametrize("reason", ["SizeUnknown", "Learner"])
+async def test_a_measurement_that_follows_an_upgrade_is_read_soon_and_ever_less_often(
+    world, reason
+):
+    clock, reads = world.deps.clock, []
+    find, began = world.deps.clusters.find, clock.monotonic()
+
+    async def counted(*arguments):
+        reads.append(clock.monotonic() - began)
+        return await find(*arguments)
+
+    world.deps.clusters.find = counted
+    world.it.protector.condition = Condition(False, reason, "")
+    for _ in range(240):
+        await clock.advance(15)
+        await world.step()
+    in_five_minutes = sum(at <= 300 for at in reads)
+    assert in_five_minutes >= 5 if reason == "SizeUnknown" else in_five_minutes <= 1
+    assert len(reads) < 30

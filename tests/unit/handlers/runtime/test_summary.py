@@ -29,6 +29,7 @@ def conditions(**faults):
         (ETCD_CONNECTIONS, {}, ["Reconciling"]),
         (ETCD_CONNECTIONS, {"Protected": "QuotaUnknown"}, ["Reconciling"]),
         (ETCD_CONNECTIONS, {"Protected": "LiveDataGrows"}, []),
+        (ETCD_CONNECTIONS, {"Protected": "SizeUnknown"}, []),
         (ETCD_CONNECTIONS, {"Ready": "CredentialsUnavailable"}, []),
         (ETCD_CONNECTIONS, {"Ready": TOO_SHORT}, ["Stalled"]),
         (DEFRAG_POLICIES, {"Ready": "InvalidSpec", "Active": "InvalidSpec"}, ["Stalled"]),

@@ -1,0 +1,79 @@
+"""What protection does, and says, while the size of a volume or of the memory is unknown."""
+
+from dataclasses import replace
+from unittest.mock import AsyncMock
+
+import pytest
+
+from etcdmaint.api.vocabulary import SizeSource
+from etcdmaint.etcd.host import Host, Size
+from tests.unit.defrag.pretended import MIB, QUOTA, timeless
+from tests.unit.protection.parts import GIB, ROOMY
+from tests.unit.protection.protected import BOTH, RESCUE, fill, with_tickets
+
+EARLY = replace(BOTH, rescue=False)
+FLAGS = {"volume_size": "--volume-size", "memory_size": "--memory-size"}
+
+
+@pytest.fixture
+def scene(monkeypatch):
+    scene = with_tickets(monkeypatch)
+    scene.use(0.1)
+    return scene
+
+
+def state(scene, **fields):
+    scene.target = replace(scene.target, **fields)
+
+
+@pytest.mark.parametrize("allowed", [EARLY, RESCUE, BOTH])
+@pytest.mark.parametrize("missing", [["volume_size"], ["memory_size"], list(FLAGS)])
+def test_the_first_step_names_each_missing_size_and_stating_it_ends_that(scene, allowed, missing):
+    async def main():
+        state(scene, **dict.fromkeys(missing))
+        assert await scene.step(allowed) == "SizeUnknown"
+        found = scene.protector.condition
+        assert found.status is False
+        assert [name for name, flag in FLAGS.items() if flag in found.message] == missing
+        assert ("neither rescued" in found.message) == ("volume_size" in missing)
+        assert ("Early compaction works" in found.message) == bool(allowed.retention)
+        state(scene, **ROOMY)
+        assert await scene.step(allowed) == "Protected"
+
+    timeless(main())
+
+
+def test_the_measurement_of_one_host_is_enough(scene):
+    size = Size(100 * GIB, SizeSource.MEASURED)
+    state(scene, **dict.fromkeys(FLAGS), hosts={2: Host(memory=size, volume=size)})
+    assert timeless(scene.step(BOTH)) == "Protected"
+
+
+def test_another_obstacle_keeps_its_reason_and_does_not_hide_the_size(scene):
+    state(scene, memory_size=None)
+    scene.use(0.96)
+    scene.live = QUOTA * 95 // 100
+    assert timeless(scene.step(RESCUE)) == "LiveDataTooLarge"
+    assert scene.protector.condition.message.endswith("is not known: set --memory-size.")
+
+
+@pytest.mark.parametrize("volume", [None, MIB], ids=["not stated", "below the file"])
+def test_on_an_unknown_volume_no_rescue_begins_until_its_size_is_stated(scene, volume):
+    async def main():
+        state(scene, volume_size=volume)
+        await scene.step(RESCUE)
+        offer = scene.protector._find_brake = AsyncMock(return_value=None)
+        scene.writes.clear()
+        assert (await fill(scene), scene.writes, offer.called) == ("SizeUnknown", [], False)
+        assert "`etcdmaint rescue --volume-size=SIZE`" in scene.protector.condition.message
+        state(scene, **ROOMY)
+        await scene.sleep(5)
+        assert await scene.step(RESCUE) == "Rescued"
+
+    timeless(main())
+
+
+def test_on_an_unknown_volume_the_alarm_is_not_even_disarmed(scene):
+    state(scene, volume_size=None)
+    scene.world.nospace = True
+    assert (timeless(scene.step(RESCUE)), scene.world.nospace) == ("SizeUnknown", True)
