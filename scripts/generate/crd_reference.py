@@ -50,6 +50,8 @@ A migration sets it on its runs. |
 | `etcdmaint.io/compaction-interval` | EtcdCluster | As `spec.compaction.interval` of an EtcdConnection. |
 | `etcdmaint.io/quota-protection` | EtcdCluster | The fields of an EtcdConnection's `spec.quotaProtection`, \
 such as `earlyCompaction,rescue,minHistory=2m`. |
+| `etcdmaint.io/memory-size` | EtcdCluster | As `spec.memorySize` of an EtcdConnection, such as `8Gi`. \
+Quota protection needs it if the Pods have [no memory limit](../how-to/etcd-in-pods.md#an-etcdcluster). |
 | `etcdmaint.io/migrated` | StorageCompressionConfiguration | Set by the command line, to tell the \
 operator how \
 the migration of a resource has ended. |

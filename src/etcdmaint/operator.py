@@ -273,7 +273,7 @@ class Operator:
         self._deps = Dependencies(
             api=api,
             clusters=Clusters(
-                api, address_map, _control_plane_namespaces(options), self._handshakes
+                api, address_map, _control_plane_namespaces(options), self._handshakes, clock=clock
             ),
             events=self._events,
             leadership=self._elector,

@@ -90,6 +90,14 @@ def parse_bytes(value: str | int, field: str = "") -> int:
     return int(size.to_integral_value(rounding=decimal.ROUND_CEILING))
 
 
+def size_or_none(value: object) -> int | None:
+    """Read a size from another program's object. Return None for anything but a quantity above 0."""
+    try:
+        return max(0, parse_bytes(value)) or None if isinstance(value, str | int) else None
+    except InvalidInput:
+        return None
+
+
 def mistaken_unit(value: object) -> str:
     """Explain a size such as `200m`, which is a valid quantity but not megabytes; "" for any other."""
     match = _QUANTITY.fullmatch(value) if isinstance(value, str) else None

@@ -62,6 +62,7 @@ WATCH = {
     ("etcd-operator.cozystack.io", "etcdmembers"): {"list"},
     ("etcd-operator.cozystack.io", "etcdsnapshots"): {"list"},
     ("", "pods"): {"get"},
+    ("", "persistentvolumeclaims"): {"get"},
     ("", "events"): {"create"},
     ("coordination.k8s.io", "leases[aa20b3a9.etcd-operator.cozystack.io]"): {"list"},
 }

@@ -103,14 +103,23 @@ def test_connect_refers_to_the_secret_and_adds_only_defragmentation(secured, hos
             },
             "serverName": "etcd.apps.svc.cluster.local",
         },
-        "volumeSize": "4Gi",
         "maxTurn": "21s",
     }
     assert policy["spec"]["clusterRef"] == {"kind": "EtcdConnection", "name": "etcd"}
     for words in ("container backup", "CronJob nightly", "{kube-system,apps}", "every Secret"):
         assert words in said.err
     assert "suspended" not in said.err
+    assert "set spec.volumeSize" in said.err  # these claims name no provisioner
+    assert "no memory limit" in said.err
     assert "none is copied" in etcdmaint("connect", FLAG, f"--cacert={secured.tls.ca_file}").err
+
+
+def test_a_command_skips_only_the_member_whose_claim_is_too_small(secured, hosting, etcdmaint):
+    hosting.claims({"csi": {"driver": "pd.csi.storage.gke.io"}}, ("8Gi", "1Mi", "8Gi"))
+    before = [each.defrag_count() for each in secured.members]
+    assert "the volume has 1Mi" in etcdmaint("defrag", "--all", FLAG).out
+    after = [each.defrag_count() for each in secured.members]
+    assert [new - old for old, new in zip(before, after, strict=True)] == [1, 0, 1]
 
 
 def test_only_the_operator_needs_consent_to_a_password_without_tls(

@@ -32,7 +32,7 @@ from etcdmaint.api.metadata import CustomResource, ResourceStatus
 from etcdmaint.api.names import ETCDMAINT_GROUP, ETCDMAINT_VERSION, Resource
 from etcdmaint.api.protection import BrakeRecord, Incident, QuotaProtectionSpec
 from etcdmaint.api.schema import Spec, Status, readable
-from etcdmaint.api.vocabulary import Role
+from etcdmaint.api.vocabulary import Role, SizeSource
 
 ETCD_CONNECTIONS: Final = Resource(
     ETCDMAINT_GROUP, ETCDMAINT_VERSION, "etcdconnections", "EtcdConnection"
@@ -131,6 +131,22 @@ class ConnectionMember(Status):
     quota: Count | None = None
 
 
+class ConnectionHost(Status):
+    """The sizes that count for one member. `memory`, `volume` and `age` are for people to read."""
+
+    member_id: MemberId
+    member: str | None = None
+    memory: str | None = None
+    memory_bytes: Count | None = None
+    memory_source: Word[SizeSource] | None = None
+    volume: str | None = None
+    volume_bytes: Count | None = None
+    volume_source: Word[SizeSource] | None = None
+    snapshot_count: Count | None = None
+    measured_at: Time | None = None
+    age: str | None = None
+
+
 class Peer(Status):
     """A member's name, and one of its peer URLs."""
 
@@ -209,6 +225,7 @@ class EtcdConnectionStatus(ResourceStatus):
     protected: str | None = None
     client_certificate_expires: Time | None = None
     members: Annotated[tuple[ConnectionMember, ...], readable(ConnectionMember, "member_id")] = ()
+    hosts: Annotated[tuple[ConnectionHost, ...], readable(ConnectionHost, "member_id")] = ()
     compaction: CompactionStatus | None = None
     forecast: ForecastStatus | None = None
     sizes: Annotated[tuple[SizeSample, ...], readable(SizeSample, "hour")] = ()
@@ -230,8 +247,8 @@ class EtcdConnectionStatus(ResourceStatus):
         return self.observed_generation == generation and (measured or generation == 1)
 
     def to_wire(self) -> dict[str, Any]:
-        """Return the status as JSON for the Kubernetes API, without empty lists of incidents and brakes."""
-        optional = ("incidents", "brakes")
+        """Return the status as JSON, without empty lists of hosts, incidents and brakes."""
+        optional = ("hosts", "incidents", "brakes")
         return {k: value for k, value in super().to_wire().items() if value or k not in optional}
 
 

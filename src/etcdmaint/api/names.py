@@ -24,6 +24,7 @@ ALLOW_UNSAFE_VERSION_ANNOTATION: Final = "etcdmaint.io/allow-unsafe-version"
 WAIT_FOR_WRITES_ANNOTATION: Final = "etcdmaint.io/wait-for-writes"
 COMPACTION_INTERVAL_ANNOTATION: Final = "etcdmaint.io/compaction-interval"
 QUOTA_PROTECTION_ANNOTATION: Final = "etcdmaint.io/quota-protection"
+MEMORY_SIZE_ANNOTATION: Final = "etcdmaint.io/memory-size"
 
 POLICY_LABEL: Final = f"{COZYSTACK_GROUP}/defrag-policy"
 CLUSTER_LABEL: Final = f"{COZYSTACK_GROUP}/cluster"

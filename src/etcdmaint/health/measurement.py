@@ -14,6 +14,7 @@ from etcdmaint.api.conditions import Condition
 from etcdmaint.api.connection import CompactionStatus, ConnectionMember
 from etcdmaint.api.vocabulary import Role
 from etcdmaint.errors import ClusterNotHealthy, EtcdError, EtcdmaintError, SpaceExceeded
+from etcdmaint.etcd.host import Host
 from etcdmaint.etcd.known_cluster import Fingerprint
 from etcdmaint.etcd.metrics import MemberMetrics
 from etcdmaint.etcd.types import AlarmKind, Member
@@ -62,6 +63,8 @@ class Measurement:
     """The source of the flood (new objects of one resource that fill etcd) that `protected` reports."""
     fingerprint: Fingerprint | None = None
     """What the measured cluster is recognized by."""
+    hosts: Mapping[int, Host] = field(default_factory=dict)
+    """The sizes that count for each member, by member ID."""
 
     @property
     def checks_passed(self) -> Condition:

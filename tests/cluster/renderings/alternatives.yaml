@@ -398,8 +398,9 @@ rules:
   resources: [etcdmembers, etcdsnapshots]
   verbs: [list]
 # Restarts of a member's container: the other operator deletes a member that has too many.
+# Also the container's memory limit, and the capacity of its claim.
 - apiGroups: [""]
-  resources: [pods]
+  resources: [pods, persistentvolumeclaims]
   verbs: [get]
 - apiGroups: [""]
   resources: [events]
@@ -462,8 +463,9 @@ rules:
   resources: [etcdmembers, etcdsnapshots]
   verbs: [list]
 # Restarts of a member's container: the other operator deletes a member that has too many.
+# Also the container's memory limit, and the capacity of its claim.
 - apiGroups: [""]
-  resources: [pods]
+  resources: [pods, persistentvolumeclaims]
   verbs: [get]
 - apiGroups: [""]
   resources: [events]

@@ -182,8 +182,9 @@ rules:
   resources: [etcdmembers, etcdsnapshots]
   verbs: [list]
 # Restarts of a member's container: the other operator deletes a member that has too many.
+# Also the container's memory limit, and the capacity of its claim.
 - apiGroups: [""]
-  resources: [pods]
+  resources: [pods, persistentvolumeclaims]
   verbs: [get]
 - apiGroups: [""]
   resources: [events]

@@ -114,7 +114,7 @@ def test_a_stored_size_such_as_200m_does_not_block_the_status(crd: str) -> None:
         for rule in node.get("x-kubernetes-validations", ())
         if "thousandths" in rule["message"]
     ]
-    assert len(rules) == 2
+    assert len(rules) == (3 if crd == CONNECTION else 2)
     for rule in rules:
         assert rule["rule"].startswith("oldSelf.hasValue() && oldSelf.value() == self || ")
         # Otherwise the rule is skipped when an object is created.

@@ -223,10 +223,33 @@ def test_only_the_size_of_a_disk_is_believed(hosting, capsys, source, size):
     hosting.statefulset()
     hosting.claims(source)
     del hosting.objects["pods", "etcd-1"]
-    assert reached().target.volume_size == size
+    volume = hosts_reached()[1].volume
+    assert (volume and volume.bytes) == size
     assert ("4Gi (claim data-etcd-1)" if size else "may share its disk") in capsys.readouterr().err
     hosting.denied.add("persistentvolumes")
-    assert reached().target.volume_size is None
+    assert hosts_reached()[1].volume is None
+    assert "you lack the right to get persistentvolumes" in capsys.readouterr().err
+
+
+def hosts_reached(names=("etcd-0", "etcd-1", "etcd-2")):
+    """The hosts after a connection has asked for the Pods of members with these names."""
+    target = reached().target
+    members = [Member(index, name) for index, name in enumerate(names)]
+    for member in members:
+        target.access.tunnels.endpoints_of(member, members)
+    return target.hosts
+
+
+def test_each_member_has_the_sizes_of_its_pod_or_the_least_of_those_that_may_run_it(
+    hosting, capsys
+):
+    hosting.statefulset("--snapshot-count=5000", resources={"limits": {"memory": "2Gi"}})
+    hosting.claims({"csi": {}}, ("8Gi", "4Gi", "6Gi"))
+    host = hosts_reached()[2]
+    assert (host.memory.bytes, host.volume.bytes, host.snapshot_count) == (2 << 30, 6 << 30, 5000)
+    assert "Memory: 2Gi (the container's limit)" in capsys.readouterr().err
+    hosts = hosts_reached(("etcd-0", "b", "c"))
+    assert [hosts[each].volume.bytes >> 30 for each in range(3)] == [8, 4, 4]
 
 
 @pytest.mark.parametrize(

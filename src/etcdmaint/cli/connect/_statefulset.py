@@ -5,7 +5,7 @@ The object gets the StatefulSet's namespace and name, and refers to its Secrets.
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 
 import click
 
@@ -19,10 +19,12 @@ from etcdmaint.cli import console
 from etcdmaint.cli.connect.store import store, stored
 from etcdmaint.cli.source._statefulset import EtcdInPods
 from etcdmaint.cli.source.connection import ConnectionOptions
+from etcdmaint.clock import SystemClock
 from etcdmaint.errors import InvalidInput, KubeError
 from etcdmaint.etcd.cluster import ask_any
 from etcdmaint.etcd.discovery import advertised
 from etcdmaint.etcd.endpoint import Endpoint
+from etcdmaint.etcd.host import Host, smallest
 from etcdmaint.etcd.types import Member
 from etcdmaint.kube._pods.credentials import Credential, name_to_verify
 from etcdmaint.kube._pods.pod import EtcdPod, etcd_container
@@ -30,7 +32,8 @@ from etcdmaint.kube._pods.reader import KeyRef, naming_missing_right
 from etcdmaint.kube._pods.statefulset import StatefulSet
 from etcdmaint.kube.client import Json, KubeApi, NotFound
 from etcdmaint.kube.resources import FIELD_MANAGER, SECRETS
-from etcdmaint.quantities import format_duration, parse_duration
+from etcdmaint.kube.targets.pod_hosts import PodHosts
+from etcdmaint.quantities import format_duration, format_size, parse_duration, size_or_none
 
 CRON_JOBS = Resource("batch", "v1", "cronjobs", "CronJob")
 
@@ -57,10 +60,14 @@ async def connect_statefulset(
         ref = {"kind": ETCD_CONNECTIONS.kind, "name": statefulset.name}
         objects.append(_object(DEFRAG_POLICIES, statefulset, policy | {"clusterRef": ref}))
     async with connection.kubernetes.api() as api:
+        hosts = await _hosts_for_operator(api, statefulset)
+        stated: Json = {}
         if style:
             console.print_document({"apiVersion": "v1", "kind": "List", "items": objects}, style)
         else:
-            await _write(api, objects, cluster.cluster_id, given)
+            stated = await _write(api, objects, cluster.cluster_id, given)
+        for note in _size_notes(hosts, stated):
+            console.print_note(note)
         for warning in await _other_defragmenters(api, statefulset):
             console.print_note(f"warning: {warning}")
     if policy and len(cluster.members) == 1:
@@ -123,8 +130,6 @@ def _spec(connection: ConnectionOptions, pods: EtcdInPods, members: Sequence[Mem
                     "unencrypted over the cluster's network",
                 )
             spec["auth"]["allowPlaintextPassword"] = True
-    if size := target.volume_size:
-        spec["volumeSize"] = str(size) if size % 2**30 else f"{size >> 30}Gi"
     # One member's defragmentation must end before the liveness probe fails.
     if limit := pods.probe_limit:
         spec["maxTurn"] = format_duration(limit)
@@ -181,8 +186,8 @@ def _object(resource: Resource, statefulset: StatefulSet, spec: Json) -> Json:
     }
 
 
-async def _write(api: KubeApi, objects: list[Json], cluster_id: int, given: Json) -> None:
-    """Store the objects, of which the first is the EtcdConnection. Raises ClickException.
+async def _write(api: KubeApi, objects: list[Json], cluster_id: int, given: Json) -> Json:
+    """Store the objects, and return the earlier spec of the first, the EtcdConnection. Raises ClickException.
 
     An existing connection is changed only if it has this cluster's ID, or shares an endpoint with it.
     """
@@ -203,12 +208,9 @@ async def _write(api: KubeApi, objects: list[Json], cluster_id: int, given: Json
             console.print_note(
                 f"warning: spec.maxTurn stays {existing_limit}, but the liveness probe allows only {limit}"
             )
-        # Leave volumeSize to another owner. Otherwise keep the stored size if no new one is known: server-side
-        # apply would remove it.
-        if owners(before, "volumeSize") - {FIELD_MANAGER}:
-            spec.pop("volumeSize", None)
-        elif size := before["spec"].get("volumeSize"):
-            spec.setdefault("volumeSize", size)
+        # Server-side apply would remove a volumeSize that an earlier release has written.
+        if owners(before, "volumeSize") == {FIELD_MANAGER}:
+            spec["volumeSize"] = before["spec"]["volumeSize"]
     for each in objects:
         try:
             await store(api, each, given=given)
@@ -220,6 +222,34 @@ async def _write(api: KubeApi, objects: list[Json], cluster_id: int, given: Json
                 raise
             fault = f"the CRD of {each['kind']} is older than this command: upgrade the chart first"
             raise click.ClickException(fault) from None
+    return dict(part_of(before or {}, "spec"))
+
+
+async def _hosts_for_operator(api: KubeApi, statefulset: StatefulSet) -> list[Host] | None:
+    """Return the sizes as the operator will find them, or None if a claim cannot be read."""
+    hosts = PodHosts(api, statefulset.namespace, SystemClock())
+    answered = await hosts.note(dict(enumerate(dict(pod.obj) for pod in statefulset.pods)))
+    return list(hosts.values()) if answered else None
+
+
+def _size_notes(hosts: Sequence[Host] | None, spec: Json) -> Iterator[str]:
+    """Yield advice on each size that the operator will lack, and on a volumeSize below the claims."""
+    if hosts is None:
+        return
+    volume = smallest(each.volume for each in hosts)
+    stated = size_or_none(spec.get("volumeSize"))
+    if not (volume or stated):
+        yield (
+            "if status.hosts shows the volume as unknown, set spec.volumeSize. Without a size, room on the "
+            "disk is not checked, and quota protection does not rescue a full etcd"
+        )
+    elif volume and stated and stated < volume.bytes:
+        yield (
+            f"warning: spec.volumeSize stays {spec['volumeSize']}, but the claims have "
+            f"{format_size(volume.bytes)}. Remove the field, and the operator follows the claims"
+        )
+    if not (spec.get("memorySize") or any(each.memory for each in hosts)):
+        yield "etcd's container has no memory limit. For quota protection, set one, or spec.memorySize"
 
 
 async def _other_defragmenters(api: KubeApi, statefulset: StatefulSet) -> list[str]:

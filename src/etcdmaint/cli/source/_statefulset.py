@@ -1,6 +1,6 @@
 """Turns --statefulset into a Target, with a port-forward tunnel to each of etcd's Pods.
 
-`connection` calls `open_statefulset`. Credentials and the volume size come from the flags first, and otherwise
+`connection` calls `open_statefulset`. Credentials and sizes come from the flags first, and otherwise
 from the Pods. A note says where each is from. `EtcdInPods` answers later questions about the Pods' probes and
 restarts.
 """
@@ -12,6 +12,7 @@ import shlex
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass, replace
+from datetime import UTC, datetime
 from typing import Any
 
 import click
@@ -24,6 +25,7 @@ from etcdmaint.cli.options import Kubernetes, ObjectName
 from etcdmaint.cli.source._credential_flags import read_file, read_login, require_pair
 from etcdmaint.etcd.access import Access
 from etcdmaint.etcd.endpoint import Endpoint
+from etcdmaint.etcd.host import Host, smallest
 from etcdmaint.etcd.reachability import Unreachable, why_unreachable
 from etcdmaint.etcd.types import Member
 from etcdmaint.kube._pods.credentials import (
@@ -32,6 +34,7 @@ from etcdmaint.kube._pods.credentials import (
     certified_names,
     name_to_verify,
 )
+from etcdmaint.kube._pods.host import HostsOfMembers, host_of
 from etcdmaint.kube._pods.pod import EtcdPod, etcd_container
 from etcdmaint.kube._pods.reader import NamespaceReader
 from etcdmaint.kube._pods.state import PodState, probes_of, uptime_when_full
@@ -193,10 +196,14 @@ async def open_statefulset(
         names_by_pod = {
             p.name: await certified_names(reader, p) if tls else [] for p in statefulset.pods
         }
-        size = context.params.get("volume_size")
-        size_source = "--volume-size"
-        if size is None:
-            size, size_source = await volume_size(reader, statefulset.pods)
+        volumes = {p.name: await _volume(reader, p, statefulset) for p in statefulset.pods}
+    now = datetime.now(UTC)
+    hosts = {p.name: host_of(p, volumes[p.name][0], now) for p in statefulset.pods}
+    # The note names a volume that is unknown, or else the smallest.
+    size, size_source = min(volumes.values(), key=lambda each: each[0] or 0)
+    if given_size := context.params.get("volume_size"):
+        size, size_source = given_size, "--volume-size"
+    memory = _memory_note(hosts, context.params.get("memory_size"))
     tls_names = {
         Endpoint(p.name, listener.port, secure): name_to_verify(_host(p), names_by_pod[p.name])
         for p in statefulset.pods
@@ -207,7 +214,7 @@ async def open_statefulset(
     context.call_on_close(pods.tunnels.close)
     # This opens a test tunnel, and raises Forbidden if port-forwarding is denied.
     await pods.tunnels.check()
-    print_note(". ".join(_sources(pods, api.address, size, size_source)))
+    print_note(". ".join(_sources(pods, api.address, size, size_source, memory)))
     for warning in _volume_warnings(pod, size):
         print_note(f"warning: {warning}")
     # With this setting, the client port serves no /metrics. The host "::" means any address, so that these
@@ -217,7 +224,27 @@ async def open_statefulset(
     access = Access(
         tls, login, allow_plaintext_password=True, metrics_listeners=http, tunnels=pods.tunnels
     )
-    return Target(seeds=tuple(tls_names), access=access, volume_size=size), pods
+    of_members = HostsOfMembers(hosts, pods.tunnels.pods_of_members)
+    target = Target(seeds=tuple(tls_names), access=access, hosts=of_members)
+    return target.with_flags(volume_size=given_size), pods
+
+
+async def _volume(
+    reader: NamespaceReader, pod: EtcdPod, statefulset: StatefulSet
+) -> tuple[int | None, str]:
+    """Return the size of a Pod's volume and its name, or None and the reason."""
+    try:
+        return await volume_size(reader, pod, statefulset.pods)
+    except errors.KubeError as error:
+        return None, str(error)
+
+
+def _memory_note(hosts: Mapping[str, Host], given: int | None) -> str:
+    """Return the members' least memory and where it is from, or "" if no Pod has a limit."""
+    if given:
+        return f"{format_size(given)} (--memory-size)"
+    least = smallest(each.memory for each in hosts.values())
+    return f"{format_size(least.bytes)} (the container's limit)" if least else ""
 
 
 def _host(pod: EtcdPod) -> str:
@@ -227,7 +254,9 @@ def _host(pod: EtcdPod) -> str:
     return next(hosts, pod.dns_name or pod.name)
 
 
-def _sources(pods: EtcdInPods, server: str, size: int | None, size_source: str) -> Iterator[str]:
+def _sources(
+    pods: EtcdInPods, server: str, size: int | None, size_source: str, memory: str
+) -> Iterator[str]:
     """Yield the sentences that say which StatefulSet is used, and where each setting is from."""
     yield f"forwarding to StatefulSet {pods.statefulset} through {server}"
     given = pods.credentials
@@ -235,6 +264,8 @@ def _sources(pods: EtcdInPods, server: str, size: int | None, size_source: str) 
     used = {"CA": given.ca, "Client certificate": certificate, "Password": given.password}
     yield from (f"{what}: from {each.source}" for what, each in used.items() if each)
     yield f"Volume size: {format_size(size) if size else 'unknown'} ({size_source})"
+    if memory:
+        yield f"Memory: {memory}"
     if limit := pods.probe_limit:
         full = ", and may restart a full etcd" if pods.uptime_when_full else ""
         yield f"The liveness probe allows {format_duration(limit)} without an answer{full}"

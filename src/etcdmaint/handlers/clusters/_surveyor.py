@@ -21,9 +21,11 @@ from etcdmaint.handlers.clusters._scrape_history import ScrapeHistory
 from etcdmaint.health._compacted import CompactionObserver, compacted_revision_in
 from etcdmaint.health._outdated import is_scrape_outdated
 from etcdmaint.health._restore_detection import RestoreDetector, answers_in
+from etcdmaint.health.hosts import hosts_of
 from etcdmaint.health.measurement import Measurement, measurement_of
 from etcdmaint.health.result import Check
 from etcdmaint.health.survey import Survey, scrape, take_survey
+from etcdmaint.kube.targets.pod_hosts import PodHosts
 from etcdmaint.target import Target
 
 # Log lines show this name, and it is the monitor's work that they report.
@@ -95,6 +97,8 @@ class Surveyor:
         self, client: ClusterClient, target: Target, compaction_gap: float
     ) -> tuple[Survey, Measurement]:
         """Take one survey, and return it with its verdict. `compaction_gap` is as in `Survey`."""
+        if isinstance(target.hosts, PodHosts):
+            await target.hosts.refresh(client.members)
         now = self._clock.monotonic()
         survey, has_new_scrape = await self._take_survey(client, target, now)
         if has_new_scrape:
@@ -114,6 +118,7 @@ class Surveyor:
         measurement = measurement_of(
             survey, of_same_metrics=self._checks if has_same_metrics else ()
         )
+        measurement.hosts = hosts_of(target, survey.observation)
         self._checks = measurement.checks
         return survey, measurement
 

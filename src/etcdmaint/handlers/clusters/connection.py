@@ -18,6 +18,7 @@ from etcdmaint.api.connection import (
     ETCD_CONNECTIONS,
     CompactionStatus,
     ConnectionCondition,
+    ConnectionHost,
     EtcdConnectionStatus,
     ForecastStatus,
     SizeSample,
@@ -38,7 +39,7 @@ from etcdmaint.handlers.clusters.protection import ProtectionController
 from etcdmaint.handlers.runtime._summary import SUMMARIES
 from etcdmaint.health.measurement import Measurement
 from etcdmaint.kube.client import Json
-from etcdmaint.kube.targets import fingerprints
+from etcdmaint.kube.targets import fingerprints, host_status
 
 _MAX_STATUS_AGE = timedelta(minutes=10)
 # A size is worth a write once it has moved by a twentieth, or by 16 MiB.
@@ -82,6 +83,11 @@ class ConnectionController(ClusterObjectController):
         earlier = it.measurement.fingerprint if it.measurement else None
         is_stored = bool(part_of(it.obj, "status", "fingerprint"))
         has_learned = not is_stored and measurement.fingerprint not in (None, earlier)
+        # The same goes for the hosts.
+        if not part_of(it.obj, "status").get("hosts"):
+            hosts = host_status.without_times(_hosts(measurement))
+            known = it.measurement and host_status.without_times(_hosts(it.measurement))
+            has_learned |= bool(hosts) and hosts != known
         it.measurement = measurement
         self._share_compaction_state(
             it, measurement, api_server=bool(part_of(it.obj, "spec").get("kubernetesStorage"))
@@ -115,6 +121,10 @@ class ConnectionController(ClusterObjectController):
             )
         elif tracked.compaction.awaited is not None:
             measurement.compaction = CompactionStatus(awaited=tracked.compaction.awaited)
+
+
+def _hosts(measurement: Measurement) -> tuple[ConnectionHost, ...]:
+    return host_status.to_status(measurement.hosts, measurement.members)
 
 
 def _certificate_condition(
@@ -217,6 +227,9 @@ def wanted_status(
     fingerprint = fingerprints.recorded_fingerprint(old)
     if found.fingerprint is not None:
         fingerprint = fingerprints.to_status(found.fingerprint, endpoints)
+    hosts = _hosts(found)
+    if not found.cluster_id and old.is_of(endpoints, generation_of(obj)):
+        hosts = old.hosts
     new = EtcdConnectionStatus(
         observed_generation=generation_of(obj),
         # Keep the last known ID while the cluster does not answer.
@@ -226,6 +239,7 @@ def wanted_status(
         protected=old.protected,
         client_certificate_expires=found.certificate_expires,
         members=found.members if found.cluster_id else remembered,
+        hosts=tuple(host_status.with_age(each, now) for each in hosts),
         compaction=found.compaction,
         conditions=tuple(set_conditions(kept_conditions, conditions, generation_of(obj), now)),
         forecast=old.forecast,
@@ -289,7 +303,9 @@ def _worth_writing(old: EtcdConnectionStatus, new: EtcdConnectionStatus, now: da
     # The endpoints and the flood are ignored because an older CRD prunes them, so they would always differ.
     # Their changes show in the generation, and in the message of the condition Protected.
     ignored = {"measured_at": None, "members": (), "compaction": None, "observed_endpoints": None}
-    ignored["flood"] = None
+    ignored |= {"flood": None, "hosts": ()}
+    if old.hosts and host_status.without_times(old.hosts) != host_status.without_times(new.hosts):
+        return True
     if old.fingerprint is None:
         ignored["fingerprint"] = None
     if old.model_copy(update=ignored) != new.model_copy(update=ignored):

@@ -38,6 +38,7 @@ from etcdmaint.health.measurement import Measurement, unreachable
 from etcdmaint.health.survey import Survey
 from etcdmaint.kube.client import KubeError
 from etcdmaint.kube.resources import ObjectRef
+from etcdmaint.kube.targets.pod_hosts import PodHosts
 from etcdmaint.target import Target
 
 # The gRPC keepalive in seconds, as in kube-apiserver's compactor, whose watch is also always open.
@@ -129,6 +130,9 @@ class EtcdMonitor:
             # The check compares the seeds' answers with `last_seen`, and stores its result there.
             if check_seeds and self.target and self.target.access.last_seen:
                 await self._connection.client.check_seeds()
+            # Quota protection's first step needs the sizes. Later, only the measurements read them again.
+            if self.target and isinstance(self.target.hosts, PodHosts) and not urgent:
+                await self.target.hosts.read_new(self._connection.client.members)
         except KubeError:
             raise
         except EtcdmaintError as error:

@@ -40,7 +40,7 @@ from etcdmaint.handlers.runtime.controller import Controller, Tracked
 from etcdmaint.handlers.runtime.dependencies import Dependencies
 from etcdmaint.kube.client import Json
 from etcdmaint.kube.resources import ETCD_CLUSTERS, ObjectRef
-from etcdmaint.kube.targets.cozystack import paused_by
+from etcdmaint.kube.targets.cozystack import paused_by, stated_memory
 from etcdmaint.observability import metrics
 from etcdmaint.observability._reclaimed import count_reclaimed
 from etcdmaint.observability._rescues import RescueCounter
@@ -364,6 +364,13 @@ class ClusterProtection(ProtectionController):
     """Protects the etcds of EtcdClusters, which ask for it in an annotation."""
 
     resource = ETCD_CLUSTERS
+
+    def on_update(self, obj: Json) -> ProtectedCluster:
+        """Also have the target read again if the stated memory has changed, which makes no generation."""
+        tracked = self._tracked.get(obj["metadata"]["uid"])
+        if tracked and stated_memory(tracked.obj) != stated_memory(obj):
+            tracked.etcd.distrust()
+        return super().on_update(obj)
 
     def asked_for(self, obj: Json) -> tuple[QuotaProtectionSpec, float]:
         """Read the annotations. A compaction interval that is invalid is reported elsewhere."""

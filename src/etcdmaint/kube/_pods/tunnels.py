@@ -54,7 +54,10 @@ def _private_folder() -> tempfile.TemporaryDirectory[str]:
 
 
 class PodTunnels:
-    """Implements `Tunnels`. `names` has each Pod's endpoint, with the name that TLS verifies there."""
+    """Implements `Tunnels`. `names` has each Pod's endpoint, with the name that TLS verifies there.
+
+    `pods_of_members` has the names of the Pods that may run each member, by member ID. Connecting fills it.
+    """
 
     def __init__(
         self, access: ApiAccess, statefulset: StatefulSet, names: Mapping[Endpoint, str]
@@ -62,6 +65,7 @@ class PodTunnels:
         self._folder = _private_folder()
         self.delay = 0.0
         self.endpoints = {each.host: each for each in names}
+        self.pods_of_members: dict[int, list[str]] = {}
         self._access = access
         self._statefulset = statefulset
         self._names = names
@@ -105,7 +109,9 @@ class PodTunnels:
 
     def endpoints_of(self, member: Member, members: Sequence[Member]) -> list[Endpoint]:
         """Return the endpoints of the Pods that may run a member."""
-        return [self.endpoints[pod.name] for pod in self._statefulset.pods_of(member, members)]
+        names = [pod.name for pod in self._statefulset.pods_of(member, members)]
+        self.pods_of_members[member.id] = names
+        return [self.endpoints[name] for name in names]
 
     async def route(self, endpoint: Endpoint) -> tuple[Path, str]:
         """Return the socket of the tunnel to a port of a Pod, and the name to verify."""

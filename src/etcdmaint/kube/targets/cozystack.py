@@ -12,12 +12,13 @@ from collections.abc import Mapping, Sequence
 from typing import Any
 
 from etcdmaint.api.metadata import is_paused
-from etcdmaint.api.names import PAUSED_ANNOTATION
+from etcdmaint.api.names import MEMORY_SIZE_ANNOTATION, PAUSED_ANNOTATION
 from etcdmaint.api.objects import part_of
 from etcdmaint.defrag.run import DesiredMember
-from etcdmaint.errors import ClusterNotReady, InvalidInput
+from etcdmaint.errors import ClusterNotReady
 from etcdmaint.etcd.endpoint import Endpoint
-from etcdmaint.quantities import format_part, parse_bytes
+from etcdmaint.kube._pods.host import memory_beside
+from etcdmaint.quantities import format_part, mistaken_unit, size_or_none
 from etcdmaint.target import Fields, Target
 
 CLUSTER_LABEL = "etcd-operator.cozystack.io/cluster"
@@ -32,7 +33,8 @@ _FIELDS = Fields(
     metrics=f"port {METRICS_PORT} of their Pods",
     quota="spec.options.quotaBackendBytes of the EtcdCluster",
     volume_size="spec.storage.size of the EtcdCluster",
-    memory_size="spec.resources.limits.memory of the EtcdCluster",
+    # A limit in spec.resources reaches only the members that are created later.
+    memory_size=f"the annotation {MEMORY_SIZE_ANNOTATION} of the EtcdCluster",
 )
 
 Json = Mapping[str, Any]
@@ -75,20 +77,31 @@ def read_cluster(cluster: Json, members: Sequence[Json], snapshots: Sequence[Jso
         )
         for member in own_members
     )
+    storage = {**part_of(cluster, "spec", "storage"), **part_of(observed, "storage")}
+    volume = size_or_none(storage.get("size"))
+    stated = stated_memory(cluster)
+    memory = None if mistaken_unit(stated) else size_or_none(stated)
+    if memory and storage.get("medium") == "Memory":
+        memory = memory_beside(memory, volume)
     return Target(
         # Each member by its own name below its own headless Service, never a Service in front.
         seeds=tuple(
             Endpoint(_host(member, namespace), 2379, secure=secure) for member in own_members
         ),
         metrics_port=METRICS_PORT,
-        volume_size=_size(part_of(observed, "storage").get("size"))
-        or _size(part_of(cluster, "spec", "storage").get("size")),
+        volume_size=volume,
+        memory_size=memory,
         quota_bytes=_quota(part_of(observed, "options")) or DEFAULT_QUOTA,
         desired=desired,
         paused=paused_by("EtcdCluster", cluster),
         member_names={each.member_id: each.name for each in desired if each.member_id is not None},
         fields=_FIELDS,
     )
+
+
+def stated_memory(cluster: Json) -> str | None:
+    """Return the annotation that states the members' memory. If it is no size, the memory is not stated."""
+    return part_of(cluster, "metadata", "annotations").get(MEMORY_SIZE_ANNOTATION)
 
 
 def tls_secrets(cluster: Json) -> tuple[str, str] | None:
@@ -190,12 +203,3 @@ def _member_id(member: Json) -> int | None:
 def _quota(options: Json) -> int | None:
     quota = options.get("quotaBackendBytes")
     return quota if isinstance(quota, int) and quota > 0 else None
-
-
-def _size(value: object) -> int | None:
-    if not isinstance(value, str | int):
-        return None
-    try:
-        return parse_bytes(value) or None
-    except InvalidInput:
-        return None

@@ -88,8 +88,38 @@ async def find_pod(
     return None
 
 
+async def find_own_pod(
+    api: KubeApi, member: Member, namespace: str, seeds: Collection[str], *, alone: bool
+) -> Json | None:
+    """Find the member's Pod in one namespace, by a DNS name. Raises KubeError.
+
+    One of the `seeds` counts too, if it has the member's name or the member is `alone`. A member that has only
+    IP addresses costs no request.
+    """
+    own_seeds = (url for url in seeds if alone or f"//{member.name}." in url)
+    urls = (*member.client_urls, *member.peer_urls, *own_seeds)
+    hosts = sorted(hosts_of(urls))
+    # With a Service of another namespace, a short name does not mean this namespace either.
+    services = [host for host in hosts if "svc" in host.split(".")]
+    for where, name in dict.fromkeys(_dns_names(services or hosts, namespace)):
+        if where == namespace and _POD_NAME.fullmatch(name):
+            with _if_readable():
+                if pod := member_pod([await api.get(PODS, namespace, name)], urls):
+                    return pod
+    return None
+
+
 def _pod_names(member: Member, hosts: list[str], namespace: str) -> Iterator[tuple[str, str]]:
     """Yield the namespaces and names that the member's Pod may have, by its DNS names and its own name."""
+    yield from _dns_names(hosts, namespace)
+    if hosts:
+        yield namespace, member.name
+        # A static Pod has the name of its node after its own.
+        yield namespace, f"etcd-{member.name}"
+
+
+def _dns_names(hosts: list[str], namespace: str) -> Iterator[tuple[str, str]]:
+    """Yield the namespace and the name of the Pod that each host may mean."""
     for host in hosts:
         # A DNS name is NAME.NAMESPACE.svc or NAME.SERVICE.NAMESPACE[.svc], or a short form without a namespace.
         match [] if _IP_ADDRESS.fullmatch(host) else host.split("."):
@@ -97,10 +127,6 @@ def _pod_names(member: Member, hosts: list[str], namespace: str) -> Iterator[tup
                 yield where, name
             case [name] | [name, _]:
                 yield namespace, name
-    if hosts:
-        yield namespace, member.name
-        # A static Pod has the name of its node after its own.
-        yield namespace, f"etcd-{member.name}"
 
 
 @contextlib.contextmanager

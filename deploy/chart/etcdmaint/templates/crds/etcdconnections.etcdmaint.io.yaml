@@ -516,6 +516,62 @@ spec:
                         description: Its backend quota, in bytes; absent for none.
                         type: integer
                         format: int64
+                hosts:
+                  description: >-
+                    The memory and the volume that count for each member. Of a stated and a measured size, that is
+                    the smaller. An old measurement stays in force.
+                  type: array
+                  x-kubernetes-list-type: map
+                  x-kubernetes-list-map-keys: [memberID]
+                  items:
+                    type: object
+                    required: [memberID]
+                    properties:
+                      memberID:
+                        description: The member ID, as 16 hexadecimal digits.
+                        type: string
+                        pattern: ^[0-9a-f]{16}$
+                      member:
+                        description: The member's name.
+                        type: string
+                      memory:
+                        description: >-
+                          The memory that the member can have, such as 7.6Gi. If it is unknown, set
+                          spec.memorySize.
+                        type: string
+                      memoryBytes:
+                        description: The same in bytes; absent if it is unknown.
+                        type: integer
+                        format: int64
+                      memorySource:
+                        description: >-
+                          Stated is the spec, Measured is the chart's Job, and Pod is the limit of etcd's
+                          container. OtherMember means that the smallest size of another member stands in.
+                        type: string
+                        enum: [Stated, Measured, Pod, OtherMember]
+                      volume:
+                        description: >-
+                          The size of its data volume, such as 20Gi. If it is unknown, set spec.volumeSize.
+                        type: string
+                      volumeBytes:
+                        description: The same in bytes; absent if it is unknown.
+                        type: integer
+                        format: int64
+                      volumeSource:
+                        description: As memorySource. Pod is the capacity of the Pod's claim.
+                        type: string
+                        enum: [Stated, Measured, Pod, OtherMember]
+                      snapshotCount:
+                        description: Its --snapshot-count; absent if etcd's default is assumed.
+                        type: integer
+                        format: int64
+                      measuredAt:
+                        description: When the older of the two sizes was measured; absent if neither is measured.
+                        type: string
+                        format: date-time
+                      age:
+                        description: How old that measurement was at status.measuredAt, such as 5h.
+                        type: string
                 compaction:
                   description: The progress of compaction.
                   type: object

@@ -1,0 +1,72 @@
+"""Converts between the members' hosts and `status.hosts` of an EtcdConnection."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping
+from datetime import datetime
+
+from etcdmaint.api.connection import ConnectionHost, ConnectionMember
+from etcdmaint.api.vocabulary import SizeSource
+from etcdmaint.etcd.host import Host, Size
+from etcdmaint.quantities import format_size
+
+_UNKNOWN = "unknown"
+_MINUTES = (("d", 24 * 60), ("h", 60))
+
+
+def to_status(
+    hosts: Mapping[int, Host], members: Iterable[ConnectionMember]
+) -> tuple[ConnectionHost, ...]:
+    """Return an entry for each member that has a host, without its age."""
+    return tuple(_entry(each, hosts[each.member_id]) for each in members if each.member_id in hosts)
+
+
+def _entry(member: ConnectionMember, host: Host) -> ConnectionHost:
+    memory, volume = host.memory, host.volume
+    times = (size.measured_at for size in (memory, volume) if size)
+    return ConnectionHost(
+        member_id=member.member_id,
+        member=member.name,
+        memory=format_size(memory.bytes) if memory else _UNKNOWN,
+        memory_bytes=memory.bytes if memory else None,
+        memory_source=memory.source if memory else None,
+        volume=format_size(volume.bytes) if volume else _UNKNOWN,
+        volume_bytes=volume.bytes if volume else None,
+        volume_source=volume.source if volume else None,
+        snapshot_count=host.snapshot_count,
+        measured_at=min(filter(None, times), default=None),
+    )
+
+
+def with_age(entry: ConnectionHost, now: datetime) -> ConnectionHost:
+    """Return the entry with the age of its measurement, such as `4m`, `5h` or `12d`."""
+    if entry.measured_at is None:
+        return entry
+    minutes = max(0, int((now - entry.measured_at).total_seconds() // 60))
+    ages = (f"{minutes // length}{unit}" for unit, length in _MINUTES if minutes >= 2 * length)
+    return entry.model_copy(update={"age": next(ages, f"{minutes}m")})
+
+
+def without_times(entries: Iterable[ConnectionHost]) -> list[ConnectionHost]:
+    """Return the entries as they are compared. A measurement with the same result is not worth a write."""
+    return [each.model_copy(update={"measured_at": None, "age": None}) for each in entries]
+
+
+def of_pods(entries: Iterable[ConnectionHost]) -> dict[int, Host]:
+    """Return the sizes that come from Pods, by member ID."""
+    hosts = {}
+    for each in entries:
+        memory, volume = (
+            Size(size, SizeSource.POD, each.measured_at)
+            if size and source is SizeSource.POD
+            else None
+            for size, source in (
+                (each.memory_bytes, each.memory_source),
+                (each.volume_bytes, each.volume_source),
+            )
+        )
+        if memory or volume:
+            hosts[each.member_id] = Host(
+                memory=memory, volume=volume, snapshot_count=each.snapshot_count
+            )
+    return hosts
