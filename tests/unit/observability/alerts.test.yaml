@@ -734,11 +734,11 @@ tests:
   interval: 1m
   input_series:
   - series: etcdmaint_quota_protection_ready{namespace="a", kind="EtcdConnection", name="etcd", reason="SizeUnknown"}
-    values: 0x20
+    values: 0+0x20
   - series: etcdmaint_quota_protection_ready{namespace="a", kind="EtcdCluster", name="etcd", reason="SizeUnknown"}
-    values: 0x20
+    values: 0+0x20
   - series: etcdmaint_quota_protection_ready{namespace="a", kind="Standalone", name="etcd", reason="SizeUnknown"}
-    values: 0x20
+    values: 0+0x20
   alert_rule_test:
   - alertname: EtcdProtectionCannotAct
     eval_time: 10m
