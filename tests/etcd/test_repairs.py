@@ -328,9 +328,7 @@ def test_what_is_in_progress_is_waited_for(start, tmp_path):
     scene.cluster.fill(bytes_live=5 * MIB)
     with hold_snapshot(scene.first):
         scene.refused("defrag --all", "--wait DURATION waits for the cluster")
-    scene.refused(
-        "defrag --all --wait=60s --volume-size=6Mi", "run this again with the new --volume-size"
-    )
+    scene.refused("defrag --all --wait=60s --volume-size=6Mi", "--volume-size overrides its stated")
     with held_defrag(scene.cluster, tmp_path, "--volume-size=1Gi") as (run, snapshot):
         scene.diagnose(*SOON)
         snapshot.close()

@@ -247,6 +247,13 @@ ADDRESS_MAP = option(
     "File with lines `advertised-host:port reachable-host:port`: for port-forwards and NAT.",
     metavar="FILE",
 )
+VOLUME_SIZE = option(
+    "--volume-size",
+    "Size of the volume with each member's data and write-ahead log. What the command makes etcd write must "
+    "fit it. It overrides a stated or measured size. Default: the free space is measured for a member on this "
+    "host.",
+    type=SIZE,
+)
 
 
 def output_option(*styles: str, **keywords: Any) -> Callable[[Command], Command]:

@@ -134,8 +134,9 @@ def _shortage(member_disk: MemberDisk, values: ValueSizes | None) -> str:
     remedy = "Enlarge the volume, or delete large objects"
     if disk.leftovers:
         remedy = f"Delete {disk.leftover_names}, which a failed defragmentation has left"
+    of_volume = f" of {disk.volume}" if disk.volume else ""
     return (
         f"a compaction can need up to {format_size(need)} for the pages that it copies, and the "
-        f"disk of member {member_disk.member} has about {format_size(disk.free)} free. "
+        f"disk of member {member_disk.member} has about {format_size(disk.free)} free{of_volume}. "
         f"A full disk stops the member. {remedy}"
     )

@@ -187,3 +187,12 @@ def test_a_dry_run_neither_asks_nor_waits_nor_changes_anything(model, command):
     assert (said.code, model.questions, state(model)) == (0, 0, before), said.everything
     assert model.loop.now - began < 60
     assert "1h" in json.dumps(json.loads(said.out))
+
+
+@pytest.mark.parametrize("command", [("rescue", "--yes"), ("compact", "--interval=1ms")])
+def test_a_refusal_names_the_flag_that_overrides_the_measured_disk(model, free, command):
+    fill_with_live_values(model)
+    free(0)
+    said = model.run(*command)
+    assert (said.code, "--volume-size" in said.err) == (1, True)
+    assert model.run(*command, "--volume-size=20Gi").code == 0

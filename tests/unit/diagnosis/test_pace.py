@@ -356,3 +356,20 @@ def test_a_burst_hides_no_compactor_of_a_quiet_etcd(every):
 
 def test_a_job_that_keeps_the_file_steady_is_a_compactor():
     assert seen(1, 12, every=60, ago=11, free=57, uptime=372, put=372)[0].state is State.WORKS
+
+
+@pytest.mark.parametrize(
+    ("route", "sentence"),
+    [
+        ({}, "Give the service --volume-size and --memory-size, unless it runs on a member's host"),
+        (
+            {"connection": "a/b"},
+            "Also set spec.volumeSize and spec.memorySize of the EtcdConnection",
+        ),
+        ({"has_operator": True}, "The condition Protected then names any size"),
+    ],
+)
+def test_the_advice_to_turn_on_protection_names_the_sizes_that_it_lacks(route, sentence):
+    facts = Facts(members=(member(),), **route)
+    assert sentence not in cures._protection(facts).text
+    assert sentence in cures._protection(replace(facts, unknown_sizes=("volume", "memory"))).text

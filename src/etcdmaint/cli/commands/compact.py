@@ -32,7 +32,7 @@ if TYPE_CHECKING:
 
 
 @click.command("compact")
-@partial(with_connection, changes=True)
+@partial(with_connection, changes=True, volume=True)
 @click.option(
     "--interval",
     type=DURATION,

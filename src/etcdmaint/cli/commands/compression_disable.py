@@ -34,7 +34,7 @@ from etcdmaint.quantities import format_list
 
 @click.command("disable", epilog="\b\nExit codes besides 0, 1, 2, 3 and 130:\n  15  not verified")
 @click.argument("resources", type=RESOURCE, nargs=-1)
-@partial(with_connection, kubernetes=True)
+@partial(with_connection, kubernetes=True, volume=True)
 @with_options
 @with_history
 @accept_growth

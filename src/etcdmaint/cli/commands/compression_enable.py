@@ -36,7 +36,7 @@ from etcdmaint.quantities import format_list, format_size
 
 @click.command("enable")
 @click.argument("resources", type=RESOURCE, nargs=-1, required=True)
-@partial(with_connection, kubernetes=True)
+@partial(with_connection, kubernetes=True, volume=True)
 @with_options
 @click.option("--min-size", type=TEXT, help="Compress values from this size on.  [default: 1Ki]")
 @with_history

@@ -17,7 +17,7 @@ from etcdmaint.quantities import format_size
 
 
 @click.command("migrate")
-@partial(with_connection, kubernetes=True)
+@partial(with_connection, kubernetes=True, volume=True)
 @with_options
 @with_history
 @accept_changes

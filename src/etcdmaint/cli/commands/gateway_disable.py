@@ -47,7 +47,7 @@ if TYPE_CHECKING:
 
 @click.command("disable")
 @click.argument("resources", type=RESOURCE, nargs=-1, required=True)
-@partial(with_connection, kubernetes=True)
+@partial(with_connection, kubernetes=True, volume=True)
 @with_history
 @click.option("--yes", is_flag=True, help="Answer yes to every question.")
 def disable(

@@ -48,7 +48,7 @@ if TYPE_CHECKING:
 
 @click.command("enable")
 @click.argument("resources", type=RESOURCE, nargs=-1, required=True)
-@partial(with_connection, kubernetes=True)
+@partial(with_connection, kubernetes=True, volume=True)
 @click.option(
     "--verify",
     is_flag=True,

@@ -27,7 +27,7 @@ from etcdmaint.errors import InvalidInput
 
 
 @click.command("rewrite")
-@partial(with_connection, changes=True)
+@partial(with_connection, changes=True, volume=True)
 @with_scope
 @click.option(
     "--to",

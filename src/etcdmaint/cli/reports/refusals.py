@@ -50,7 +50,8 @@ NEXT_STEPS = {
     "DowngradeEnabled": "finish the downgrade, or run `etcdctl downgrade cancel --endpoints=URL`",
     "Paused": "remove the annotation, or use --profile or --endpoints instead of --connection",
     "ForeignDefragmentation": "run this again when the other client has finished",
-    "NoDiskSpace": "enlarge the member's volume, then run this again with the new --volume-size, if any",
+    "NoDiskSpace": "enlarge the member's volume, and run this again; --volume-size overrides its stated or "
+    "measured size",
 }
 """By the reason of a run. The messages of other reasons name the next step themselves."""
 

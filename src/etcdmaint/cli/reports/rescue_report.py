@@ -189,7 +189,7 @@ def refused_for_room(refusal: RunOver, findings: Findings, flags: str) -> Rescue
     """Return the result of a rescue that a disk or the quota has no room for. `flags` are as for `refused`."""
     advice = "nothing was touched"
     if refusal.reason == NoDiskSpace.reason:
-        advice += "; run this again then, with the new --volume-size, if any"
+        advice += "; run this again then; --volume-size overrides a stated or measured size"
     # The rescue assumes that live values are copied, as its defragmentation does. A small file needs none.
     if findings.full and any(
         row.db_size_before and row.db_size_before <= HEADROOM_LIMIT * (row.quota_bytes or 0)

@@ -162,14 +162,7 @@ class _DiskGuard:
         lacking = await self._check.why_copies_may_not_fit(self._cluster, in_steps=in_steps)
         if not lacking:
             return
-        connection = self._connection
-        then = "Then run this command again."
-        if connection.target.volume_size and connection.object_name:
-            rescue = f"etcdmaint rescue --volume-size=SIZE {connection.flags}".strip()
-            then = (
-                "Give the EtcdConnection's volumeSize the new size, and run this command again. "
-                f"If etcd is full, run `{rescue}` instead."
-            )
+        then = "Then run this command again. --volume-size overrides a stated or measured size."
         raise CompactionRefused(NoDiskSpace.reason, f"{lacking}. {then}")
 
     async def _find_neighbors(self, store: _Store, revision: int) -> ValueSizes:

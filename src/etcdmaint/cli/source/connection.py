@@ -33,6 +33,7 @@ from etcdmaint.cli.options import (
     NAME,
     OBJECT,
     SWITCH,
+    VOLUME_SIZE,
     Command,
     Kubernetes,
     ObjectName,
@@ -313,6 +314,7 @@ def with_connection(
     pods: bool = False,
     no_pods: str = "",
     file_of_profile: bool = False,
+    volume: bool = False,
 ) -> Command:
     """Give a click command the connection options, after its own, as one argument `connection`.
 
@@ -320,6 +322,7 @@ def with_connection(
     - `kubernetes`: it asks the Kubernetes API too. It then refuses --statefulset, unless `pods` is set.
     - `no_pods`: another reason to refuse --statefulset, in the words of the error.
     - `files`: it can read a file instead. With `file_of_profile`, --profile may say whose file that is.
+    - `volume`: it checks the room on the members' disks, and gets --volume-size.
     - `without`: the names of the options that it does not get, separated by blanks.
 
     The sources are tried in this order: --statefulset, --file, --connection, --profile, and etcdctl's options
@@ -329,11 +332,13 @@ def with_connection(
 
     def build(**values: Any) -> ConnectionOptions:
         from etcdmaint.etcd._local_disk import LocalDisks
+        from etcdmaint.etcd.local_host import LocalHosts
 
         context = click.get_current_context()
         source = context.get_parameter_source
         # `storage purge` has the flag --in-etcd. For other commands, this is None.
         in_etcd = context.params.get("in_etcd")
+        volume_size = values.pop("volume_size", None)
         typed = {name for name in values if source(name) is ParameterSource.COMMANDLINE}
         statefulset, client_secret = (values.pop(name, None) for name in _STATEFULSET_OPTIONS)
         if statefulset:
@@ -351,7 +356,10 @@ def with_connection(
         chosen = _from_other_options(
             values, typed, changes=changes or bool(in_etcd), kubernetes=kubernetes
         )
-        chosen.target = replace(chosen.target, measure_disk=LocalDisks().measure)
+        disks = LocalDisks()
+        chosen.target = replace(
+            chosen.target, measure_disk=disks.measure, measure_host=LocalHosts(disks).measure
+        ).with_flags(volume_size=volume_size)
         if (changes or in_etcd) and chosen.target.access.known_cluster is None:
             chosen.keep_to_one_cluster("run the command again")
         chosen.flags = f"{chosen.flags} {_typed_flags(typed)}".strip()
@@ -379,6 +387,8 @@ def with_connection(
         options = [_hidden(each) if each.name in _STATEFULSET_OPTIONS else each for each in options]
     if files:
         options[:0] = FILE_OPTIONS
+    if volume:
+        options.insert(0, VOLUME_SIZE)
     return grouped("connection", build, *options)(checking_file(collected))  # type: ignore[return-value]  # called by click only
 
 

@@ -6,7 +6,7 @@ through here for that. *Leftovers* are the files of a defragmentation that has n
 
 A *rescue* compacts and defragments a full etcd, and disarms its alarm NOSPACE.
 
-A `Disk` is a member's volume. If it is not `measured`, it is estimated from the size that was given for it.
+A `Disk` is a member's volume. If it is not `measured`, it is estimated from a stated or recorded size.
 `facts.directory_disk` is the volume of a data directory that was read as a file.
 """
 
@@ -15,6 +15,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator
 from dataclasses import replace
 
+from etcdmaint.api.vocabulary import SizeSource
 from etcdmaint.diagnosis._advice import flatten_steps, group_steps, without_steps
 from etcdmaint.diagnosis._model.calls import Verb
 from etcdmaint.diagnosis._model.effects import Effect
@@ -98,7 +99,9 @@ def instead_of_quota(facts: Facts, condition: str, role: Role) -> Step | None:
 
 def _enlarge(volumes: _Volumes, verb: str = "Enlarge") -> Step:
     names = ", ".join(sorted(member.name for member, _ in volumes))
-    also = "or free space on it" if volumes[0][1].measured else "and correct spec.volumeSize"
+    size = volumes[0][1].volume
+    is_stated = size and size.source is SizeSource.STATED
+    also = "and correct spec.volumeSize" if is_stated else "or free space on it"
     return Step(
         f"{verb} the volume of {names}, {also} (docs/runbooks/VolumeFull.md).",
         role=Role.PREPARATION,

@@ -288,6 +288,7 @@ def _protection(facts: Facts) -> Step:
     if not facts.kubernetes:
         lead += " Old revisions can no longer be read after that."
     chart = "If the chart made this connection, set its value connect.mode=protect instead."
+    sizes = _sizes_to_state(facts)
     if facts.connection:
         namespace, _, name = facts.connection.partition("/")
         patch = (
@@ -301,18 +302,35 @@ def _protection(facts: Facts) -> Step:
             "--patch",
             _PATCH,
         )
-        return _prevention(f"{lead} Run `{facts.route.for_host('kubectl', *patch)}`. {chart}")
+        return _prevention(
+            f"{lead} Run `{facts.route.for_host('kubectl', *patch)}`. {chart}{sizes}"
+        )
     if facts.statefulset:
         return _prevention(
             f"{lead} Install the operator, run "
-            f"`{facts.command('connect')}`, and set spec.quotaProtection of that EtcdConnection."
+            f"`{facts.command('connect')}`, and set spec.quotaProtection of that EtcdConnection.{sizes}"
         )
     if facts.has_operator:
         fields = "earlyCompaction and rescue in spec.quotaProtection"
-        return _prevention(f"{lead} Set {fields} of this etcd's EtcdConnection. {chart}")
+        return _prevention(f"{lead} Set {fields} of this etcd's EtcdConnection. {chart}{sizes}")
     keep = f"--keep={MIN_HISTORY:g}s", f"--keep-when-critical={MIN_HISTORY_WHEN_CRITICAL:g}s"
     operator = ", or set spec.quotaProtection of its EtcdConnection" if facts.kubernetes else ""
-    return _prevention(f"{lead} Run `{facts.command('protect', *keep)}` as a service{operator}.")
+    return _prevention(
+        f"{lead} Run `{facts.command('protect', *keep)}` as a service{operator}.{sizes}"
+    )
+
+
+def _sizes_to_state(facts: Facts) -> str:
+    """Return a blank and a sentence on the sizes without which protection is limited; "" if all are known."""
+    if not facts.unknown_sizes:
+        return ""
+    if facts.connection:
+        fields = " and ".join(f"spec.{each}Size" for each in facts.unknown_sizes)
+        return f" Also set {fields} of the EtcdConnection, or protection is limited."
+    if facts.statefulset or facts.has_operator:
+        return " The condition Protected then names any size that you have to state."
+    flags = " and ".join(f"--{each}-size" for each in facts.unknown_sizes)
+    return f" Give the service {flags}, unless it runs on a member's host as etcd's user."
 
 
 def defrag_policy_step(facts: Facts) -> Step:
