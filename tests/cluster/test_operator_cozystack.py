@@ -220,12 +220,9 @@ def test_an_annotation_has_an_etcdcluster_rescued(
     """The running operator must see etcd fill, so the test writes until etcd refuses."""
     found = Cozystack(plane, namespace, etcd_cluster_factory, quota_backend_bytes=QUOTA // 2)
 
-    def annotate(text):
-        found.patch(
-            "etcdclusters",
-            "etcd",
-            {"metadata": {"annotations": {"etcdmaint.io/quota-protection": text}}},
-        )
+    def annotate(text, name="quota-protection"):
+        annotations = {f"etcdmaint.io/{name}": text}
+        found.patch("etcdclusters", "etcd", {"metadata": {"annotations": annotations}})
 
     annotate("resque")
     operator = start_operator(
@@ -233,6 +230,8 @@ def test_an_annotation_has_an_etcdcluster_rescued(
     )
     until(lambda: "InvalidQuotaProtection" in events_of(plane, namespace, "etcd"), "it is refused")
     annotate("rescue")
+    until(lambda: 'reason="SizeUnknown"} 0' in operator.metrics(), "no Pod has a memory limit")
+    annotate("8Gi", "memory-size")
     until(lambda: 'reason="Protected"} 1' in operator.metrics(), "the tickets are there")
     fill(found.etcd)
     until(lambda: 'type="NoSpace"' in operator.metrics(), "it is rescued")

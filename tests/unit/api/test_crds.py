@@ -133,6 +133,7 @@ def test_lists_in_a_status_are_keyed(crd: str) -> None:
         POLICY: {"active": None, "members": ["memberID"]},
         CONNECTION: {
             "members": ["memberID"],
+            "hosts": ["memberID"],
             "observedEndpoints": None,
             "fingerprint.endpoints": None,
             "fingerprint.peers": None,

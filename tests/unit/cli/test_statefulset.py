@@ -15,8 +15,10 @@ import click
 import grpc
 import pytest
 
+from etcdmaint.api.vocabulary import SizeSource
 from etcdmaint.cli._pod_advice import remember_statefulset_flags
 from etcdmaint.cli._source_flag_advice import remember_source_flags
+from etcdmaint.cli.connect._statefulset import _size_notes
 from etcdmaint.cli.runs._crash_loop import CrashLoop
 from etcdmaint.cli.source.connection import with_connection
 from etcdmaint.defrag._duration.turn_limit import Turn
@@ -24,6 +26,7 @@ from etcdmaint.defrag.record import MemberRow
 from etcdmaint.errors import InvalidInput
 from etcdmaint.etcd.access import Login
 from etcdmaint.etcd.channel import MemberConnection
+from etcdmaint.etcd.host import Host, Size
 from etcdmaint.etcd.metrics import read_metrics
 from etcdmaint.etcd.types import Member
 from etcdmaint.kube._pods.credentials import name_to_verify
@@ -615,3 +618,19 @@ def test_grpc_and_metrics_verify_the_pods_certificate_through_a_socket(
     with tempfile.TemporaryDirectory(" %41?#") as tmpdir:
         monkeypatch.setenv("TMPDIR", tmpdir)
         while_connected(ask)
+
+
+@pytest.mark.parametrize(
+    ("memory", "volume", "spec", "words"),
+    [
+        (1, 8, {}, []),
+        (1, 8, {"volumeSize": "8Gi"}, []),
+        (1, 8, {"volumeSize": "4Gi"}, ["stays 4Gi, but the claims have 8Gi"]),
+        (0, 0, {}, ["set spec.volumeSize", "spec.memorySize"]),
+        (0, 0, {"volumeSize": "4Gi", "memorySize": "1Gi"}, []),
+    ],
+)
+def test_connect_names_each_size_that_the_operator_lacks(memory, volume, spec, words):
+    memory, volume = (Size(n << 30, SizeSource.POD) if n else None for n in (memory, volume))
+    notes = _size_notes([Host(memory=memory, volume=volume)], spec)
+    assert all(word in note for word, note in zip(words, notes, strict=True))

@@ -9,11 +9,15 @@ from etcdmaint.api.vocabulary import SizeSource
 from etcdmaint.errors import MemberUnreachable
 from etcdmaint.etcd.host import Host, Size
 from etcdmaint.handlers.clusters.connection import wanted_status
+from etcdmaint.handlers.clusters.etcd_monitor import ConnectionIntervals, EtcdMonitor
 from etcdmaint.health.measurement import unreachable
+from etcdmaint.kube.resources import ETCD_CLUSTERS, PODS, ObjectRef
+from etcdmaint.kube.targets.pod_hosts import PodHosts
 from tests.unit.clock import settle
 from tests.unit.handlers.clusters.looks import NOW, look, obj
-from tests.unit.handlers.etcds import working
+from tests.unit.handlers.etcds import World, working
 from tests.unit.kube.fakes import FakeApi
+from tests.unit.kube.targets.pods import kamaji, limited
 
 GIB = 1 << 30
 
@@ -72,3 +76,32 @@ async def test_a_status_that_an_older_crd_prunes_is_not_written_at_each_measurem
             await settle()
         assert len(world.policies.measured) > 5
         assert ["hosts" in status for _, _, status in world.api.writes] == [True]
+
+
+class InPods(World):
+    """Its voter runs in a Pod."""
+
+    async def find(self, namespace, ref):
+        self.pod = self.api.put(PODS, kamaji("m0"))
+        seeds = ["http://m0.kamaji-etcd.ns.svc:2379"]
+        hosts = PodHosts(self.api, namespace, self.clock, seeds)
+        return replace(await super().find(namespace, ref), hosts=hosts)
+
+
+async def test_the_first_connection_reads_the_pods_and_only_a_measurement_reads_them_again():
+    """Quota protection opens and never measures, and must not wait for the API server."""
+    world = InPods()
+    ref = ObjectRef(ETCD_CLUSTERS, "ns", "etcd", "uid")
+    monitor = EtcdMonitor(world.deps, ref, ConnectionIntervals(reread_secrets=1e9))
+
+    def memory():
+        return [host.memory.bytes for host in monitor.target.hosts.values()]
+
+    await monitor.open(1)
+    assert memory() == [2 * GIB]
+    world.pod["spec"]["containers"][0].update(limited("1Gi"))
+    await world.clock.advance(300)
+    await monitor.open(1)
+    assert memory() == [2 * GIB]
+    assert (await monitor.measure(1)).hosts[0].memory.bytes == GIB
+    assert memory() == [GIB]
