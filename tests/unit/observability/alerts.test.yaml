@@ -741,7 +741,7 @@ tests:
     values: 0+0x20
   alert_rule_test:
   - alertname: EtcdProtectionCannotAct
-    eval_time: 10m
+    eval_time: 20m
     exp_alerts:
     - exp_labels: {severity: warning, namespace: a, name: etcd, kind: EtcdConnection, reason: SizeUnknown}
       exp_annotations:
