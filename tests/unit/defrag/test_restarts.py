@@ -3,9 +3,11 @@
 import asyncio
 import json
 from dataclasses import replace
+from datetime import timedelta
 
 import pytest
 
+from etcdmaint.api.vocabulary import SizeSource
 from etcdmaint.defrag._duration.turn_limit import Probe, Probes
 from etcdmaint.defrag._locking.tickets import refill
 from etcdmaint.defrag._member.turns import TURNS_KEY, decode
@@ -13,6 +15,7 @@ from etcdmaint.defrag.record import RunState
 from etcdmaint.defrag.rule import Rule
 from etcdmaint.defrag.run import LeaderTransfer
 from etcdmaint.errors import ConnectionLost
+from etcdmaint.etcd.host import Host, Size
 from etcdmaint.etcd.types import KeyValue
 
 from .pretended import BEGINNING, MIB, Fault, PretendedClient, Process, World, now, timeless
@@ -28,11 +31,11 @@ def cluster(first=2.0):
     return World([first, 2.0, 2.0], leader=3)
 
 
-async def run(world, probes, on_turn=None, volume=None):
+async def run(world, probes, on_turn=None, **sizes):
     await asyncio.sleep(5)  # the last member of an earlier run catches up
     world.state = RunState()
     process = Process(world, str(now()), liveness=probes, on_turn=on_turn)
-    process.target = replace(process.target, volume_size=volume)
+    process.target = replace(process.target, **sizes)
     asked = {"rule": Rule(all=True), "leader_transfer": LeaderTransfer.NEVER}
     result = await process.sweep(uid=process.epoch, **asked).run()
     return [row.reason or row.outcome for row in result.state.rows]
@@ -185,7 +188,25 @@ def test_the_copy_that_a_restart_has_left_counts_on_the_disk(version, first):
         world = cluster()
         world.members[1].version = version
         await cut_short(world, KUBEADM, 1, 60)
-        assert (await run(world, KUBEADM, volume=1100 * MIB))[0] == first
+        assert (await run(world, KUBEADM, volume_size=1100 * MIB))[0] == first
+
+    timeless(main())
+
+
+@pytest.mark.parametrize(
+    ("source", "hours", "first"),
+    [
+        (SizeSource.MEASURED, -1, "NoDiskSpace"),
+        (SizeSource.MEASURED, 1, ALL[0]),
+        (SizeSource.POD, 1, "NoDiskSpace"),
+    ],
+)
+def test_only_a_later_measurement_has_seen_that_copy(source, hours, first):
+    async def main():
+        world = cluster()
+        await cut_short(world, KUBEADM, 1, 60)
+        volume = Size(1100 * MIB, source, BEGINNING + timedelta(hours=hours))
+        assert (await run(world, KUBEADM, hosts={1: Host(volume=volume)}))[0] == first
 
     timeless(main())
 

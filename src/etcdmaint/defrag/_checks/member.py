@@ -16,7 +16,7 @@ from dataclasses import replace
 from datetime import timedelta
 from functools import partial
 
-from etcdmaint.api.vocabulary import LeaderTransfer
+from etcdmaint.api.vocabulary import LeaderTransfer, SizeSource
 from etcdmaint.clock import wait_for_event
 from etcdmaint.defrag._checks import quota
 from etcdmaint.defrag._checks.context import Candidate
@@ -113,8 +113,10 @@ async def room_beside_leftover(candidate: Candidate) -> RunCheckResult:
     if not restart or (version and version < (3, 7)):
         return GO
     disk = disk_of(candidate.view.target, status)
-    volume = disk.volume if disk else None
-    if not volume or (volume.measured_at and volume.measured_at > restart.finished_at):
+    if not (volume := disk.volume if disk else None):
+        return GO
+    measured_at = volume.measured_at if volume.source is SizeSource.MEASURED else None
+    if measured_at and measured_at > restart.finished_at:
         return GO
     size = format_size(restart.size)
     key = TURNS_KEY.decode()
