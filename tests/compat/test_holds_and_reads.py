@@ -1,19 +1,19 @@
 """What `hold_stories.py` has recorded is read whole, and keeps its effect."""
 
 import json
-from dataclasses import asdict
 
 import pytest
 
 from etcdmaint.api.connection import ETCD_CONNECTIONS, EtcdConnection
 from etcdmaint.api.defrag import ClusterRef
 from etcdmaint.api.vocabulary import ClusterKind
+from etcdmaint.clock import SystemClock
 from etcdmaint.defrag import turns
 from etcdmaint.defrag._duration.turn_limit import unread
-from etcdmaint.etcd._log_counter import LogCounters
 from etcdmaint.etcd.access import Login
 from etcdmaint.etcd.endpoint import AddressMap
-from etcdmaint.health._stored_log import load_counts
+from etcdmaint.health._lease_sample import LeaseSampler
+from etcdmaint.health._member_room import read_members
 from etcdmaint.kube.resources import SECRETS
 from etcdmaint.kube.targets.clusters import Clusters
 from tests.compat import hold_stories, stories, surface
@@ -21,7 +21,7 @@ from tests.compat.models import MODELS
 from tests.controlplane.quota import fill_exactly
 from tests.controlplane.tls import ClusterTls
 from tests.etcd.commandline import endpoints
-from tests.etcd.dialling import client_of
+from tests.etcd.compacting import connect
 from tests.etcd.protecting import QUOTA, is_full
 from tests.unit.kube.fakes import FakeApi
 
@@ -33,28 +33,21 @@ each_hold = pytest.mark.parametrize(
 
 @pytest.mark.etcd
 @each_hold
-async def test_the_count_of_a_raft_log_loses_nothing_and_is_taken_over(
+async def test_the_count_of_a_raft_log_is_no_leased_key_of_a_client(
     release, version, etcd_cluster_factory
 ):
+    """The release writes it while it runs beside this one."""
     stored, etcd = surface.stored(release)["holds"][version]["log"], etcd_cluster_factory(size=1)
     gateway = etcd.members[0].gateway
-    lease = int(gateway.post("/v3/lease/grant", {"TTL": stored["ttl"]})["ID"])
-    gateway.put(stored["key"].encode(), stored["value"].encode(), lease)
-    ((name, then),) = json.loads(stored["value"])["members"].items()
-    # A member's start is read in whole seconds.
-    for reading in then["reading"], then["interval"]["before"]:
-        reading["started"] = int(reading["started"])
-    member_id, counters = int(name, 16), LogCounters()
-    async with client_of(etcd.members[0]) as client:
-        found = await load_counts(client, counters, 30.0)
-        assert (list(found.counts), found.lease) == ([member_id], lease)
-        assert surface.leaves(then) <= surface.leaves(asdict(found.counts[member_id]))
-        # One reading does not tell how much was logged after the last raft snapshot.
-        alone = counters[member_id].note(found.counts[member_id].reading, 0.0)
-        await load_counts(client, counters, 30.0)
-    log = counters[member_id].log
-    assert alone.counted != then["counted"]
-    assert (log.counted, log.let_in) == (then["counted"], then["let_in"])
+    for key in stored["key"].encode(), b"/app/session":
+        lease = int(gateway.post("/v3/lease/grant", {"TTL": stored["ttl"]})["ID"])
+        gateway.put(key, stored["value"].encode(), lease)
+    async with await connect(etcd, timeout=60) as cluster:
+        seen = await read_members(cluster, 60)
+        sample = await LeaseSampler(SystemClock(), 60).sample(
+            cluster.client(seen.leader), seen, "/registry"
+        )
+    assert len(sample.leases) == 1
 
 
 @pytest.mark.etcd

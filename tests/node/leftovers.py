@@ -15,7 +15,6 @@ from dataclasses import dataclass
 from functools import partial
 
 from etcdmaint.defrag._member.turns import TURNS_KEY
-from etcdmaint.health._stored_log import LOG_KEY, TTL
 from tests.controlplane.processes import wait_until
 from tests.node.node import CommandFailed
 from tests.node.steps import NAMESPACE, wait_for_rollout
@@ -31,7 +30,6 @@ _DATA = (
     TURNS_KEY.decode(),
     "fill/history",
 )
-_COUNT = LOG_KEY.decode()
 _NOT_COMPARED = re.compile(
     r"""
     # What Kubernetes and the operator write by themselves
@@ -64,8 +62,6 @@ def record(node):
     def read():
         stored = _stored(node, "", "--keys-only")
         keys = {key: True for key in stored if not _NOT_COMPARED.match(key)}
-        if _COUNT in keys:
-            keys[_COUNT] = _expires(node, _COUNT)
         objects = node.get("ec,edfp", "--all-namespaces")["items"]
         return State(
             keys=keys,
@@ -95,9 +91,6 @@ def check(node, found):
         now = record(node)
         # The operator and Kubernetes may write these values again at any time. Their keys are compared.
         now.data = found.data
-        # Protection stores its count once a member has logged enough. It must expire, and not go missing.
-        if now.keys.get(_COUNT) and _COUNT not in found.keys:
-            del now.keys[_COUNT]
         left[:] = [
             f"{part}: {name} is {how}"
             for part, before in vars(found).items()
@@ -169,16 +162,6 @@ def _stored(node, prefix, *flags):
         base64.b64decode(each["key"]).decode(): base64.b64decode(each.get("value", ""))
         for each in answer.get("kvs", ())
     }
-
-
-def _expires(node, key):
-    """Whether the key has a lease of at most `TTL` seconds."""
-
-    def ask(*command):
-        return json.loads(node.etcdctl(*command, "--write-out=json").stdout)
-
-    leases = [each["lease"] for each in ask("get", key).get("kvs", ()) if each.get("lease")]
-    return any(0 < ask("lease", "timetolive", f"{each:x}")["granted-ttl"] <= TTL for each in leases)
 
 
 def _data(node):

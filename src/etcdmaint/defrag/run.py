@@ -266,6 +266,8 @@ class RunDependencies:
     """Whether the run now waits as with `RunRequest.waits_for_room`. This skips no leader."""
     sample_copy: CopySampler | None = None
     """Without it, the copy is always expected to take the bytes in use and a tenth."""
+    read_entry: Callable[[MemberClient], Awaitable[float | None]] | None = None
+    """Returns the bytes of a recent raft entry. A policy's run on a full etcd asks for them."""
 
     @property
     def is_rescue(self) -> bool:

@@ -66,6 +66,7 @@ from etcdmaint.health.timed_reads import time_reads
 from etcdmaint.quantities import format_size
 from etcdmaint.storage.activity import Activity, follow
 from etcdmaint.storage.source import ClusterSource, choose
+from etcdmaint.target import Target
 
 # An overloaded member is slow to give the metrics that show it.
 _METRICS_SECONDS = 4.0
@@ -106,6 +107,8 @@ class Examination:
     _unknown: list[str] = field(default_factory=list)
     protected: bool | None = None
     """Whether quota protection is on; None if that is not known."""
+    target: Target = field(default_factory=lambda: Target(seeds=()))
+    """What is known of the members' hosts."""
 
     async def facts(
         self,
@@ -224,7 +227,7 @@ class Examination:
         if AlarmKind.NOSPACE not in facts.alarms:
             return facts
         facts = await self._with_rescue_signs(facts, client)
-        why = next_fill_warning(self.survey, may_be_protected=facts.protected is not False)
+        why = next_fill_warning(self.survey, self.target, facts.old or 0)
         return replace(facts, next_fill=why)
 
     async def _with_installed(self, facts: Facts, client: MemberClient) -> Facts:

@@ -54,6 +54,7 @@ from etcdmaint.kube.client import Json, NotFound, Unavailable
 from etcdmaint.kube.finalizer import has_finalizer, set_finalizer
 from etcdmaint.kube.resources import ObjectRef
 from etcdmaint.observability._reclaimed import count_reclaimed
+from etcdmaint.protection._recent_writes import read_entry
 from etcdmaint.storage.copy_size import sample_copy
 
 log = logging.getLogger(__name__)
@@ -277,6 +278,7 @@ class DefragController(Controller[SharedObject]):
             yields_to_rescue=lambda: start_job.delay(key) > 0,
             waits_for_writes=lambda: waits_for_writes(tracked.obj["metadata"].get("annotations")),
             sample_copy=sample_copy,
+            read_entry=read_entry,
         )
         return Sweep(deps, queue=operator.queue, observer=operator.observer)
 

@@ -2,15 +2,13 @@
 
 import re
 from dataclasses import replace
+from unittest.mock import AsyncMock
 
 import pytest
 
-from etcdmaint.defrag._locking.tickets import refill
+from etcdmaint.cli.runs import _log_warning
 from etcdmaint.etcd import metrics_finder
 from etcdmaint.etcd._raft_log import RaftLog
-from etcdmaint.etcd.access import Access
-from etcdmaint.etcd.cluster import ClusterClient
-from etcdmaint.etcd.endpoint import Endpoint
 from tests.unit.cli.modelled_etcd import ModelledEtcd
 
 GIB = 1 << 30
@@ -25,33 +23,23 @@ def model(etcdmaint, monkeypatch):
 
 @pytest.fixture
 def show_log(model, monkeypatch):
-    """Add a raft log to the page of the second member. The model has none."""
+    """Show a raft log of large entries: this one at the second member, and an empty one elsewhere."""
+    monkeypatch.setattr(_log_warning, "read_entry", AsyncMock(return_value=1 << 20))
     read = metrics_finder.read_metrics
 
     def show(log):
         async def read_with_log(*arguments, **options):
             page = await read(*arguments, **options)
-            return replace(page, log=log) if page.server_id == model.members[1].id else page
+            return replace(page, log=log if page.server_id == model.members[1].id else RaftLog())
 
         monkeypatch.setattr(metrics_finder, "read_metrics", read_with_log)
 
     return show
 
 
-def protect(model):
-    """Leave the tickets by which quota protection is known."""
-
-    async def main():
-        seeds = [Endpoint.parse(model.members[0].url)]
-        async with await ClusterClient.connect(seeds, Access()) as cluster:
-            await refill(cluster.client(model.members[0].id), 120, timeout=5)
-
-    model.loop.run_until_complete(main())
-
-
 def test_a_person_is_warned_of_a_long_log_in_time_to_say_no(model, show_log):
     model.fill(1.01)
-    show_log(RaftLog(5 * GIB, counted=5 * GIB))
+    show_log(RaftLog(5 * GIB, 5 * GIB, 5 * GIB))
     model.agrees = False
     said = model.run("rescue", "--volume-size=8Gi")
     assert f"{STOP_IT} If it fills etcd once more, member m2 could fill its volume" in said.err
@@ -62,7 +50,7 @@ def test_a_person_is_warned_of_a_long_log_in_time_to_say_no(model, show_log):
 @pytest.mark.parametrize("flags", [(), ("--yes",), ("--yes", "--output=json")], ids=" ".join)
 def test_the_warning_refuses_nothing_and_is_repeated_at_the_end(model, show_log, flags):
     model.fill(1.01)
-    show_log(RaftLog(5 * GIB, counted=5 * GIB))
+    show_log(RaftLog(5 * GIB, 5 * GIB, 5 * GIB))
     said = model.run("rescue", "--volume-size=8Gi", *flags)
     assert said.code == 0, said.everything
     assert KEEP_IT_STOPPED in said.err.partition(STOP_IT)[2]
@@ -70,20 +58,11 @@ def test_the_warning_refuses_nothing_and_is_repeated_at_the_end(model, show_log,
 
 def test_a_short_log_on_a_large_volume_brings_no_warning(model, show_log):
     model.fill(1.01)
-    show_log(RaftLog(5 * GIB, counted=0))
+    show_log(RaftLog(5 * GIB))
     said = model.run("rescue", "--volume-size=8Gi")
     assert said.code == 0, said.everything
     assert "warning" not in said.err
     assert KEEP_IT_STOPPED not in said.err
-
-
-def test_where_protection_has_not_rescued_a_log_that_may_be_long_is_enough(model, show_log):
-    protect(model)
-    model.fill(1.01)
-    show_log(RaftLog(5 * GIB, counted=0))
-    model.agrees = False
-    said = model.run("rescue", "--volume-size=8Gi")
-    assert f"{STOP_IT} Quota protection may have left etcd full" in said.err
 
 
 @pytest.mark.parametrize(

@@ -4,7 +4,7 @@ from dataclasses import dataclass, field, replace
 
 from etcdmaint.defrag._locking.tickets import TICKETS_KEY, refill
 
-from .pretended import PretendedCluster, Process, World, now, timeless
+from .pretended import PretendedCluster, Process, World, timeless
 
 SLOW = 10.0
 """Seconds after which a health check is too old to act on. The lock outlasts them."""
@@ -98,8 +98,4 @@ class SceneCluster(PretendedCluster):
         found = await super().metrics(member_id, timeout)
         if member_id not in (self._process.shown_by or self._world.members):
             return found
-        found = found and replace(found, **self._process.shown)
-        if found and found.log_reading:
-            counter = self._process.target.access.raft_logs[member_id]
-            return replace(found, log=counter.note(found.log_reading, now()))
-        return found
+        return found and replace(found, **self._process.shown)

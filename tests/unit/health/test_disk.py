@@ -120,8 +120,8 @@ def test_space_fails_without_room_for_a_segment_of_the_log(target, fails):
 
 
 @pytest.mark.parametrize("urgent", [False, True])
-def test_a_mean_of_the_log_refuses_only_what_can_wait(urgent):
-    metrics = MemberMetrics(log=RaftLog(90_000 * MIB, mean=4800 * MIB))
+def test_a_bound_of_the_log_refuses_only_what_can_wait(urgent):
+    metrics = MemberMetrics(log=RaftLog(90_000 * MIB, at_most=4800 * MIB))
     sizes = MemberSizes(2048 * MIB, 900 * MIB, 2048 * MIB)
     why = why_copy_does_not_fit(volume(8192), status(1, alike=True), metrics, sizes, urgent=urgent)
     assert (why is None) is urgent

@@ -8,6 +8,7 @@ from etcdmaint.defrag._duration.turn_limit import Probes
 from etcdmaint.defrag._locking.tickets import Tickets
 from etcdmaint.defrag.run import Timing
 from etcdmaint.protection import _raft_log_guard, protector
+from etcdmaint.protection._recent_writes import PastWrites
 from etcdmaint.protection._rescue import obstacles
 from etcdmaint.protection.sampler import Sampler
 from tests.unit.clock import FakeClock
@@ -39,6 +40,8 @@ async def judge_of(monkeypatch, in_use, target=TARGET, probes=None):
     """Return the obstacles of a full member with a quota of 8 GiB, and its cluster."""
     monkeypatch.setattr(obstacles, "read_turns", AsyncMock(return_value=()))
     monkeypatch.setattr(_raft_log_guard, "read_tickets", AsyncMock(return_value=Tickets()))
+    small_values = AsyncMock(return_value=PastWrites(1000, kept=10**9))
+    monkeypatch.setattr(_raft_log_guard, "read_past_writes", small_values)
     sizes = {"db_size": 8 * GIB, "db_size_in_use": int(in_use * GIB), "db_size_quota": 8 * GIB}
     cluster = cluster_of(using(0, errors=("memberID:1 alarm:NOSPACE ",), **sizes))
     environment = Mock(probes=AsyncMock(return_value=probes or Probes()))

@@ -4,9 +4,12 @@ from dataclasses import replace
 from unittest.mock import AsyncMock
 
 from etcdmaint.defrag.run import Timing
+from etcdmaint.etcd._raft_log import RaftLog
 from etcdmaint.health.room import ValueSizes
+from etcdmaint.protection import _raft_log_guard
 from etcdmaint.protection._early_compaction import prevention
 from etcdmaint.protection._early_compaction.growth import Retention
+from etcdmaint.protection._recent_writes import PastWrites
 from etcdmaint.protection._rescue.live_data import LiveData
 from etcdmaint.protection.contents import Contents
 from etcdmaint.protection.protector import Protection, Protector, rescue_dependencies
@@ -24,6 +27,8 @@ class Protected(HistoryScene):
         self.target = replace(self.target, **ROOMY)
         self.wanted, self.values, self.brake = True, ValueSizes(), None
         monkeypatch.setattr(prevention, "read_changes", AsyncMock(return_value=([], 0)))
+        self.entry = self.past = None
+        monkeypatch.setattr(_raft_log_guard, "read_past_writes", self._past_writes)
         monkeypatch.setattr(Contents, "values", self._answer("values"))
         monkeypatch.setattr(LiveData, "count_values", self._answer("values"))
         for owner, name in (Contents, "live_bytes"), (LiveData, "estimate"), (LiveData, "measure"):
@@ -36,9 +41,16 @@ class Protected(HistoryScene):
 
         return answer
 
+    async def _past_writes(self, _):
+        return self.past or PastWrites(self.entry or 1000, kept=10**9)
+
     def use(self, share):
-        """Clients write until the tightest member has this share of its quota in use."""
-        self.world.revision += 1000
+        """Clients write until the tightest member has this share of its quota in use.
+
+        They write revisions of `entry` bytes, if that is set.
+        """
+        grown = share * QUOTA - self.world.members[1].in_use
+        self.world.revision += max(1, int(grown / self.entry)) if self.entry else 1000
         self.world.resize(int(share * QUOTA), int(share * QUOTA))
 
     async def grow(self, allowed, pause=30):
@@ -68,6 +80,12 @@ def runs(scene, version):
 
 def on_volume(scene, size):
     scene.target = replace(scene.target, volume_size=size * MIB)
+
+
+def with_log(scene, size):
+    """A writer of 1 MiB a revision has left so many MiB after the last raft snapshot of old members."""
+    scene.entry = MIB
+    scene.shown["log"] = RaftLog(900_000 * MIB, size * MIB, size * MIB)
 
 
 async def fill(scene, allowed=RESCUE):

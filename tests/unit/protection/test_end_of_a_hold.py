@@ -10,10 +10,9 @@ import pytest
 from etcdmaint.defrag._locking.tickets import SUPPLY
 from etcdmaint.defrag.record import Ending, RunState
 from etcdmaint.defrag.rule import Rule
-from etcdmaint.etcd._raft_log import RaftLog
 from tests.unit.defrag.pretended import MIB, QUOTA, Fault, timeless
 
-from .protected import BOTH, Protected, fill, on_volume, with_tickets
+from .protected import BOTH, Protected, fill, on_volume, with_log, with_tickets
 
 POLICY = {"unattended": True, "waits_for_room": True}
 
@@ -72,14 +71,14 @@ def test_neither_a_dry_run_nor_a_run_without_tickets_writes_any(scene):
     assert (run(scene), scene.tickets) == ("Complete", [])
 
 
-def test_early_compaction_alone_ends_a_hold_also_after_the_volume_size_is_removed(scene):
+def test_early_compaction_alone_ends_a_hold_once_etcd_takes_writes(scene):
     on_volume(scene, 8192)
-    scene.shown["log"] = RaftLog(5200 * MIB, 5200 * MIB)
+    with_log(scene, 5200)
     allowed = replace(BOTH, rescue=False)
 
     async def main():
         first = await fill(scene, allowed)
-        scene.target = replace(scene.target, volume_size=None)
+        scene.target = replace(scene.target, volume_size=1 << 50)
         scene.use(0.1)
         scene.world.set_nospace(False)
         await scene.step(allowed)
@@ -110,7 +109,7 @@ def test_a_hold_of_the_last_release_binds_also_after_a_run(scene, full):
 def test_a_hold_binds_the_last_release_also_after_failed_runs(scene, left):
     scene.move_tickets(SUPPLY - left)
     on_volume(scene, 8192)
-    scene.shown["log"] = RaftLog(5200 * MIB, 5200 * MIB)
+    with_log(scene, 5200)
     assert (timeless(fill(scene)), len(scene.tickets)) == ("NoDiskSpace", 30)
 
 
@@ -145,6 +144,6 @@ def test_no_lost_request_after_the_last_turn_passes_an_armed_alarm_for_done(monk
 
 def test_a_policys_run_goes_on_after_a_turn_that_has_left_no_headroom(scene):
     on_volume(scene, 8192)
-    scene.before("defragmented", lambda: scene.shown.update(log=RaftLog(5200 * MIB, 5200 * MIB)))
+    scene.before("defragmented", lambda: with_log(scene, 5200))
     reason = run(scene, full=int(0.91 * QUOTA), rule=Rule(all=True), **POLICY)
     assert (reason, scene.state.defragmented) == ("NoDiskSpace", 1)

@@ -10,6 +10,8 @@ from etcdmaint.defrag.run import Timing
 from etcdmaint.etcd._raft_log import RaftLog
 from etcdmaint.etcd.metrics import MemberMetrics
 from etcdmaint.etcd.types import Header, MemberStatus, RangeResult
+from etcdmaint.protection import _raft_log_guard
+from etcdmaint.protection._recent_writes import PastWrites
 from etcdmaint.protection._rescue.obstacles import Obstacles
 from etcdmaint.protection.protector import rescue_dependencies
 from etcdmaint.protection.sampler import Sampler
@@ -32,7 +34,13 @@ FULL = MemberStatus(
 )
 
 
-async def obstacle(quotas, volume, log=LOG, **how):
+@pytest.fixture(autouse=True)
+def large_entries(monkeypatch):
+    past = PastWrites(latest=MIB, kept=1000)
+    monkeypatch.setattr(_raft_log_guard, "read_past_writes", AsyncMock(return_value=past))
+
+
+async def obstacle(quotas, volume):
     """Each member has a file of 1 GiB, and a log that every write makes longer. Sizes are in MiB."""
     cluster = cluster_of(
         *(
@@ -40,17 +48,17 @@ async def obstacle(quotas, volume, log=LOG, **how):
             for number, quota in enumerate(quotas, start=1)
         )
     )
-    cluster.metrics.return_value = MemberMetrics(log=RaftLog(log, counted=log))
+    cluster.metrics.return_value = MemberMetrics(log=RaftLog(LOG, LOG, LOG))
     member = Mock(
         status=AsyncMock(return_value=FULL),
         range=AsyncMock(return_value=RangeResult(FULL.header, (), False, 0)),
     )
-    target = Target(seeds=("seed",), volume_size=volume * MIB)
+    target = Target(seeds=("seed",), volume_size=volume * MIB, memory_size=1 << 50)
     environment = Mock(probes=AsyncMock(return_value=Probes()))
     deps = rescue_dependencies(environment, Mock(), FakeClock(), None, Timing())
     await (sampler := Sampler(deps.clock)).sample(cluster, target, everyone=True)
     found = await Obstacles(deps, sampler).now(
-        cluster, member, target, AsyncMock(return_value=LIVE), **how
+        cluster, member, target, AsyncMock(return_value=LIVE)
     )
     return found and found.reason
 
@@ -66,11 +74,3 @@ async def test_they_do_need_room_for_that():
 
 async def test_a_member_whose_quota_is_not_known_does_not_shorten_the_fill():
     assert await obstacle((1024, 0, 2048), volume=5400) == "NoDiskSpace"
-
-
-@pytest.mark.parametrize(
-    ("how", "found"),
-    [({}, None), ({"again": True}, "NoDiskSpace"), ({"held": True}, "NoDiskSpace")],
-)
-async def test_a_short_log_needs_that_room_only_if_its_writer_is_still_at_work(how, found):
-    assert await obstacle((1024, 1024, 1024), volume=1200, log=0, **how) == found

@@ -349,6 +349,7 @@ async def examine_cluster(
                 COUNTING_SECONDS,
                 WATCHING_SECONDS,
                 protected=protected,
+                target=target,
             )
             facts = await examination.facts(
                 partial(compare_hashes_at, connection) if deep else None,

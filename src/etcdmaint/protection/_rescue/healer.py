@@ -33,7 +33,6 @@ from etcdmaint.defrag._locking.tickets import (
     has_room_for_tickets,
     read_tickets,
     refill,
-    restock,
 )
 from etcdmaint.defrag._member.turns import read_turns
 from etcdmaint.defrag._presence import CUT_OFF_REMEDY, Presence, is_running
@@ -125,25 +124,12 @@ class Healer:
         self._retry_at = self._refill_at = self._check_rights_at = (
             self._check_cut_off_at
         ) = -math.inf
-        self._restock_at = -math.inf
         self._saw_outage = False
         self._unreported: _Unreported | None = None
 
     def recheck(self) -> None:
         """Have `prepare` read the tickets again: a restore may have removed them."""
-        self._refill_at = self._restock_at = -math.inf
-
-    async def end_hold(self, member: MemberClient, sizes: MemberSizes) -> None:
-        """Replace the spent tickets, which ends a hold of protection from an earlier outage.
-
-        The protector calls it in place of `prepare` where no new hold can come.
-        """
-        if (now := self._deps.clock.monotonic()) >= self._restock_at and has_room_for_tickets(
-            sizes
-        ):
-            self._restock_at = now + _SUPPLY_INTERVAL
-            with contextlib.suppress(EtcdError):
-                await restock(member, timeout=self._timeout)
+        self._refill_at = -math.inf
 
     async def check_rights(self, member: MemberClient) -> None:
         """Raise PermissionDenied unless this user may defragment. etcd 3.4 and 3.5.21 let anyone compact."""

@@ -1,0 +1,180 @@
+"""The three rules. Each scene passes by one of them, and is held as soon as that one fails."""
+
+from dataclasses import replace
+
+import pytest
+
+from etcdmaint.api.vocabulary import SizeSource
+from etcdmaint.etcd._local_disk import MeasuredDisk
+from etcdmaint.etcd._raft_log import LogReading, RaftLog
+from etcdmaint.etcd.host import Host, Size
+from etcdmaint.etcd.metrics import MemberMetrics
+from etcdmaint.health._next_fill import NextFill, Writer, overloads
+from etcdmaint.target import Controllers, Target
+from tests.unit.health.observations import member, observation, status
+
+KB, MIB, GIB = 1000, 1 << 20, 1 << 30
+QUOTA, AMPLE = 2 * GIB, 1 << 50
+HALF_FULL = NextFill.after_rescue(QUOTA, GIB)
+NEW, OLD = "3.7.3", "3.5.21"
+
+
+def page(heap, log=0):
+    return MemberMetrics(heap_goal=heap, keys=1000, log=RaftLog(AMPLE, log, log))
+
+
+def lacks(writer, versions=(NEW,), metrics=None, fill=HALF_FULL, quota=QUOTA, **target):
+    """Return what is lacking, each with the member's number, and a "?" if that size is not known."""
+    numbers = range(1, len(versions) + 1)
+    seen = observation(
+        members=tuple(map(member, numbers)),
+        statuses={n: status(n, version=versions[n - 1], db_size=quota) for n in numbers},
+    )
+    seen = replace(seen, metrics=dict.fromkeys(numbers, metrics))
+    target = Target(seeds=(), **{"volume_size": AMPLE, "memory_size": AMPLE, **target})
+    return [
+        f"{'memory' if each.of_memory else 'disk'} {each.member[-1]}{'?' * each.lacks_size}"
+        for each in overloads(target, seen, quota, fill, writer)
+    ]
+
+
+UNKNOWN = {"volume_size": None, "memory_size": None}
+
+
+@pytest.mark.parametrize(
+    ("version", "writer", "found"),
+    [
+        (NEW, Writer(100 * KB), []),
+        (NEW, Writer(110 * KB), ["disk 1?", "memory 1?"]),
+        (OLD, Writer(10 * KB), []),
+        (OLD, Writer(11 * KB), ["disk 1?", "memory 1?"]),
+        pytest.param(NEW, Writer(KB, rate=33 * MIB), [], id="the log until it is purged fits"),
+        pytest.param(NEW, Writer(KB, rate=35 * MIB), ["disk 1?"], id="it does not"),
+    ],
+)
+def test_a_log_that_nospace_lets_in_too_needs_no_size(version, writer, found):
+    assert lacks(writer, [version], **UNKNOWN) == found
+
+
+@pytest.mark.parametrize(("entry", "found"), [(26 * KB, []), (27 * KB, ["disk 1?", "memory 1?"])])
+def test_neither_does_the_log_that_etcd_keeps_anyway(entry, found):
+    fill = NextFill.after_rescue(16 * MIB, MIB)
+    assert lacks(Writer(entry), fill=fill, quota=16 * MIB, **UNKNOWN) == found
+
+
+@pytest.mark.parametrize(("volume", "found"), [(190, ["disk 1"]), (400, [])])
+def test_a_small_volume_must_have_room_for_that_log(volume, found):
+    young = MemberMetrics(log=RaftLog(60 * MIB, 60 * MIB, 60 * MIB))
+    fill = NextFill.after_rescue(16 * MIB, MIB)
+    assert lacks(Writer(KB), [NEW], young, fill, 16 * MIB, volume_size=volume * MIB) == found
+
+
+@pytest.mark.parametrize(("volume", "found"), [(6.1, []), (6.0, ["disk 1"])])
+def test_a_volume_that_holds_the_longest_log_needs_no_metrics(volume, found):
+    """The file, 2.33 GiB of log, the open segments, the copy and the reserve take 6.05 GiB."""
+    assert lacks(Writer(250 * KB), volume_size=int(volume * GIB)) == found
+
+
+@pytest.mark.parametrize(
+    ("version", "count", "memory", "found"),
+    [
+        (NEW, None, 8.2, []),
+        (NEW, None, 8.1, ["memory 1"]),
+        (OLD, 10_000, 12.4, []),
+        (OLD, 10_000, 12.3, ["memory 1"]),
+        (OLD, None, 64, ["memory 1"]),
+        pytest.param(NEW, 100_000, 32, ["memory 1"], id="a restart reads a long log"),
+    ],
+)
+def test_memory_that_holds_the_kept_entries_needs_no_metrics(version, count, memory, found):
+    sizes = {"memory_size": int(memory * GIB), "snapshot_count": count}
+    assert lacks(Writer(250 * KB), [version], **sizes) == found
+
+
+@pytest.mark.parametrize(
+    ("metrics", "logged", "found"),
+    [
+        (page(GIB, log=3 * GIB), 1, []),
+        (page(GIB, log=4 * GIB), 1, ["disk 1"]),
+        pytest.param(page(GIB, log=3 * GIB), 2, ["disk 1"], id="half of the transactions fail"),
+        pytest.param(None, 1, ["disk 1"], id="no metrics"),
+    ],
+)
+def test_a_volume_that_holds_one_more_fill(metrics, logged, found):
+    writer = Writer(MIB, logged_for_a_byte=logged)
+    assert lacks(writer, metrics=metrics, volume_size=8 * GIB) == found
+
+
+def test_the_heap_bounds_less_of_a_log_with_a_larger_count():
+    sizes = {"volume_size": 8 * GIB, "snapshot_count": 20_000}
+    assert lacks(Writer(MIB), metrics=page(GIB, log=3 * GIB), **sizes) == ["disk 1"]
+
+
+@pytest.mark.parametrize(("wal", "found"), [(3, []), (4, ["disk 1"]), (0, [])])
+def test_a_measured_log_needs_no_metrics(wal, found):
+    disk = MeasuredDisk((6 - wal) * GIB if wal else 0, wal * GIB)
+    assert lacks(Writer(MIB), volume_size=None, measure_disk=lambda _: disk) == found
+
+
+@pytest.mark.parametrize(
+    ("version", "heap", "found"),
+    [(NEW, 1.5, []), (NEW, 1.6, ["memory 1"]), (OLD, 3.8, []), (OLD, 4, ["memory 1"])],
+)
+def test_a_share_of_the_memory_that_holds_one_more_fill(version, heap, found):
+    assert lacks(Writer(MIB), [version], page(int(heap * GIB)), memory_size=8 * GIB) == found
+
+
+def test_each_member_is_judged_by_its_own_release_and_count():
+    memory = Size(8 * GIB, SizeSource.MEASURED)
+    hosts = {n: Host(memory=memory) for n in (1, 2)} | {
+        3: Host(memory=memory, snapshot_count=10_000)
+    }
+    assert lacks(Writer(100 * KB), [NEW, OLD, OLD], hosts=hosts) == ["memory 2"]
+
+
+def test_a_known_size_comes_before_an_unknown_one():
+    assert lacks(Writer(MIB), volume_size=None, memory_size=GIB) == ["memory 1", "disk 1?"]
+
+
+@pytest.mark.parametrize(
+    ("rate", "recent", "shared", "found"),
+    [
+        (17, 2550, 8, []),
+        (17, 2550, 7, ["memory 1"]),
+        pytest.param(17, 2550, None, [], id="no API server"),
+        pytest.param(6, 900, 1, [], id="NOSPACE lets in as much"),
+        pytest.param(200, 1000, 7, [], id="a short burst cannot fill the cache"),
+    ],
+)
+def test_an_api_server_on_the_host_needs_memory_for_its_cache(rate, recent, shared, found):
+    host = Host(
+        memory=Size(7 * GIB, SizeSource.MEASURED), memory_with_api_server=shared and shared * GIB
+    )
+    writer = Writer(100 * KB, rate * MIB, recent * MIB)
+    assert lacks(writer, metrics=page(GIB), memory_size=None, hosts={1: host}) == found
+
+
+@pytest.mark.parametrize(("controllers", "found"), [(Controllers(), ["memory 1?"]), (None, [])])
+def test_a_fast_writer_needs_the_size_of_a_control_plane_hosts_memory(controllers, found):
+    assert lacks(Writer(KB, 17 * MIB), memory_size=None, controllers=controllers) == found
+
+
+@pytest.mark.parametrize(("heap", "found"), [(900 * MIB, []), (2 * GIB, ["disk 1?", "memory 1?"])])
+def test_without_any_history_a_small_heap_shows_that_the_entries_were_small(heap, found):
+    assert lacks(Writer(), metrics=page(heap), **UNKNOWN) == found
+
+
+@pytest.mark.parametrize(
+    ("anyway", "snapshots", "found"),
+    [
+        (400 * MIB, 0, []),
+        pytest.param(100 * MIB, 0, ["disk 1"], id="NOSPACE comes first"),
+        pytest.param(400 * MIB, 1, ["disk 1"], id="a snapshot may come first"),
+        pytest.param(None, 0, ["disk 1"], id="etcd is full"),
+    ],
+)
+def test_no_hold_comes_where_the_volume_is_full_before_the_quota(anyway, snapshots, found):
+    log = RaftLog(800 * MIB, 800 * MIB, 800 * MIB)
+    metrics = MemberMetrics(log=log, log_reading=LogReading(log.logged, snapshots))
+    fill = NextFill(GIB, GIB, anyway=anyway)
+    assert lacks(Writer(MIB), metrics=metrics, fill=fill, volume_size=3 * GIB) == found

@@ -1,0 +1,129 @@
+"""What the samples and the history show of the writes that fill etcd."""
+
+from dataclasses import replace
+from unittest.mock import AsyncMock
+
+import pytest
+
+from etcdmaint.compaction.manual import History
+from etcdmaint.errors import RPCTimeout
+from etcdmaint.etcd._raft_log import LogReading
+from etcdmaint.etcd.metrics import MemberMetrics
+from etcdmaint.etcd.types import KeyValue
+from etcdmaint.protection import _recent_writes
+from etcdmaint.protection._early_compaction.growth import Growth
+from etcdmaint.protection._recent_writes import PastWrites, RecentWrites, read_past_writes
+from tests.unit.health.observations import status
+
+MB = 10**6
+QUOTA = 2000 * MB
+
+
+class Samples:
+    """A member that is sampled every 5 seconds."""
+
+    def __init__(self, *, has_metrics=False):
+        self.writes, self.growth, self.has_metrics = RecentWrites(), Growth(), has_metrics
+        self.at = self.revision = self.index = self.stored = self.logged = 0
+        self.take()
+
+    def take(self, number=0, size=0, *, failed=0, failed_size=0, times=1, errors=()):
+        for _ in range(times):
+            self.at += 5
+            self.revision += number
+            self.index += number + failed
+            self.stored += number * size
+            self.logged += number * size + failed * failed_size
+            sizes = {"db_size": self.stored, "db_size_in_use": self.stored}
+            told = status(1, raft_index=self.index, errors=errors, **sizes)
+            told = replace(told, header=replace(told.header, revision=self.revision))
+            reading = LogReading(self.logged, index=self.index)
+            page = MemberMetrics(put_bytes=self.stored, log_reading=reading)
+            self.growth.add(self.at, told, QUOTA)
+            self.writes.add(self.at, self.growth, told, page if self.has_metrics else None, QUOTA)
+        return self.writes.writer
+
+
+def test_a_steady_writer_is_described_as_it_is():
+    samples = Samples()
+    writer = samples.take(100, 100_000, times=60)
+    assert (writer.entry, writer.rate, writer.logged_for_a_byte) == (100_000, 2 * MB, 1)
+    assert (writer.recent, samples.writes.is_watched) == (310 * MB, True)
+
+
+def test_heartbeats_in_a_pause_do_not_hide_large_entries():
+    samples = Samples()
+    samples.take(100, MB, times=5)
+    writer = samples.take(50, 600, times=100)
+    assert writer.entry == pytest.approx(MB, rel=0.05)
+    assert writer.rate == pytest.approx(20 * MB, rel=0.05)
+
+
+@pytest.mark.parametrize(("first", "then"), [(1000, MB), (MB, 1000)])
+def test_a_writer_that_changes_its_size_is_judged_by_the_new_one(first, then):
+    samples = Samples()
+    samples.take(100 * MB // first, first, times=3)
+    assert samples.take(100 * MB // then, then, times=2).entry == pytest.approx(then)
+
+
+def test_one_large_write_is_no_writer_of_large_entries():
+    samples = Samples()
+    samples.take(10_000, 1000, times=20)
+    samples.take(times=20)
+    assert samples.take(1, MB).entry < 20_000
+
+
+@pytest.mark.parametrize("has_metrics", [False, True])
+def test_failed_transactions_are_logged_too(has_metrics):
+    writer = Samples(has_metrics=has_metrics).take(10, MB, failed=40, failed_size=MB, times=20)
+    assert (writer.entry, writer.logged_for_a_byte) == (MB, pytest.approx(5))
+
+
+def test_metrics_show_failed_transactions_that_are_larger_than_the_others():
+    writer = Samples(has_metrics=True).take(1000, 1000, failed=1000, failed_size=99_000, times=9)
+    assert (writer.entry, writer.logged_for_a_byte) == (50_000, pytest.approx(100))
+
+
+def test_metrics_show_that_entries_without_a_revision_are_small():
+    writer = Samples(has_metrics=True).take(10, MB, failed=40, failed_size=100, times=20)
+    assert writer.logged_for_a_byte == pytest.approx(1, rel=0.01)
+
+
+def test_the_writer_that_has_filled_etcd_is_remembered_while_it_is_refused():
+    samples = Samples(has_metrics=True)
+    samples.take(100, MB, times=5)
+    full = samples.take(100, MB, failed=5000, failed_size=50, errors=("NOSPACE",))
+    assert (full.entry, full.logged_for_a_byte) == (MB, 1)
+    assert samples.take(failed=500, failed_size=MB, errors=("NOSPACE",), times=100) == full
+
+
+@pytest.mark.parametrize("written", [10, 1500], ids=["too little", "between two samples"])
+def test_writes_that_were_not_watched(written):
+    samples = Samples()
+    samples.take(written, MB)
+    assert not samples.writes.is_watched
+
+
+@pytest.mark.parametrize(
+    ("past", "live", "entry"),
+    [
+        pytest.param(PastWrites(600, 1900), 100, MB, id="heartbeats after a burst"),
+        pytest.param(PastWrites(MB, 10**6), 100, MB, id="a burst after heartbeats"),
+        pytest.param(PastWrites(600, 10), 1500, 600, id="half-empty pages after a compaction"),
+        pytest.param(PastWrites(), 100, None, id="no history"),
+    ],
+)
+def test_the_history_shows_the_larger_of_its_mean_and_the_latest_changes(past, live, entry):
+    assert past.entry(QUOTA, live * MB, QUOTA) == entry
+
+
+async def test_the_latest_changes_count_by_revision_and_as_far_as_they_were_read(monkeypatch):
+    async def latest_changes(*_):
+        puts = [KeyValue(b"k", bytes(99), 1, 1, revision) for revision in (7, 7, 8)]
+        yield [*puts, KeyValue(b"deleted", b"", 0, 0, 9)]
+        raise RPCTimeout("slow")
+
+    monkeypatch.setattr(_recent_writes, "latest_changes", latest_changes)
+    history = History(revision=9, compacted_revision=1, key_version=0, key_revision=None)
+    monkeypatch.setattr(_recent_writes, "read_history", AsyncMock(return_value=history))
+    assert await read_past_writes(None) == PastWrites(150, 8)
