@@ -178,7 +178,7 @@ def disk_of(
     """Return a member's disk as it is now; None if it is unknown."""
     if status is None:
         return None
-    measure = None if _is_overridden(volumes) else volumes.measure_disk
+    measure = None if _is_overridden(volumes, status.db_size) else volumes.measure_disk
     if not (here := measure and measure(status)):
         volume = volume_of(volumes, status.header.member_id, status.db_size)
         return volume and _estimated(volume, status, metrics)
@@ -200,13 +200,14 @@ def volume_of(volumes: Volumes, member_id: int, file: int = 0) -> Size | None:
     recorded = volumes.hosts.get(member_id, Host()).volume or volumes.other_volume
     return smallest(
         size
-        for size in (stated, None if _is_overridden(volumes) else recorded)
+        for size in (stated, None if _is_overridden(volumes, file) else recorded)
         if size and (size.bytes >= file or size.source not in (SizeSource.STATED, SizeSource.POD))
     )
 
 
-def _is_overridden(volumes: Volumes) -> bool:
-    return bool(volumes.volume_size) and "volume_size" in volumes.overrides
+def _is_overridden(volumes: Volumes, file: int) -> bool:
+    """Whether a flag gives the size. One that the `file` exceeds must not hide a measurement."""
+    return "volume_size" in volumes.overrides and (volumes.volume_size or -1) >= file
 
 
 def _estimated(volume: Size, status: MemberStatus, metrics: MemberMetrics | None) -> Disk:

@@ -157,6 +157,8 @@ def test_a_stated_size_below_the_file_refuses_runs_and_hides_no_measurement():
     assert refusal(wrong).endswith("the volume has 100Mi (stated)")
     assert disk_of(wrong, FIRST).volume == measured(2000)
     assert disk_of(volume(100, free=500), FIRST).free == 500 * MIB
+    assert disk_of(wrong.with_flags(volume_size=MIB), FIRST).volume == measured(2000)
+    assert disk_of(volume(free=500).with_flags(volume_size=MIB), FIRST).free == 500 * MIB
 
 
 def test_a_pasted_size_does_not_hide_the_disk_of_this_host():
