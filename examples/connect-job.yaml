@@ -65,11 +65,32 @@ spec:
         - key: node-role.kubernetes.io/control-plane
           operator: Exists
       hostNetwork: true # etcd is asked at 127.0.0.1:2379
+      # Measures etcd's volume, as a user who may not read the data. The variables ask for that.
+      initContainers:
+        - name: measure
+          image: ghcr.io/etcdmaint/etcdmaint:0.12.0
+          imagePullPolicy: Never
+          args: [--version]
+          env:
+            - {name: ETCDMAINT_VOLUME_FOLDER, value: /var/lib/etcd}
+            - {name: ETCDMAINT_VOLUME_REPORT, value: /tmp/volume.json}
+          securityContext:
+            runAsUser: 65534
+            runAsGroup: 65534
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities:
+              drop: [ALL]
+          volumeMounts:
+            - {name: tmp, mountPath: /tmp}
+            - {name: data, mountPath: /volume, readOnly: true}
       containers:
         - name: connect
           image: ghcr.io/etcdmaint/etcdmaint:0.12.0
-          imagePullPolicy: Never # no image is published; remove this line when you name your own registry
+          imagePullPolicy: Never # no image is published; remove both such lines when you name your own registry
           args: [connect, --profile=kubeadm, --protect, --root=/host]
+          env:
+            - {name: ETCDMAINT_VOLUME_REPORT, value: /tmp/volume.json}
           securityContext:
             runAsUser: 0 # the file of the client's key belongs to root, and only root may read it
             runAsGroup: 0
@@ -78,12 +99,17 @@ spec:
             capabilities:
               drop: [ALL]
           volumeMounts:
+            - {name: tmp, mountPath: /tmp}
             - {name: ca, mountPath: /host/etc/kubernetes/pki/etcd/ca.crt, readOnly: true}
             - {name: certificate, mountPath: /host/etc/kubernetes/pki/etcd/healthcheck-client.crt, readOnly: true}
             - {name: key, mountPath: /host/etc/kubernetes/pki/etcd/healthcheck-client.key, readOnly: true}
             - {name: etcd, mountPath: /host/etc/kubernetes/manifests/etcd.yaml, readOnly: true}
             - {name: apiserver, mountPath: /host/etc/kubernetes/manifests/kube-apiserver.yaml, readOnly: true}
       volumes:
+        - name: tmp
+          emptyDir: {medium: Memory}
+        - name: data
+          hostPath: {path: /var/lib/etcd}
         - name: ca
           hostPath: {path: /etc/kubernetes/pki/etcd/ca.crt, type: File}
         - name: certificate

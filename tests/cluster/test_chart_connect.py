@@ -16,17 +16,18 @@ KUBEADM = "--set=connect.profile=kubeadm"
 
 
 def host_files(pod):
-    """What a Pod mounts of the host, which must be single files, read-only."""
+    """What a Pod's main container mounts of the host, which must be single files, read-only."""
     mounts = {each["name"]: each for each in pod["containers"][0]["volumeMounts"]}
     found = []
     for volume in pod["volumes"]:
-        if host := volume.get("hostPath"):
+        if (host := volume.get("hostPath")) and volume["name"] != "data":
             mount = mounts[volume["name"]]
             # The kubelet of Talos cannot see these, and would refuse any type.
             kind = None if host["path"] in PROFILES["talos"]["files"] else "File"
             assert (host.get("type"), mount["readOnly"]) == (kind, True)
             assert mount["mountPath"] == f"/host{host['path']}"
             found.append(host["path"])
+    assert "data" not in mounts
     return found
 
 
@@ -46,6 +47,56 @@ def test_only_the_two_jobs_touch_the_host_and_get_only_a_clients_key(
         if each["kind"].endswith("Job") and each["metadata"]["namespace"] == "kube-system":
             path = f"/apis/batch/v1/namespaces/kube-system/{each['kind'].lower()}s"
             control_plane.api.request("POST", f"{path}?dryRun=All&fieldValidation=Strict", each)
+
+
+@pytest.mark.parametrize("profile", PROFILES)
+def test_only_a_user_who_cannot_read_etcds_data_has_its_folder(tmp_path, profile):
+    given = "connect.nodeName=cp1,connect.securityContext.runAsUser=0,connect.securityContext.privileged=true"
+    manifests = rendered(tmp_path, f"--set=connect.profile={profile},{given}")
+    job, cron = (each for each in pods(manifests) if each.get("hostNetwork"))
+    assert job.get("initContainers") == cron.get("initContainers")
+    folders = [each["hostPath"] for each in job["volumes"] if each["name"] == "data"]
+    if profile not in ("kubeadm", "minikube", "talos", "kubespray"):
+        assert (job.get("initContainers"), folders) == (None, [])
+        return
+    (container,) = job["initContainers"]
+    # A type would keep the Pod from starting where the folder is missing, and an older image knows no command.
+    assert (folders, container["args"]) == ([{"path": PROFILES[profile]["dataDir"]}], ["--version"])
+    assert {"name": "data", "mountPath": "/volume", "readOnly": True} in container["volumeMounts"]
+    security = container["securityContext"]
+    assert (security["runAsUser"], security["capabilities"]) == (65534, {"drop": ["ALL"]})
+    assert "privileged" not in security
+
+
+def test_without_measuring_no_folder_is_mounted(tmp_path):
+    manifests = rendered(tmp_path, f"{KUBEADM},connect.measure.enabled=false")
+    job, cron = (each for each in pods(manifests) if each.get("hostNetwork"))
+    assert "/var/lib/etcd" not in str([job, cron])
+    for pod in (job, cron):
+        assert pod["containers"][0]["env"] == [{"name": "ETCDMAINT_MEASURE", "value": "off"}]
+
+
+@pytest.mark.parametrize(
+    ("setting", "count"),
+    [
+        ("connect.measure=null", 3),
+        ("connect.measure.nodes=5", 5),
+        ("connect.measure.enabled=false", 1),
+        ("connect.nodeName=cp1", 1),
+        ("connect.profile=kubeadm-external", 1),
+    ],
+)
+def test_the_cron_job_spreads_over_the_nodes_and_needs_only_one_of_them(tmp_path, setting, count):
+    (cron,) = of_kind(rendered(tmp_path, KUBEADM, f"--set={setting}"), "CronJob")
+    job = cron["spec"]["jobTemplate"]["spec"]
+    assert (job.get("parallelism", 1), "completions" in job) == (count, False)
+    assert job["backoffLimit"] >= count - 1
+    pod = job["template"]
+    assert ("podAntiAffinity" in pod["spec"]["affinity"]) is (count > 1)
+    if count > 1:
+        assert pod["spec"]["activeDeadlineSeconds"] < job["activeDeadlineSeconds"]
+        (apart,) = pod["spec"]["affinity"]["podAntiAffinity"].popitem()[1]
+        assert apart["labelSelector"]["matchLabels"].items() <= pod["metadata"]["labels"].items()
 
 
 def test_on_talos_the_folder_with_the_key_of_the_ca_cannot_be_mounted(tmp_path):

@@ -1,4 +1,4 @@
-"""The chart's notes lead to the trial, and warn of the hosts' memory wherever protection is on."""
+"""The chart's notes lead to the trial, say where protection is on, and name the sizes that it lacks."""
 
 import pytest
 import yaml
@@ -7,7 +7,6 @@ from tests.cluster.chart import copy_of_the_chart, helm
 
 pytestmark = pytest.mark.cluster
 
-HOSTS_PAGE = "docs/concepts/raft-log.md#what-a-host-needs"
 NO_PROTECTION = {"quotaProtection": ""}
 
 
@@ -51,10 +50,40 @@ def test_a_default_install_leads_to_the_trial(notes):
     ],
     ids=str,
 )
-def test_they_warn_of_the_hosts_wherever_protection_can_be_on(notes, connect):
-    text = notes(profile="kubeadm", mode="protect", **connect)
-    assert HOSTS_PAGE in text
-    assert "memory" in text.lower()
+def test_they_say_so_wherever_protection_can_be_on(notes, connect):
+    assert "turn on quota protection" in notes(profile="kubeadm", mode="protect", **connect)
+
+
+MEMORY, VOLUME = "connect.connection.memorySize", "connect.connection.volumeSize"
+BOTH = f"kube-system/kube-etcd: set {MEMORY} and {VOLUME}"
+
+
+@pytest.mark.parametrize(
+    ("connect", "lines"),
+    [
+        ({"profile": "kubeadm"}, []),
+        ({"profile": "k3s"}, []),
+        ({"profile": "kubeadm", "measure": {"enabled": False}}, [BOTH]),
+        ({"profile": "kubespray", "nodeName": "a", "files": ["/etc/ssl/etcd/ssl/ca.pem"]}, [BOTH]),
+        ({"profile": "kubeadm-external"}, [BOTH]),
+        (
+            {"profile": "kubeadm-external", "connection": {"volumeSize": "9Gi"}},
+            [f"kube-system/kube-etcd: set {MEMORY}"],
+        ),
+        (
+            {"profile": "kops"},
+            [
+                f"kube-system/kube-etcd: set {VOLUME}",
+                "kube-system/kube-etcd-events: set connect.eventsConnection.volumeSize",
+            ],
+        ),
+    ],
+    ids=str,
+)
+def test_they_name_each_size_that_the_jobs_cannot_measure(notes, connect, lines):
+    text = notes(mode="protect", **connect)
+    assert [line.strip() for line in text.splitlines() if ": set " in line] == lines
+    assert ("LIMITED" in text) is bool(lines)
 
 
 @pytest.mark.parametrize(

@@ -76,7 +76,6 @@ def connected(installed: Node) -> Node:
     assert "kube-etcd-dry-" in installed.follow("Read the dry run")
     installed.follow("End the trial")
     assert "dryRun" not in installed.get("edfp", WHERE, "kube-etcd")["spec"]
-    assert installed.get("ec", WHERE, "kube-etcd")["spec"]["volumeSize"] == "20Gi"
     return installed
 
 

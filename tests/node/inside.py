@@ -16,7 +16,7 @@ import time
 from pathlib import Path
 from typing import Any
 
-from tests.node.kubeadm import ADDRESSES, IMAGE, NODE, PKI
+from tests.node.kubeadm import ADDRESSES, DATA_DIR, IMAGE, NODE, PKI
 from tests.node.machine import CGROUPS, CNI, has_cgroup_v2
 
 _CONTAINERD = "/run/containerd/containerd.sock"
@@ -76,7 +76,11 @@ def _mounts(folder: Path) -> None:
         layers = f"lowerdir=/{place},upperdir={upper},workdir={work}"
         _run("mount", "-t", "overlay", "overlay", "-o", layers, f"/{place}")
     _run("mount", "-t", "tmpfs", "tmpfs", "/run")
-    for inside, outside in (("/etc/kubernetes", "kubernetes"), ("/var/lib/kubelet", "kubelet")):
+    for inside, outside in (
+        ("/etc/kubernetes", "kubernetes"),
+        ("/var/lib/kubelet", "kubelet"),
+        (str(DATA_DIR), "etcd/0"),
+    ):
         Path(inside).mkdir(exist_ok=True)
         (folder / outside).mkdir(exist_ok=True)
         _run("mount", "--bind", str(folder / outside), inside)

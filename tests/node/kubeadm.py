@@ -22,6 +22,8 @@ from tests.controlplane.scale import scaled
 NODE = "node1"
 ADDRESSES = ("10.0.0.11", "10.0.0.12", "10.0.0.13")
 PKI = Path("/etc/kubernetes/pki")
+DATA_DIR = Path("/var/lib/etcd")
+"""Every member's in its container. The first member's is that on the node too, where the chart measures it."""
 IMAGE = "localhost/pause:1"
 
 _SERVICES = "10.96.0.0/16"
@@ -149,7 +151,7 @@ def etcd(
             f"--initial-advertise-peer-urls=https://{address}:2380",
             f"--initial-cluster={members}",
             "--initial-cluster-state=new",
-            "--data-dir=/var/lib/etcd",
+            f"--data-dir={DATA_DIR}",
             f"--cert-file={PKI}/etcd/server.crt",
             f"--key-file={PKI}/etcd/server.key",
             f"--trusted-ca-file={PKI}/etcd/ca.crt",
@@ -165,7 +167,7 @@ def etcd(
             *flags,
             *scaled(flags),
         ],
-        {"/var/lib/etcd": data / str(index), str(PKI / "etcd"): PKI / "etcd"},
+        {str(DATA_DIR): data / str(index) if index else DATA_DIR, str(PKI / "etcd"): PKI / "etcd"},
         livenessProbe=_probe(local, 2381, "/livez", "HTTP", liveness, initialDelaySeconds=10),
         readinessProbe=_probe(local, 2381, "/readyz", "HTTP", Probe(3, period_seconds=1)),
         startupProbe=_probe(local, 2381, "/readyz", "HTTP", _STARTUP),

@@ -4,7 +4,7 @@ It puts back the chart's values, ConfigMaps, Secrets, the API servers and /etc/k
 brakes, compression objects and widgets. Undo anything else in a fixture, or the file fails.
 
 Events, Leases, statuses, the policy's runs, etcd's history, images, and what a newer Kubernetes creates for
-itself stay. The stored count of the raft log may appear, if it has its lease.
+itself stay. The Jobs' measurements are put back with the Secret that has them.
 """
 
 import base64
@@ -16,6 +16,7 @@ from functools import partial
 
 from etcdmaint.defrag._member.turns import TURNS_KEY
 from tests.controlplane.processes import wait_until
+from tests.node.kubeadm import DATA_DIR
 from tests.node.node import CommandFailed
 from tests.node.steps import NAMESPACE, wait_for_rollout
 
@@ -54,6 +55,7 @@ class State:
     data: dict
     files: dict
     values: dict
+    folders: dict
     specs: dict
     alarms: dict
 
@@ -68,6 +70,8 @@ def record(node):
             data=_data(node),
             files=_files(node),
             values=_values(node),
+            # The Jobs mount this folder. `kubeadm join` fails if anything is left in it.
+            folders=dict.fromkeys(node.run("ls", "-A", str(DATA_DIR)).stdout.split(), True),
             specs={f"{each['kind']} {each['metadata']['name']}": each["spec"] for each in objects},
             alarms=dict.fromkeys(node.etcdctl("alarm", "list").stdout.splitlines(), True),
         )

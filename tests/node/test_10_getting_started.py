@@ -9,6 +9,7 @@ import pytest
 from cryptography import x509
 from cryptography.hazmat.primitives import hashes, serialization
 
+from etcdmaint.kube.targets.host_record import ANNOTATION, parse_record
 from tests.controlplane.processes import wait_until
 from tests.node.guide import make_something_to_reclaim
 from tests.node.node import ROOT, Node, is_ready
@@ -75,11 +76,16 @@ def renew(pki):
     return new
 
 
-def test_the_cron_job_copies_a_renewed_certificate_and_changes_no_spec(connected):
+def test_the_cron_job_copies_a_renewed_certificate_measures_and_changes_no_spec(connected):
     def specs():
         return [each["spec"] for each in connected.get("ec,edfp", WHERE)["items"]]
 
-    before = specs()
+    def measured_at():
+        annotations = connected.get("secret", WHERE, "kube-etcd-ca")["metadata"]["annotations"]
+        members = parse_record(annotations[ANNOTATION])["kube-etcd"].values()
+        return max(each.volume.at for each in members)
+
+    before, earlier = specs(), measured_at()
     renewed = renew(connected.configuration / "pki/etcd")
     page = ROOT / "docs/how-to/connect-with-the-chart.md"
     connected.follow("Renewed certificates", page.read_text())
@@ -87,6 +93,7 @@ def test_the_cron_job_copies_a_renewed_certificate_and_changes_no_spec(connected
     assert base64.b64decode(stored) == renewed
     assert len(before) == 2
     assert specs() == before
+    assert measured_at() > earlier
 
 
 def test_a_run_defragments_the_etcd_behind_the_api_server(connected: Node) -> None:

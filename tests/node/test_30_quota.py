@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import os
+import shutil
 from typing import Any
 
 import pytest
@@ -10,6 +12,7 @@ from tests.controlplane.processes import wait_until
 from tests.node.node import Node
 from tests.node.steps import (
     MIB,
+    NAMESPACE,
     QUOTA,
     WHERE,
     asked,
@@ -71,6 +74,38 @@ def test_a_full_etcd_heals_with_no_person_acting(small):
         told, "the Event", 120, pause=1
     )
     assert restarts(small) == before
+
+
+def test_an_install_with_only_a_profile_and_the_mode_is_measured_and_heals_a_full_etcd(small):
+    """Nothing is left of the guide's installation, and no size is stated."""
+    release = ("etcdmaint", f"--namespace={NAMESPACE}")
+    small.run("helm", "uninstall", *release, "--wait", timeout=200.0)
+    small.run("kubectl", "delete", WHERE, "ec/kube-etcd", "edfp/kube-etcd")
+    assert not asked(small, "secret", "kube-etcd-ca")
+    values = "--set=connect.profile=kubeadm,connect.mode=protect"
+    install = ("helm", "install", *release, "deploy/chart/etcdmaint", values)
+    small.run(*install, "--wait", "--wait-for-jobs", timeout=400.0)
+    protected = ("--for=condition=Protected", "--timeout=100s", "ec/kube-etcd")
+    small.run("kubectl", "wait", WHERE, *protected)
+
+    connection = small.get("ec", WHERE, "kube-etcd")
+    assert not connection["spec"].keys() & {"memorySize", "volumeSize", "snapshotCount"}
+    hosts = {each["member"]: each for each in connection["status"]["hosts"]}
+    assert {name: (h["memorySource"], h["volumeSource"]) for name, h in hosts.items()} == {
+        "etcd-0": ("Measured", "Measured"),
+        "etcd-1": ("OtherMember", "OtherMember"),
+        "etcd-2": ("OtherMember", "OtherMember"),
+    }
+    measured = hosts["etcd-0"]
+    assert measured["snapshotCount"] == 10000
+    assert QUOTA < measured["memoryBytes"] < os.sysconf("SC_PHYS_PAGES") * os.sysconf("SC_PAGESIZE")
+    assert QUOTA < measured["volumeBytes"] < shutil.disk_usage(small.data).total
+
+    # Ten seconds of this writer's history exceed the quota, so early compaction cannot prevent the outage.
+    small.write_until_full()
+    wait_until(lambda: incidents(small, "NoSpace"), "the rescue's incident", 120.0, pause=1.0)
+    assert small.etcdctl("alarm", "list").stdout == ""
+    small.run("kubectl", "create", "configmap", "--namespace=default", "taken")
 
 
 @pytest.mark.soak

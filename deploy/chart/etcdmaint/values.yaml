@@ -28,7 +28,7 @@ connect:
   # -- observe: a trial, which measures and makes dry runs. protect: compact, defragment and protect that etcd.
   # "off": only measure. Empty: a new connection begins the trial. See docs/how-to/connect-with-the-chart.md.
   mode: ""
-  # -- Fields of the EtcdConnection's spec, such as {volumeSize: 20Gi}. "" removes a field.
+  # -- Fields of the EtcdConnection's spec, such as {metricsPort: 2381}. "" removes a field.
   connection: {}
   # -- The same for a separate etcd for Events. From connect.connection, that gets only compaction,
   # quotaProtection, maxTurn and controlPlane.
@@ -37,7 +37,15 @@ connect:
   defragPolicy: {}
   # -- Where a person or another tool has set a field differently, replace it instead of failing.
   forceConflicts: false
-  # -- When a CronJob copies the certificates again. Empty: no CronJob.
+  measure:
+    # -- Let the Jobs measure the memory and the data volume of etcd's hosts. false also discards what they have
+    # measured. Quota protection then needs connect.connection.memorySize and volumeSize.
+    enabled: true
+    # -- etcd's data directory on the hosts, instead of dataDir in files/profiles.yaml. Not for k3s, rke2 and kops.
+    dataDir: ""
+    # -- On how many nodes each run of the CronJob measures. Set it to the number of etcd's members.
+    nodes: 3
+  # -- When a CronJob copies the certificates, and measures again. Empty: no CronJob.
   renewSchedule: "17 */6 * * *"
   # -- The node to run on. Default: any with the profile's role. kubespray needs it.
   nodeName: ""

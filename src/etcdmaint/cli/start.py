@@ -24,6 +24,11 @@ def main() -> None:
         from etcdmaint.cli.exits import NOT_ON_WINDOWS
 
         sys.exit(f"etcdmaint: {NOT_ON_WINDOWS}")
+    if "ETCDMAINT_VOLUME_FOLDER" in os.environ:
+        # The init container of the chart's Jobs. It runs `--version`, with which an older image succeeds too.
+        from etcdmaint.host.volume import write_report
+
+        write_report()
     # An ignored signal stays ignored, as SIGINT is for a shell's background job.
     handles_sigint = signal.getsignal(signal.SIGINT) is signal.default_int_handler
     handles_sigterm = signal.getsignal(signal.SIGTERM) is signal.SIG_DFL

@@ -30,6 +30,12 @@ def available_memory(proc: Path) -> int | None:
     return None if kib is None else 1024 * kib
 
 
+def total_memory(proc: Path) -> int | None:
+    """Return all memory of the host; None if that is not known."""
+    kib = _number(_text(proc / "meminfo"), "MemTotal:")
+    return None if kib is None else 1024 * kib
+
+
 def anonymous_memory(process: Path) -> int | None:
     """Return the resident memory that no file backs, such as the heap; None if the process has ended."""
     kib = _number(_text(process / "status"), "RssAnon:")

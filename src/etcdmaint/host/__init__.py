@@ -2,5 +2,5 @@
 
 Commands use it to find etcd's address and certificates without flags. Begin with `known_places`. `profiles`
 lists where each installer keeps its files, `configuration` reads them, and `clusters` derives how to reach
-etcd.
+etcd. `member_setup`, `addresses` and `volume` serve `connect`, which measures the host.
 """

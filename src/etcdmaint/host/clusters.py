@@ -19,6 +19,7 @@ from etcdmaint.diagnosis._model.installer import EtcdInstaller
 from etcdmaint.etcd.endpoint import Endpoint
 from etcdmaint.host._installers import installer_on
 from etcdmaint.host.configuration import HostConfiguration
+from etcdmaint.host.member_setup import MemberSetup, setup_of
 from etcdmaint.host.root import exists
 from etcdmaint.host.settings import Settings
 
@@ -39,6 +40,7 @@ class HostCluster:
     probes: Probes = field(default_factory=Probes)
     data_dir: Path | None = None
     installer: EtcdInstaller | None = None
+    setup: MemberSetup | None = None
 
     @property
     def plaintext(self) -> bool:
@@ -73,6 +75,7 @@ def main_cluster(host: HostConfiguration) -> HostCluster:
         cluster,
         metrics=cluster.metrics or tuple(map(Endpoint.parse, host.profile.metrics_urls)),
         probes=_probes(host, member, cluster.endpoints),
+        setup=setup_of(host, member, is_main=True),
     )
 
 
@@ -92,7 +95,8 @@ def other_clusters(host: HostConfiguration) -> dict[str, HostCluster]:
             member = next((m for m in host.members if m.serves(urls)), Settings())
             # Controllers keep their Leases in another etcd.
             probes = replace(_probes(host, member, urls), api_server=False)
-            clusters[resource] = replace(_cluster(host, member, urls), probes=probes)
+            setup = setup_of(host, member, is_main=False)
+            clusters[resource] = replace(_cluster(host, member, urls), probes=probes, setup=setup)
     return clusters
 
 

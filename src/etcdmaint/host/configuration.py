@@ -31,6 +31,7 @@ from etcdmaint.host.profiles import Profile
 from etcdmaint.host.root import HostRoot, exists
 from etcdmaint.host.settings import Settings
 from etcdmaint.host.static_pods import SUFFIXES
+from etcdmaint.quantities import size_or_none
 
 _ASSIGNMENT = re.compile(r"""\s*(?:export\s+)?(\w+)\s*=\s*(["']?)(.*?)\2\s*""")
 _KUBERNETES = ("kube-apiserver", "kube-controller-manager")
@@ -129,12 +130,17 @@ class HostConfiguration:
         return variable if is_used else self.profile.data_dir
 
     def _add_member(self, member: Settings) -> None:
-        """Add an etcd member, unless it has no flags or its file is already known."""
+        """Add an etcd member, unless it has no flags or its file is known already."""
         if file := member.file("--config-file"):
             # With this file, etcd ignores all flags and variables.
             flags = config_file_flags(self.root, file)
-            member = Settings(str(file), flags, member.mounts, complete=True)
-        if member.flags and member.source not in (each.source for each in self.members):
+            member = replace(member, source=str(file), flags=flags, complete=True)
+        for index, known in enumerate(self.members):
+            if known.source == member.source:
+                # RKE2's static Pod has the limit of the member whose configuration is read already.
+                self.members[index] = replace(known, memory_limit=member.memory_limit)
+                return
+        if member.flags:
             self.members.append(member)
 
     def _read_manifests(self, folder: PurePath) -> None:
@@ -142,8 +148,10 @@ class HostConfiguration:
             pod = self.root.mapping(file)
             try:
                 for container in containers_of(pod):
+                    mounts = dict(_mounts(pod, container))
+                    limit = _memory_limit(pod, container)
                     self._read_container(
-                        Settings(str(file), mounts=dict(_mounts(pod, container))), container
+                        Settings(str(file), mounts=mounts, memory_limit=limit), container
                     )
             except (AttributeError, LookupError, TypeError):
                 self.root.problems.append(f"{self.root.path(file)} is not a valid Pod")
@@ -224,6 +232,14 @@ def _mounts(pod: Json, container: Json) -> Iterator[tuple[str, PurePath]]:
     for mount in container.get("volumeMounts") or ():
         if host := volumes.get(mount["name"]):
             yield str(mount["mountPath"]), PurePath(host["path"], mount.get("subPath", ""))
+
+
+def _memory_limit(pod: Json, container: Json) -> int | None:
+    """Return the smaller of the container's and the Pod's memory limit, or None if neither has one."""
+    limits = (
+        part_of(each, "resources", "limits").get("memory") for each in (container, pod["spec"])
+    )
+    return min(filter(None, map(size_or_none, limits)), default=None)
 
 
 def _text(value: str | float) -> str:

@@ -42,6 +42,10 @@ class Profile:
     """Whether etcd runs in the process of the controllers, and exits with them."""
     service: str = ""
     """The usual name of the service that starts a server of k3s or RKE2."""
+    hides_member: bool = False
+    """Whether a host can run a member that no file describes which the chart mounts."""
+    eviction_thresholds: tuple[float, ...] = (0.15, 0.1)
+    """The installer's defaults of the kubelet's imagefs.available and nodefs.available."""
 
 
 _MANIFESTS = "/etc/kubernetes/manifests"
@@ -65,6 +69,7 @@ def _rancher(name: str, service: str, *, manifests: str = "") -> Profile:
         labels_pods=bool(manifests),
         one_process=not manifests,
         service=service,
+        eviction_thresholds=(0.05,),
     )
 
 
@@ -90,12 +95,14 @@ INSTALLERS = {
         ca="etcd/ca.crt",
         client=_HEALTHCHECK,
         manifests=_MANIFESTS,
+        eviction_thresholds=(),
     ),
     "talos": Profile(
         data_dir="/system/secrets/etcd",
         ca="ca.crt",
         client=("admin.crt", "admin.key"),
         etcd_data="/var/lib/etcd",
+        hides_member=True,
         metrics_urls=("https://0.0.0.0:2383",),
         metrics_setting="set listen-metrics-urls in cluster.etcd.extraArgs and give --metrics-port",
     ),
@@ -113,5 +120,6 @@ INSTALLERS = {
         client=("etcd-client.crt", "etcd-client.key"),
         labels_pods=False,
         manifests=_MANIFESTS,
+        hides_member=True,
     ),
 }

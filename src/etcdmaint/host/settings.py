@@ -18,13 +18,14 @@ class Settings:
     """The flags of one program, and the file `source` that they were read from.
 
     `mounts` maps paths in its container to paths on the host. If `complete` is set, a flag that is not in
-    `flags` is known to be unset.
+    `flags` is known to be unset. `memory_limit` is that of its container, in bytes.
     """
 
     source: str = ""
     flags: Mapping[str, str] = field(default_factory=dict, repr=False)
     mounts: Mapping[str, PurePath] = field(default_factory=dict)
     complete: bool = False
+    memory_limit: int | None = None
 
     def file(self, flag: str) -> PurePath | None:
         """Return where on the host the file of a flag is."""

@@ -10,6 +10,7 @@ connect:
   policy: false
   renewSchedule: ""
   nodeName: node-1
+  measure: {enabled: false}
   files: [/etc/ssl/etcd/ssl/node-NODE.pem]
 brake: {enabled: true, policyResources: [events, reports.example.com]}
 crds: {keep: false}

@@ -883,6 +883,9 @@ spec:
         - --dial-timeout=15s
         - --command-timeout=15s
         - "--values={\"revision\":{\"hash\":\"HASH\",\"name\":\"full\",\"namespace\":\"elsewhere\"}}"
+        env:
+        - name: ETCDMAINT_MEASURE
+          value: "off"
         terminationMessagePolicy: FallbackToLogsOnError
         securityContext:
           allowPrivilegeEscalation: false

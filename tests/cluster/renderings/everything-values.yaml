@@ -6,6 +6,7 @@ connect:
   eventsConnection: {volumeSize: 10Gi}
   defragPolicy: {schedule: {cron: "0 4 * * 0"}}
   forceConflicts: true
+  measure: {dataDir: /mnt/etcd, nodes: 5}
   renewSchedule: "5 * * * *"
   extraArgs: [--metrics-port=2381]
   securityContext: {seLinuxOptions: {type: spc_t}}

@@ -1124,6 +1124,39 @@ spec:
       - {key: CriticalAddonsOnly, operator: Exists}
       - key: example.com/dedicated
         operator: Exists
+      # Only this container has etcd's folder. Its user may ask for the free space there, but not read the data.
+      initContainers:
+      - name: measure
+        image: "registry.example:5000/infra/etcdmaint@sha256:0000000000000000000000000000000000000000000000000000000000000000"
+        imagePullPolicy: Always
+        args: [--version]
+        env:
+        - name: ETCDMAINT_VOLUME_FOLDER
+          value: /mnt/etcd
+        - name: ETCDMAINT_VOLUME_REPORT
+          value: /tmp/volume.json
+        securityContext:
+          allowPrivilegeEscalation: false
+          capabilities:
+            drop:
+            - ALL
+          readOnlyRootFilesystem: true
+          runAsGroup: 65534
+          runAsNonRoot: true
+          runAsUser: 65534
+          seLinuxOptions:
+            type: spc_t
+          seccompProfile:
+            type: RuntimeDefault
+        resources:
+          limits:
+            memory: 1Gi
+          requests:
+            cpu: 100m
+            memory: 160Mi
+        volumeMounts:
+        - {name: tmp, mountPath: /tmp}
+        - {name: data, mountPath: /volume, readOnly: true}
       containers:
       - name: connect
         image: "registry.example:5000/infra/etcdmaint@sha256:0000000000000000000000000000000000000000000000000000000000000000"
@@ -1138,6 +1171,8 @@ spec:
         - "--policy"
         - "--metrics-port=2381"
         env:
+        - name: ETCDMAINT_VOLUME_REPORT
+          value: /tmp/volume.json
         - name: TZ
           value: UTC
         - name: HTTPS_PROXY
@@ -1175,6 +1210,9 @@ spec:
       volumes:
       - name: tmp
         emptyDir: {medium: Memory}
+      # Without a type, so that a missing folder does not keep the Pod from starting.
+      - name: data
+        hostPath: {path: "/mnt/etcd"}
       - name: host-0
         hostPath:
           path: "/etc/kubernetes/pki/etcd/ca.crt"
@@ -1219,7 +1257,9 @@ spec:
   failedJobsHistoryLimit: 1
   jobTemplate:
     spec:
-      backoffLimit: 2
+      # Each Pod measures its own node. Without `completions`, the Job succeeds if one of them does.
+      parallelism: 5
+      backoffLimit: 14
       activeDeadlineSeconds: 900
       template:
         metadata:
@@ -1233,6 +1273,8 @@ spec:
             sidecar.istio.io/inject: "false"
         spec:
           restartPolicy: Never
+          # A Pod that cannot start on its node ends before its Job does, which then succeeds by the others.
+          activeDeadlineSeconds: 600
           serviceAccountName: x-etcdmaint-renew
           automountServiceAccountToken: true
           enableServiceLinks: false
@@ -1248,12 +1290,53 @@ spec:
                 nodeSelectorTerms:
                 - matchExpressions:
                   - {key: node-role.kubernetes.io/control-plane, operator: Exists}
+            # With fewer nodes than Pods, a Pod waits until another has ended.
+            podAntiAffinity:
+              requiredDuringSchedulingIgnoredDuringExecution:
+              - topologyKey: kubernetes.io/hostname
+                labelSelector:
+                  matchLabels:
+                    app.kubernetes.io/name: "x-etcdmaint-renew"
+                    app.kubernetes.io/instance: "x"
           tolerations:
           - {key: node-role.kubernetes.io/control-plane, operator: Exists}
           - {key: node-role.kubernetes.io/etcd, operator: Exists}
           - {key: CriticalAddonsOnly, operator: Exists}
           - key: example.com/dedicated
             operator: Exists
+          # Only this container has etcd's folder. Its user may ask for the free space there, but not read the data.
+          initContainers:
+          - name: measure
+            image: "registry.example:5000/infra/etcdmaint@sha256:0000000000000000000000000000000000000000000000000000000000000000"
+            imagePullPolicy: Always
+            args: [--version]
+            env:
+            - name: ETCDMAINT_VOLUME_FOLDER
+              value: /mnt/etcd
+            - name: ETCDMAINT_VOLUME_REPORT
+              value: /tmp/volume.json
+            securityContext:
+              allowPrivilegeEscalation: false
+              capabilities:
+                drop:
+                - ALL
+              readOnlyRootFilesystem: true
+              runAsGroup: 65534
+              runAsNonRoot: true
+              runAsUser: 65534
+              seLinuxOptions:
+                type: spc_t
+              seccompProfile:
+                type: RuntimeDefault
+            resources:
+              limits:
+                memory: 1Gi
+              requests:
+                cpu: 100m
+                memory: 160Mi
+            volumeMounts:
+            - {name: tmp, mountPath: /tmp}
+            - {name: data, mountPath: /volume, readOnly: true}
           containers:
           - name: connect
             image: "registry.example:5000/infra/etcdmaint@sha256:0000000000000000000000000000000000000000000000000000000000000000"
@@ -1267,6 +1350,8 @@ spec:
             - "--renew"
             - "--metrics-port=2381"
             env:
+            - name: ETCDMAINT_VOLUME_REPORT
+              value: /tmp/volume.json
             - name: TZ
               value: UTC
             - name: HTTPS_PROXY
@@ -1304,6 +1389,9 @@ spec:
           volumes:
           - name: tmp
             emptyDir: {medium: Memory}
+          # Without a type, so that a missing folder does not keep the Pod from starting.
+          - name: data
+            hostPath: {path: "/mnt/etcd"}
           - name: host-0
             hostPath:
               path: "/etc/kubernetes/pki/etcd/ca.crt"

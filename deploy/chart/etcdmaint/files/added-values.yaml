@@ -44,6 +44,10 @@ connect:
   eventsConnection: {}
   defragPolicy: {}
   forceConflicts: false
+  measure:
+    enabled: true
+    dataDir: ""
+    nodes: 3
   renewSchedule: "17 */6 * * *"
   nodeName: ""
   files: []

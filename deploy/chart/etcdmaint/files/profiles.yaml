@@ -1,7 +1,10 @@
 # For each connect.profile: the role of the nodes that have etcd's files, the files that `etcdmaint connect` reads there,
 # what it takes to read them, and the ports that the operator needs beside 2379 and 2381.
+# `dataDir` is etcd's data directory, whose volume is measured. With k3s and RKE2, the file db/etcd/config is in it.
+# `unmeasured` are the fields of the connection that a person has to state.
 kubeadm:
   role: control-plane
+  dataDir: /var/lib/etcd
   files:
   - /etc/kubernetes/pki/etcd/ca.crt
   - /etc/kubernetes/pki/etcd/healthcheck-client.crt
@@ -11,6 +14,7 @@ kubeadm:
 kubeadm-external:
   flag: kubeadm
   role: control-plane
+  unmeasured: [memorySize, volumeSize]
   files:
   - /etc/kubernetes/pki/etcd/ca.crt
   - /etc/kubernetes/pki/apiserver-etcd-client.crt
@@ -18,6 +22,7 @@ kubeadm-external:
   - /etc/kubernetes/manifests/kube-apiserver.yaml
 minikube:
   role: control-plane
+  dataDir: /var/lib/minikube/etcd
   files:
   - /var/lib/minikube/certs/etcd/ca.crt
   - /var/lib/minikube/certs/etcd/healthcheck-client.crt
@@ -43,6 +48,7 @@ rke2:
   - /var/lib/rancher/rke2/agent/pod-manifests/etcd.yaml
 talos:
   role: control-plane
+  dataDir: /var/lib/etcd
   securityContext: {runAsUser: 60, runAsGroup: 60}
   # Its kubelet runs in a container without /system, where the check of a hostPath's type fails.
   hiddenFromKubelet: true
@@ -53,6 +59,7 @@ talos:
   - /system/secrets/etcd/admin.key
 kubespray:
   role: control-plane
+  dataDir: /var/lib/etcd
   # The certificates belong to the user etcd.
   securityContext: {capabilities: {add: [DAC_OVERRIDE]}}
   ports: [2383]
@@ -64,6 +71,7 @@ kubespray:
   - /etc/kubernetes/manifests/kube-apiserver.yaml
 kops:
   role: control-plane
+  unmeasured: [volumeSize]
   ports: [4001, 4002]
   files:
   - /srv/kubernetes/kube-apiserver/etcd-ca.crt

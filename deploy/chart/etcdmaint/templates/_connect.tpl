@@ -1,7 +1,7 @@
 {{/*
 The templates of the Jobs that run `etcdmaint connect` on a control-plane node. They read etcd's addresses and
-certificates from the host. The "connector" Job then applies the values below `connect`, and "renew" copies renewed
-certificates. A profile says where one kind of installation, such as kubeadm, keeps those files.
+certificates from the host, and measure it. The "connector" Job then applies the values below `connect`, and "renew"
+copies renewed certificates. A profile says where one kind of installation, such as kubeadm, keeps those files.
 */}}
 
 {{/* The entry of files/profiles.yaml for connect.profile, as YAML; empty without a profile. */}}
@@ -23,6 +23,21 @@ certificates. A profile says where one kind of installation, such as kubeadm, ke
 {{- end }}
 {{- end -}}
 
+{{/* The host's folder whose volume the Jobs measure in an init container; empty if they mount none. */}}
+{{- define "etcdmaint.dataDir" -}}
+{{- $profile := include "etcdmaint.profile" . | fromYaml -}}
+{{- if and .Values.connect.measure.enabled $profile.dataDir -}}
+{{- .Values.connect.measure.dataDir | default $profile.dataDir | clean -}}
+{{- end -}}
+{{- end -}}
+
+{{/* How many Pods a Job of the CronJob has. */}}
+{{- define "etcdmaint.renewPods" -}}
+{{- $connect := .Values.connect -}}
+{{- $measures := and $connect.measure.enabled (not (has "memorySize" (include "etcdmaint.profile" . | fromYaml).unmeasured)) -}}
+{{- if and $measures (not $connect.nodeName) }}{{ int $connect.measure.nodes }}{{ else }}1{{ end -}}
+{{- end -}}
+
 {{/* The Pod template of a Job that runs `etcdmaint connect`. Takes the chart's context, "connector" or "renew", and flags. */}}
 {{- define "etcdmaint.connectPod" -}}
 {{- $task := index . 1 -}}
@@ -35,9 +50,17 @@ certificates. A profile says where one kind of installation, such as kubeadm, ke
 {{- $_ := set $security "capabilities" (dict "drop" (list "ALL")) -}}
 {{- $_ = set $security "seccompProfile" (dict "type" "RuntimeDefault") -}}
 {{- $security = mergeOverwrite $security ($profile.securityContext | default dict) ($connect.securityContext | default dict) -}}
-metadata: {{- include "etcdmaint.jobPodMetadata" (list . "connect" (printf "%s-%s" (include "etcdmaint.fullname" .) $task)) | nindent 2 }}
+{{- $name := printf "%s-%s" (include "etcdmaint.fullname" .) $task -}}
+{{- $dataDir := include "etcdmaint.dataDir" . -}}
+{{- $report := dict "name" "ETCDMAINT_VOLUME_REPORT" "value" "/tmp/volume.json" -}}
+{{- $spreads := and (eq $task "renew") (ne (include "etcdmaint.renewPods" .) "1") -}}
+metadata: {{- include "etcdmaint.jobPodMetadata" (list . "connect" $name) | nindent 2 }}
 spec:
   restartPolicy: Never
+  {{- if $spreads }}
+  # A Pod that cannot start on its node ends before its Job does, which then succeeds by the others.
+  activeDeadlineSeconds: 600
+  {{- end }}
   serviceAccountName: {{ include "etcdmaint.fullname" . }}-{{ $task }}
   automountServiceAccountToken: true
   enableServiceLinks: false
@@ -60,12 +83,39 @@ spec:
         - matchExpressions:
           - {key: node-role.kubernetes.io/{{ $profile.role }}, operator: Exists}
         {{- end }}
+    {{- if $spreads }}
+    # With fewer nodes than Pods, a Pod waits until another has ended.
+    podAntiAffinity:
+      requiredDuringSchedulingIgnoredDuringExecution:
+      - topologyKey: kubernetes.io/hostname
+        labelSelector:
+          matchLabels:
+            app.kubernetes.io/name: {{ $name | quote }}
+            app.kubernetes.io/instance: {{ .Release.Name | quote }}
+    {{- end }}
   tolerations:
   - {key: node-role.kubernetes.io/control-plane, operator: Exists}
   - {key: node-role.kubernetes.io/etcd, operator: Exists}
   - {key: CriticalAddonsOnly, operator: Exists}
   {{- with .Values.tolerations }}
   {{- toYaml . | nindent 2 }}
+  {{- end }}
+  {{- if $dataDir }}
+  {{- $nobody := dict "runAsUser" 65534 "runAsGroup" 65534 "runAsNonRoot" true "allowPrivilegeEscalation" false
+    "readOnlyRootFilesystem" true "capabilities" (dict "drop" (list "ALL")) }}
+  # Only this container has etcd's folder. Its user may ask for the free space there, but not read the data.
+  initContainers:
+  - name: measure
+    image: {{ include "etcdmaint.image" . | quote }}
+    imagePullPolicy: {{ include "etcdmaint.pullPolicy" . }}
+    {{- /* The variables ask for the measurement. An older image ignores them, but would refuse a new command. */}}
+    args: [--version]
+    env: {{- list (dict "name" "ETCDMAINT_VOLUME_FOLDER" "value" $dataDir) $report | toYaml | nindent 4 }}
+    securityContext: {{- merge $nobody (pick $security "seccompProfile" "seLinuxOptions" "appArmorProfile") | toYaml | nindent 6 }}
+    resources: {{- toYaml .Values.resources | nindent 6 }}
+    volumeMounts:
+    - {name: tmp, mountPath: /tmp}
+    - {name: data, mountPath: /volume, readOnly: true}
   {{- end }}
   containers:
   - name: connect
@@ -81,15 +131,17 @@ spec:
     {{- range concat $flags ($connect.extraArgs | default list) }}
     - {{ quote . }}
     {{- end }}
-    {{- with .Values.extraEnv }}
     {{- /* A Secret or ConfigMap of the release's namespace may be missing in kube-system. */}}
-    {{- $env := deepCopy . }}
+    {{- $env := .Values.extraEnv | default list | deepCopy }}
     {{- range $env }}
     {{- range pick (.valueFrom | default dict) "secretKeyRef" "configMapKeyRef" }}
     {{- $_ := set . "optional" true }}
     {{- end }}
     {{- end }}
-    env: {{- toYaml $env | nindent 4 }}
+    {{- if $dataDir }}{{ $env = prepend $env $report }}{{ end }}
+    {{- if not $connect.measure.enabled }}{{ $env = prepend $env (dict "name" "ETCDMAINT_MEASURE" "value" "off") }}{{ end }}
+    {{- with $env }}
+    env: {{- toYaml . | nindent 4 }}
     {{- end }}
     terminationMessagePolicy: FallbackToLogsOnError
     securityContext: {{- toYaml $security | nindent 6 }}
@@ -102,6 +154,11 @@ spec:
   volumes:
   - name: tmp
     emptyDir: {medium: Memory}
+  {{- with $dataDir }}
+  # Without a type, so that a missing folder does not keep the Pod from starting.
+  - name: data
+    hostPath: {path: {{ quote . }}}
+  {{- end }}
   {{- range $index, $file := $files }}
   - name: host-{{ $index }}
     hostPath:
@@ -131,6 +188,61 @@ The mode is not considered. A part is on unless it is false, or "" removes it or
 {{- if or (not $isOff) (get $events $part) }}{{ $asks = true }}{{ end -}}
 {{- end -}}
 {{- if $asks }}true{{ end -}}
+{{- end -}}
+
+{{/*
+The connections that lack a size, as a YAML list of lines for the notes.
+
+The chart's own connections are judged by the profile and the values. A failed `lookup` would fail the release, so
+the others are listed only if the kind is served, and if the chart makes the operator's roles: Kubernetes lets a
+user grant only the rights that this user has.
+*/}}
+{{- define "etcdmaint.unknownSizes" -}}
+{{- $connect := .Values.connect -}}
+{{- $sizes := list "memorySize" "volumeSize" -}}
+{{- $live := dict -}}
+{{- if and .Values.rbac.create (.Capabilities.APIVersions.Has "etcdmaint.io/v1alpha1/EtcdConnection") -}}
+{{- range $namespace := .Values.watchNamespaces | default (list "") -}}
+{{- range (lookup "etcdmaint.io/v1alpha1" "EtcdConnection" $namespace "").items -}}
+{{- $_ := set $live (printf "%s/%s" .metadata.namespace .metadata.name) . -}}
+{{- end -}}
+{{- end -}}
+{{- end -}}
+{{- $own := dict -}}
+{{- if $connect.profile -}}
+{{- $unmeasured := (include "etcdmaint.profile" . | fromYaml).unmeasured | default list -}}
+{{- $withoutEnvFile := and (eq $connect.profile "kubespray") $connect.files (not (has "/etc/etcd.env" $connect.files)) -}}
+{{- if or $withoutEnvFile (not $connect.measure.enabled) }}{{ $unmeasured = $sizes }}{{ end -}}
+{{- $_ := set $own "kube-system/kube-etcd" (dict "value" "connection" "unmeasured" $unmeasured) -}}
+{{- if or (eq $connect.profile "kops") (hasKey $live "kube-system/kube-etcd-events") -}}
+{{- /* Only the files of kops say where the etcd for Events runs, and no profile mounts its folder. */ -}}
+{{- $ofEvents := ternary $unmeasured $sizes (eq $connect.profile "kops") -}}
+{{- $_ := set $own "kube-system/kube-etcd-events" (dict "value" "eventsConnection" "unmeasured" $ofEvents) -}}
+{{- end -}}
+{{- end -}}
+{{- range $name := keys $own $live | uniq | sortAlpha }}
+{{- $connection := get $live $name | default dict }}
+{{- $spec := $connection.spec | default dict }}
+{{- $chart := get $own $name | default dict }}
+{{- $missing := list }}
+{{- range $field := ternary $chart.unmeasured $sizes (hasKey $own $name) }}
+{{- $isShown := false }}
+{{- range dig "status" "hosts" list $connection }}
+{{- $source := get . (replace "Size" "Source" $field) }}
+{{- if and $connect.measure.enabled $source (ne $source "Stated") }}{{ $isShown = true }}{{ end }}
+{{- end }}
+{{- $values := get $connect ($chart.value | default "") | default dict }}
+{{- $isStated := ternary (get $values $field) (get $spec $field) (hasKey $values $field) }}
+{{- if not (or $isStated $isShown) }}
+{{- $missing = append $missing (ternary (printf "connect.%v.%s" $chart.value $field) (print "spec." $field) (hasKey $own $name)) }}
+{{- end }}
+{{- end }}
+{{- if and $missing $chart }}
+- {{ printf "%s: set %s" $name (join " and " $missing) | quote }}
+{{- else if and $missing (or ($spec.quotaProtection).earlyCompaction ($spec.quotaProtection).rescue $spec.compaction) }}
+- {{ printf "%s: set %s, unless the operator finds that in etcd's Pods" $name (join " and " $missing) | quote }}
+{{- end }}
+{{- end }}
 {{- end -}}
 
 {{/* The values that the Job applies, as JSON, without those that are unset. */}}

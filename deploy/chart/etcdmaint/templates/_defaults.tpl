@@ -22,6 +22,8 @@ had is left alone: if it is missing, the user has removed it with null.
 {{- include "etcdmaint.fill" (list .Values (dict "compression" (pick $added.compression "probedResources" "configMaps"))) -}}
 {{- /* No chart up to 0.11.0 has this one, and null means its default. */ -}}
 {{- include "etcdmaint.fill" (list .Values.serviceMonitor (pick $added.serviceMonitor "relabelings")) -}}
+{{- /* No chart up to 0.12.0 has these, and null means their defaults. */ -}}
+{{- include "etcdmaint.fill" (list .Values.connect (pick $added.connect "measure")) -}}
 {{- end -}}
 
 {{/*

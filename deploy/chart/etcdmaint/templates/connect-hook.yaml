@@ -13,6 +13,7 @@ name, which completes without a Pod. `helm template` renders none.
 {{- if and $own (ne .metadata.name $present) (hasKey (.status | default dict) "uncountedTerminatedPods") }}
 {{- /* Helm 3 gives a post-renderer no hooks. So for admission policies, take the labels and the image that passed them. */}}
 {{- $pod := include "etcdmaint.connectJobPod" $ | fromYaml }}
+{{- $_ := unset $pod.spec "initContainers" }}
 {{- $earlier := omit .spec.template.metadata.labels "controller-uid" "batch.kubernetes.io/controller-uid" }}
 {{- $_ := set $pod.metadata "labels" (include "etcdmaint.merged" (list $earlier $pod.metadata.labels) | fromYaml) }}
 {{- if hasPrefix "v3." $.Capabilities.HelmVersion.Version }}

@@ -55,7 +55,12 @@ spec:
   failedJobsHistoryLimit: 1
   jobTemplate:
     spec:
-      backoffLimit: 2
+      {{- $pods := include "etcdmaint.renewPods" . | int }}
+      {{- if gt $pods 1 }}
+      # Each Pod measures its own node. Without `completions`, the Job succeeds if one of them does.
+      parallelism: {{ $pods }}
+      {{- end }}
+      backoffLimit: {{ sub (mul 3 $pods) 1 }}
       activeDeadlineSeconds: 900
       template: {{- include "etcdmaint.connectPod" (list . "renew" (list "--renew")) | nindent 8 }}
 {{- end }}

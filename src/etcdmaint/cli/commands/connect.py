@@ -16,9 +16,10 @@ history would fill etcd, and *rescues* an etcd that is full anyway, so that it a
 from __future__ import annotations
 
 import base64
+from collections.abc import Awaitable, Callable
 from dataclasses import dataclass, replace
 from functools import partial
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, TypeVar
 
 import click
 
@@ -40,7 +41,9 @@ from etcdmaint.host._selinux import advice_in_pod
 if TYPE_CHECKING:
     from etcdmaint._chart.model import ChartValues
     from etcdmaint.cli.connect.facts import ConnectionFacts
+    from etcdmaint.cli.connect.hosts import Survey
     from etcdmaint.etcd.cluster import ClusterClient
+    from etcdmaint.kube.targets.host_record import Records
     from etcdmaint.target import Target
 
 CONNECTION_KIND = "EtcdConnection"
@@ -63,11 +66,17 @@ QUOTA_PROTECTION = {"earlyCompaction": True, "rescue": True}
 _PROTECTED = (
     "Quota protection is on. If history would fill etcd, the operator shortens it to as little as 75s (10s "
     "if that does not fit). If etcd is full, it drops all history. No live data is deleted; clients that "
-    "read old revisions must list again. A runaway writer can then go on, and etcd can need many GB more "
-    "memory and disk on each host. To turn this off, {}."
+    "read old revisions must list again. A runaway writer goes on only while the hosts have the memory and "
+    "the disk for it. To turn this off, {}."
 )
+_UNKNOWN_SIZES = {
+    "memorySize": "the members' memory is not known, which limits quota protection",
+    "volumeSize": "the size of etcd's volume is not known, so free disk space is not checked, and no full "
+    "etcd is rescued",
+}
 
 Json = dict[str, Any]
+_T = TypeVar("_T")
 
 
 @dataclass(frozen=True, slots=True)
@@ -82,6 +91,7 @@ class _Plan:
     quota: int | None
     given: Json
     cluster_id: int | None
+    survey: Survey
 
 
 @click.command("connect")
@@ -101,7 +111,8 @@ class _Plan:
 @click.option(
     "--renew",
     is_flag=True,
-    help="Only copy this host's certificates to the Secrets of an existing connection. Changes no spec.",
+    help="Only copy this host's certificates to the Secrets of an existing connection, and measure the "
+    "host. Changes no spec.",
 )
 @click.option(
     "--storage-prefix",
@@ -148,7 +159,8 @@ def connect(
     namespace kube-system the EtcdConnection kube-etcd with the Secrets kube-etcd-ca and
     kube-etcd-client. Run again, it renews them and says what has changed; fields that you have added
     to the EtcdConnection stay. With --policy or --protect it creates the EtcdDefragPolicy kube-etcd too,
-    unless there is one. A separate etcd for Events gets objects named kube-etcd-events.
+    unless there is one. A separate etcd for Events gets objects named kube-etcd-events. With --profile, it
+    also records the memory and the data volume that this host has for its member.
 
     With --statefulset, run it anywhere. The objects get the StatefulSet's namespace and name, and refer to
     its Secrets.
@@ -257,7 +269,7 @@ async def _connect(
             if each["kind"] == CONNECTION_KIND:
                 if policy or protect:
                     _print_protection(each)
-                _print_notes(each, plan.facts, new=True)
+                _print_notes(each, plan.facts, {}, new=True)
     if connection.target.access.tls is not None:
         console.print_note(
             "warning: this has a private key with which everything in etcd can be read and changed"
@@ -269,6 +281,7 @@ async def _plan(
 ) -> _Plan:
     """Ask the members, and build the EtcdConnection `name`, with its Secrets."""
     from etcdmaint.cli.connect.facts import gather_facts
+    from etcdmaint.cli.connect.hosts import survey
 
     facts = await gather_facts(connection, cluster)
     *secrets, etcd_connection = objects_for(connection.target, facts.endpoints)
@@ -276,7 +289,13 @@ async def _plan(
     etcd_connection["spec"] |= facts.spec | given
     # An API server uses the same certificate for all its etcds, so only the main plan has Secrets.
     objects = [*secrets, etcd_connection] if name == NAME else [etcd_connection]
-    return _Plan(objects, facts, connection.target.quota_bytes, given, cluster.cluster_id)
+    hosts = await survey(connection, cluster)
+    return _Plan(objects, facts, connection.target.quota_bytes, given, cluster.cluster_id, hosts)
+
+
+def _surveys(plans: list[_Plan]) -> dict[str, Survey]:
+    """Return what the plans have found of the hosts, by the name of their connection."""
+    return {name: plan.survey for name, plan in zip((NAME, EVENTS_NAME), plans, strict=False)}
 
 
 def _policy_for(etcd_connection: Json) -> Json:
@@ -296,7 +315,16 @@ def _with_protection(etcd_connection: Json) -> tuple[Json, Json]:
 
 
 async def _plan_events(connection: ConnectionOptions, main: ClusterClient) -> list[_Plan]:
-    """Return the plan for a separate etcd for Events, if this host's API server uses one.
+    """Return the plan for a separate etcd for Events, if this host's API server uses one."""
+    return await _ask_events(connection, main, partial(_plan, name=EVENTS_NAME, given={}))
+
+
+async def _ask_events(
+    connection: ConnectionOptions,
+    main: ClusterClient,
+    ask: Callable[[ConnectionOptions, ClusterClient], Awaitable[_T]],
+) -> list[_T]:
+    """Call `ask` for a separate etcd for Events, if there is one. Return its answer in a list.
 
     A separate etcd for another resource only gets a warning. So does one that cannot be reached, because it
     must not block the main etcd.
@@ -304,7 +332,7 @@ async def _plan_events(connection: ConnectionOptions, main: ClusterClient) -> li
     from etcdmaint.host.clusters import EVENTS
 
     target = connection.target
-    plans = []
+    answers = []
     cluster_ids = {main.cluster_id}
     others = connection.place.others if connection.place else {}
     for resource in sorted(others, key=lambda each: each != EVENTS):
@@ -326,12 +354,12 @@ async def _plan_events(connection: ConnectionOptions, main: ClusterClient) -> li
                     continue
                 cluster_ids.add(cluster.cluster_id)
                 if resource == EVENTS:
-                    plans.append(await _plan(other, cluster, EVENTS_NAME, {}))
+                    answers.append(await ask(other, cluster))
                 else:
                     console.print_note(f"{missing}: write an EtcdConnection for it")
         except (EtcdError, ClusterNotHealthy, click.ClickException) as error:
             console.print_note(f"{missing}: {error}")
-    return plans
+    return answers
 
 
 async def _store(connection: ConnectionOptions, cluster: ClusterClient, plans: list[_Plan]) -> None:
@@ -339,19 +367,23 @@ async def _store(connection: ConnectionOptions, cluster: ClusterClient, plans: l
 
     A missing right is an error for the main etcd, and only a warning for the etcd for Events.
     """
+    from etcdmaint.cli.connect.hosts import record_hosts
     from etcdmaint.cli.connect.store import require_own_etcd, store, warn_of_other_quota
     from etcdmaint.kube.client import Forbidden
 
     async with connection.kubernetes.api() as api:
         await require_own_etcd(api, connection, cluster, connection.target.kubernetes_prefix)
+        for secret in (each for each in plans[0].objects if each["kind"] == "Secret"):
+            await store(api, secret)
+        records = await record_hosts(api, _surveys(plans))
         for plan in plans:
             try:
-                for each in plan.objects:
+                for each in (each for each in plan.objects if each["kind"] != "Secret"):
                     after, new = await store(api, each, given=plan.given)
                     if each["kind"] == CONNECTION_KIND:
                         if plan.objects[-1]["kind"] == POLICY_KIND:
                             _print_protection(after)
-                        _print_notes(after, plan.facts, new=new)
+                        _print_notes(after, plan.facts, records, new=new)
                         warn_of_other_quota(after, plan.quota)
             except Forbidden as error:
                 if plan is plans[0]:
@@ -392,6 +424,7 @@ async def _apply(connection: ConnectionOptions, values: ChartValues, given: Json
     from etcdmaint._chart.job import EtcdObjects, apply_values
     from etcdmaint._chart.reachability import wait_for_operator
     from etcdmaint._chart.secrets import mark_secret
+    from etcdmaint.cli.connect.hosts import record_hosts
     from etcdmaint.cli.connect.store import require_own_etcd, store, warn_of_other_quota
     from etcdmaint.clock import SystemClock
 
@@ -404,6 +437,8 @@ async def _apply(connection: ConnectionOptions, values: ChartValues, given: Json
             stored_secret, new = await store(api, secret)
             if values.revision:
                 await mark_secret(api, stored_secret, values.revision, new=new)
+        # Before the values, so that protection knows the sizes from its first moment.
+        records = await record_hosts(api, _surveys(plans))
         etcds = [
             EtcdObjects(
                 *_with_protection(etcd_plan.objects[-1]), etcd_plan.given, etcd_plan.cluster_id
@@ -422,7 +457,7 @@ async def _apply(connection: ConnectionOptions, values: ChartValues, given: Json
             # These values have just turned it on.
             if old != now == QUOTA_PROTECTION:
                 console.print_note(_PROTECTED.format("set connect.mode=off"))
-            _print_notes(after, plan.facts, new=not before, by_values=True)
+            _print_notes(after, plan.facts, records, new=not before, by_values=True)
             warn_of_other_quota(after, plan.quota)
             connected[after["metadata"]["name"]] = after
     async with connection.kubernetes.api() as api:
@@ -431,8 +466,9 @@ async def _apply(connection: ConnectionOptions, values: ChartValues, given: Json
 
 
 async def _renew(connection: ConnectionOptions) -> None:
-    """Copy this host's certificates to the Secrets of the existing connection. Changes no spec."""
+    """Copy this host's certificates to the Secrets of the existing connection, and measure the host."""
     from etcdmaint.cli.connect import store as connect_store
+    from etcdmaint.cli.connect.hosts import record_hosts, survey
 
     *secrets, etcd_connection = objects_for(connection.target, [])
     async with connection.kubernetes.api() as api:
@@ -448,7 +484,10 @@ async def _renew(connection: ConnectionOptions) -> None:
         )
         async with await connection.open() as cluster:
             await connect_store.require_own_etcd(api, connection, cluster, storage["prefix"])
-        await connect_store.renew_secrets(api, existing, secrets)
+            await connect_store.renew_secrets(api, existing, secrets)
+            surveys = [await survey(connection, cluster)]
+            surveys += await _ask_events(connection, cluster, survey)
+        await record_hosts(api, dict(zip((NAME, EVENTS_NAME), surveys, strict=False)))
     connect_store.warn_of_other_quota(existing, connection.target.quota_bytes)
 
 
@@ -471,7 +510,12 @@ def _print_protection(etcd_connection: Json) -> None:
 
 
 def _print_notes(
-    etcd_connection: Json, facts: ConnectionFacts, *, new: bool, by_values: bool = False
+    etcd_connection: Json,
+    facts: ConnectionFacts,
+    records: Records,
+    *,
+    new: bool,
+    by_values: bool = False,
 ) -> None:
     """Print what the user should know about a connection: its limits, and what is missing.
 
@@ -490,7 +534,14 @@ def _print_notes(
             f"{name}: the operator cannot read etcd's quota: when you change it, change "
             "spec.quotaBackendBytes too"
         )
-    for field, sentence in facts.unknown.items():
+    measured = records.get(name, {}).values()
+    is_known = {"memorySize": bool(measured), "volumeSize": any(each.volume for each in measured)}
+    sizes = {
+        field: f"{sentence}: set spec.{field}"
+        for field, sentence in _UNKNOWN_SIZES.items()
+        if not is_known[field]
+    }
+    for field, sentence in (facts.unknown | sizes).items():
         if field not in spec:
             value = "connect.connection" if name == NAME else "connect.eventsConnection"
             hint = f" (the chart value {value}.{field})" if by_values else ""

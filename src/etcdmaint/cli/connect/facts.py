@@ -90,9 +90,6 @@ async def gather_facts(connection: ConnectionOptions, cluster: ClusterClient) ->
         elif quota > 0:
             facts.spec["quotaBackendBytes"] = str(quota)
     _record_limits(connection, facts)
-    facts.unknown["volumeSize"] = (
-        "the size of etcd's volume is not known, so free disk space is not checked: set spec.volumeSize"
-    )
     others = partial(other_defragmenters, prefix=target.kubernetes_prefix, timeout=timeout)
     try:
         facts.warnings += (await ask_any(cluster, others))[1]

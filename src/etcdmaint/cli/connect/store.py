@@ -5,12 +5,13 @@ from __future__ import annotations
 import base64
 from collections.abc import Collection
 from datetime import datetime
+from functools import partial
 
 import click
 from cryptography import x509
 
 from etcdmaint._chart.fields import flatten, nest, owners
-from etcdmaint._chart.writes import KINDS
+from etcdmaint._chart.writes import KINDS, retry_on_conflict
 from etcdmaint._chart.writes import stored as stored
 from etcdmaint.api.connection import ETCD_CONNECTIONS
 from etcdmaint.api.objects import part_of
@@ -102,19 +103,28 @@ async def renew_secrets(api: KubeApi, existing: Json, secrets: list[Json]) -> No
     references = ("caSecretRef", "clientCertSecretRef")
     used = {part_of(existing, "spec", "tls", each).get("name") for each in references}
     same_ca = True
-    for secret in secrets:
-        before = part_of(await stored(api, secret), "data")
+
+    async def renew(secret: Json) -> None:
+        nonlocal same_ca
+        current = await stored(api, secret)
+        before = part_of(current, "data")
         old, new = (_expiry(each.get("tls.crt", "")) for each in (before, secret["data"]))
-        if secret["metadata"]["name"] not in used:
-            _print_outcome(secret, "is not used by the EtcdConnection, and not written")
-        elif same_ca and old and new and new < old:
-            # Hosts are renewed one by one, and the next Job may run on any of them.
+        if same_ca and old and new and new < old:
+            # Hosts are renewed one by one, and the CronJob's Pods run on several of them.
             _print_outcome(
                 secret, "left as it is: it expires later than the certificate of this host"
             )
+            return
+        # Another of those Pods may store a later certificate meanwhile.
+        version = {"resourceVersion": current["metadata"]["resourceVersion"]} if old else {}
+        await store(api, {**secret, "metadata": secret["metadata"] | version})
+        same_ca = before.get("ca.crt") == secret["data"].get("ca.crt")
+
+    for secret in secrets:
+        if secret["metadata"]["name"] in used:
+            await retry_on_conflict(partial(renew, secret))
         else:
-            same_ca = before.get("ca.crt") == secret["data"].get("ca.crt")
-            await store(api, secret)
+            _print_outcome(secret, "is not used by the EtcdConnection, and not written")
 
 
 def warn_of_other_quota(existing: Json, quota: int | None) -> None:

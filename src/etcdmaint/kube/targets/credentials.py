@@ -9,8 +9,10 @@ from __future__ import annotations
 
 import base64
 import binascii
-from dataclasses import dataclass
+from collections.abc import Mapping
+from dataclasses import dataclass, field
 
+from etcdmaint.api.objects import part_of
 from etcdmaint.errors import CredentialsUnavailable, InvalidInput
 from etcdmaint.etcd.access import Login, Tls
 from etcdmaint.kube.client import Forbidden, KubeApi, NotFound
@@ -24,6 +26,7 @@ class SecretData:
     namespace: str
     name: str
     data: dict[str, bytes]
+    annotations: Mapping[str, str] = field(default_factory=dict)
 
     def fault(self, key: str, what: str) -> CredentialsUnavailable:
         """Return an error that names this Secret and key."""
@@ -73,7 +76,7 @@ async def read_secret(
             data[key] = base64.b64decode(value, validate=True)
         except (binascii.Error, TypeError, ValueError):
             data[key] = b""
-    return SecretData(namespace, name, data)
+    return SecretData(namespace, name, data, part_of(secret, "metadata", "annotations"))
 
 
 def make_tls(

@@ -1,0 +1,62 @@
+"""Derives from a host's configuration what `connect` needs to measure the room of its etcd member."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, replace
+from pathlib import Path, PurePath
+
+from etcdmaint.etcd.endpoint import Endpoint
+from etcdmaint.host.configuration import HostConfiguration
+from etcdmaint.host.settings import Settings
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class MemberSetup:
+    """How this host runs a member. What the configuration does not say is None or empty."""
+
+    advertised: tuple[Endpoint, ...] = ()
+    data_dir: PurePath | None = None
+    """The host's folder with both the file and the write-ahead log. None if they are in different places."""
+    config_in_data_dir: Path | None = None
+    """The local path of etcd's configuration, if that is in `data_dir`, as with k3s and RKE2."""
+    snapshot_count: int | None = None
+    memory_limit: int | None = None
+    has_env_file: bool = False
+    """Whether Kubespray has installed it, as a service or in a Docker container."""
+    beside_api_server: bool = False
+
+
+def setup_of(host: HostConfiguration, member: Settings, *, is_main: bool) -> MemberSetup | None:
+    """Describe a member. Return None if the files that would tell its limit or its folder are not read."""
+    profile = host.profile
+    if host.root.denied or not (member.flags or profile.hides_member):
+        return None
+    data_dir = _data_dir(member)
+    if not member.flags and is_main and profile.etcd_data:
+        data_dir = host.data_dir / profile.etcd_data
+    count = member.flags.get("--snapshot-count", "")
+    is_in_data_dir = PurePath(member.source).parent == data_dir
+    return MemberSetup(
+        advertised=tuple(member.urls("--advertise-client-urls")),
+        data_dir=data_dir,
+        config_in_data_dir=host.root.path(member.source) if is_in_data_dir else None,
+        snapshot_count=(int(count) or None) if count.isdecimal() else None,
+        memory_limit=member.memory_limit,
+        has_env_file=member.source in profile.etcd_environments,
+        # With k3s, RKE2 and Talos, the files that the chart mounts do not show that there is none.
+        beside_api_server=bool(host.api_server.flags or profile.service or not profile.manifests),
+    )
+
+
+def _data_dir(member: Settings) -> PurePath | None:
+    """Return the host's path of the data directory, unless a flag or a mount puts a part of it elsewhere."""
+    folder = member.file("--data-dir")
+    if folder is None or not folder.is_absolute():
+        return None
+    inside = member.flags["--data-dir"]
+    parts = {
+        "snap": f"{inside}/member/snap",
+        "wal": member.flags.get("--wal-dir") or f"{inside}/member/wal",
+    }
+    on_host = replace(member, flags=parts)
+    return folder if all(on_host.file(each) == folder / "member" / each for each in parts) else None

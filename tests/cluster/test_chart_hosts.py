@@ -1,0 +1,124 @@
+"""The chart's Job and its CronJob record their host, with their own rights, and the operator shows it."""
+
+from ipaddress import ip_address
+
+import pytest
+
+from etcdmaint.cli.connect import measure
+from etcdmaint.host import addresses
+from etcdmaint.kube.targets.host_record import ANNOTATION, parse_record
+from tests.cluster.chart import CHART, ROOT, of_kind
+from tests.cluster.objects import condition
+from tests.cluster.team import CONNECTION, PROTECTED, Team, reachable_plane
+from tests.controlplane.processes import wait_until
+from tests.etcd.commandline import PatientCommandLine
+from tests.etcd.proc import ADDRESS, write_proc
+
+pytestmark = [pytest.mark.cluster, pytest.mark.etcd, pytest.mark.timeout(600)]
+
+CHART_0_12 = ROOT / "tests/compat/charts/0b170741.tgz"
+SECRET = "/api/v1/namespaces/kube-system/secrets/kube-etcd-ca"
+MANIFEST = """
+spec:
+  containers:
+  - command: [etcd, --data-dir=/var/lib/etcd, --snapshot-count=10000]
+    resources: {limits: {memory: %s}}
+"""
+HAND_WRITTEN = """
+apiVersion: etcdmaint.io/v1alpha1
+kind: EtcdConnection
+metadata: {name: %s, namespace: default}
+spec: {endpoints: ["127.0.0.1:1"], %s}
+"""
+
+
+class MeasuredTeam(Team):
+    """Its host has the member's address, manifest and data directory. The Jobs get their variables."""
+
+    def __init__(self, plane, folder, etcdmaint, monkeypatch):
+        super().__init__(plane, folder, etcdmaint)
+        self._monkeypatch = monkeypatch
+        write_proc(folder / "proc")
+        monkeypatch.setattr(measure, "PROC", folder / "proc")
+        monkeypatch.setattr(addresses, "_resolved", lambda _: {ip_address(ADDRESS)})
+        for each in ("var/lib/etcd/member", "etc/kubernetes/manifests"):
+            (folder / "host" / each).mkdir(parents=True)
+        self.limit("200Mi")
+
+    def limit(self, size):
+        (self.folder / "host/etc/kubernetes/manifests/etcd.yaml").write_text(MANIFEST % size)
+
+    def run(self, job):
+        with self._monkeypatch.context() as patch:
+            for each in job["spec"]["template"]["spec"]["containers"][0].get("env", ()):
+                patch.setenv(each["name"], each["value"])
+            return super().run(job)
+
+    def renew(self):
+        (cron,) = of_kind(self.manifests, "CronJob")
+        said = self.run(cron["spec"]["jobTemplate"] | {"metadata": cron["metadata"]})
+        assert said.code == 0, said.everything
+
+    def memory(self):
+        text = self.get(SECRET)["metadata"]["annotations"].get(ANNOTATION)
+        return [each.memory >> 20 for each in parse_record(text).get("kube-etcd", {}).values()]
+
+
+@pytest.fixture(scope="module")
+def plane(tmp_path_factory):
+    with reachable_plane(tmp_path_factory.mktemp("hosts")) as plane:
+        yield plane
+
+
+@pytest.fixture
+def team(plane, tmp_path, capsys, monkeypatch):
+    yield MeasuredTeam(plane, tmp_path, PatientCommandLine(capsys, monkeypatch), monkeypatch)
+    Team(plane, tmp_path, None).helm("uninstall", "x", "--no-hooks", "--ignore-not-found")
+    plane.kubectl("delete", "jobs,secrets,crds", "--all", "-A")
+
+
+def test_an_upgrade_measures_the_cron_job_follows_and_turning_it_off_ends_protection(team):
+    def wait_protected(status):
+        def shown():
+            found = team.get(CONNECTION)
+            is_it = condition(found, "Protected").get("status") == status
+            return is_it and found["status"].get("hosts")
+
+        return wait_until(shown, f"Protected is {status}", 120)
+
+    # The chart of 0.12.0 runs today's Job here. Its own Job had measured nothing.
+    team.sync("--set=connect.profile=kubeadm,connect.mode=protect", chart=CHART_0_12)
+    team.plane.kubectl("annotate", "-n", "kube-system", "secret/kube-etcd-ca", f"{ANNOTATION}-")
+    said = team.sync("--reuse-values")
+    assert "can have 200Mi of memory" in said.err
+    assert "set spec.volumeSize" not in said.err
+    assert (team.memory(), team.settings()) == ([200], PROTECTED)
+
+    team.limit("190Mi")
+    team.renew()
+    assert (team.memory(), team.settings()) == ([190], PROTECTED)
+    with team.operator():
+        (host,) = wait_protected("True")
+        assert (host["memoryBytes"], host["snapshotCount"]) == (190 << 20, 10000)
+        assert (host["memorySource"], host["volumeSource"]) == ("Measured", "Measured")
+        team.sync("--reuse-values", "--set=connect.measure.enabled=false")
+        assert team.memory() == []
+        wait_protected("False")
+
+    team.helm("rollback", "x", "1")
+    team.run_job(team.helm("get", "manifest", "x"))
+    assert team.settings() == PROTECTED
+
+
+def test_the_notes_of_an_upgrade_name_the_hand_written_connections_that_lack_a_size(team):
+    team.release(mode="protect")
+    protection = "quotaProtection: {rescue: true}"
+    for name, fields in (
+        ("half", f"{protection}, volumeSize: 9Gi"),
+        ("stated", f"{protection}, volumeSize: 9Gi, memorySize: 4Gi"),
+        ("watched", ""),
+    ):
+        team.plane.kubectl("apply", "-f-", stdin=HAND_WRITTEN % (name, fields))
+    notes = team.helm("upgrade", "x", str(CHART), "--reuse-values")
+    (line,) = (each.strip() for each in notes.splitlines() if ": set " in each)
+    assert line.startswith("default/half: set spec.memorySize, unless")
