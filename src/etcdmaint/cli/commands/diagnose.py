@@ -48,6 +48,7 @@ if TYPE_CHECKING:
     from etcdmaint.api.connection import EtcdConnectionStatus
     from etcdmaint.cli.reports.conclusions import Diagnosis
     from etcdmaint.diagnosis.findings import Facts, Finding, State
+    from etcdmaint.health.observation import Observation
     from etcdmaint.kube.client import Json
 
 __getattr__ = moved_names(__name__)
@@ -376,9 +377,22 @@ async def examine_cluster(
         pinning_flags=await pinning_flags(connection) if facts.deletable_in_etcd else (),
         defrag_policy=policies[0]["metadata"]["name"] if policies else "",
         failed_copies=failed,
+        unknown_sizes=_unknown_sizes(connection, survey.observation),
         other_files={member: disk.other_files for member, disk in disks if disk},
     )
     return await with_identity(connection, scope.keyspace, facts)
+
+
+def _unknown_sizes(connection: ConnectionOptions, observation: Observation) -> tuple[str, ...]:
+    """Return `Facts.unknown_sizes`."""
+    from etcdmaint.health.hosts import hosts_of
+
+    target = connection.target
+    if connection.object_name:
+        # The operator does not measure this host.
+        target = replace(target, measure_disk=None, measure_host=None)
+    hosts = hosts_of(target, observation).values()
+    return tuple(name for name in ("volume", "memory") if not all(getattr(h, name) for h in hosts))
 
 
 def _with_flags(facts: Facts, connection: ConnectionOptions, scope: Scope) -> Facts:
