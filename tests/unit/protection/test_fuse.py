@@ -132,7 +132,7 @@ def test_a_stored_hold_outlasts_the_correction_of_its_size(scene):
     async def main():
         assert await fill(scene) == "LogFillsMemory"
         assert scene.protector.condition.message.endswith(
-            f"4Gi of memory. {STOP} If that size is wrong, also correct --memory-size."
+            f"4Gi of memory (stated). {STOP} If that size is wrong, also correct --memory-size."
         )
         scene.target = known
         first = await fill(scene)
@@ -166,7 +166,7 @@ def test_a_hold_names_the_writer_and_outlasts_the_log_and_the_process(scene):
         for _ in range(50):
             assert await fill(scene, BOTH) == "NoDiskSpace"
         assert (
-            "volume of 8Gi with its write-ahead log. Stop price-syncer, and run `etcdmaint rescue`."
+            "8Gi (stated) with its write-ahead log. Stop price-syncer, and run `etcdmaint rescue`."
         ) in scene.protector.condition.message
         assert scene.protector.holds
         with_log(scene, 1)
@@ -394,7 +394,13 @@ def test_a_hold_ends_when_the_regular_compaction_has_made_room(scene):
 @pytest.mark.parametrize(
     ("version", "sizes", "counted", "entry", "told"),
     [
-        ("3.7.3", {"volume_size": 8 << 30}, 5200, MIB, "member m1 could fill its volume of 8Gi"),
+        (
+            "3.7.3",
+            {"volume_size": 8 << 30},
+            5200,
+            MIB,
+            "member m1 could fill its volume of 8Gi (stated)",
+        ),
         ("3.7.3", {"volume_size": 8 << 30}, 0, MIB, ""),
         ("3.7.3", {"memory_size": 4 << 30}, 0, MIB, "member m1 could run out of its 4Gi"),
         ("3.7.3", {"memory_size": 4 << 30}, 0, 2000, ""),
