@@ -153,7 +153,7 @@ def _connection(reading: Reading) -> Progress:
     return Outcome.DONE, (
         f"{name} is Reachable, but NOT protected, as its settings ask. To protect it, repeat this "
         "command with MODE=protect. If you have turned connect.connection.quotaProtection off, turn it on too."
-        f"\n{BEFORE_PROTECTION}"
+        f"\n{_condition(connection, 'Ready').get('message', '')}\n{BEFORE_PROTECTION}"
     )
 
 

@@ -190,8 +190,8 @@ def test_an_unknown_size_is_waited_for_briefly_and_fails_no_install(
 
 
 def test_a_trial_ends_with_what_to_check_before_protection():
-    _, text = progress(replace(GOOD, connection=connection({})), IMAGE, ())
-    for words in ("MODE=protect", "quotaProtection", "CronJob"):
+    _, text = progress(replace(GOOD, connection=connection({}, Ready=True)), IMAGE, ())
+    for words in ("\nwhy\n", "MODE=protect", "quotaProtection", "CronJob"):
         assert words in text
 
 

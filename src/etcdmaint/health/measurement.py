@@ -65,6 +65,8 @@ class Measurement:
     """What the measured cluster is recognized by."""
     hosts: Mapping[int, Host] = field(default_factory=dict)
     """The sizes that count for each member, by member ID."""
+    outlook: str = ""
+    """A sentence on what quota protection would absorb, or "" if it is turned on."""
 
     @property
     def checks_passed(self) -> Condition:

@@ -23,6 +23,7 @@ from etcdmaint.health._outdated import is_scrape_outdated
 from etcdmaint.health._restore_detection import RestoreDetector, answers_in
 from etcdmaint.health.hosts import hosts_of
 from etcdmaint.health.measurement import Measurement, measurement_of
+from etcdmaint.health.observation import Observation
 from etcdmaint.health.result import Check
 from etcdmaint.health.survey import Survey, scrape, take_survey
 from etcdmaint.kube.targets.pod_hosts import PodHosts
@@ -84,6 +85,11 @@ class Surveyor:
         """Drop the earlier survey and scrapes, so that the checks do not compare the next ones with them."""
         self._survey = None
         self._scrapes = ScrapeHistory()
+
+    @property
+    def observation(self) -> Observation | None:
+        """What the last survey has seen."""
+        return self._survey.observation if self._survey else None
 
     def forget_if_restored(self, survey: Survey) -> bool:
         """Return whether the survey shows a restore from a backup. If so, drop what was known before."""

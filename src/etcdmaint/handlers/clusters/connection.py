@@ -10,6 +10,7 @@ objects that is filling etcd. Other controllers do that work.
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
+from dataclasses import replace
 from datetime import datetime, timedelta
 from typing import Any
 
@@ -36,10 +37,11 @@ from etcdmaint.handlers.clusters.cluster_object import ClusterObject, ClusterObj
 from etcdmaint.handlers.clusters.compaction import TOO_SHORT
 from etcdmaint.handlers.clusters.floods import FloodController
 from etcdmaint.handlers.clusters.protection import ProtectionController
-from etcdmaint.handlers.runtime._summary import SUMMARIES
+from etcdmaint.handlers.runtime._summary import SUMMARIES, asks_for_protection
 from etcdmaint.health.measurement import Measurement
 from etcdmaint.kube.client import Json
 from etcdmaint.kube.targets import fingerprints, host_status
+from etcdmaint.protection.outlook import outlook
 
 _MAX_STATUS_AGE = timedelta(minutes=10)
 # A size is worth a write once it has moved by a twentieth, or by 16 MiB.
@@ -76,6 +78,8 @@ class ConnectionController(ClusterObjectController):
             measurement.compacting = Condition(False, error.reason, str(error))
         if self.protection is not None:
             measurement.protected = self.protection.condition_of(it.ref.uid)
+        if it.etcd.target and it.etcd.observation and not asks_for_protection(it.obj):
+            measurement.outlook = outlook(it.etcd.target, it.etcd.observation)
         if isinstance(self.protection, FloodController):
             measurement.flood = self.protection.flood_of(it.ref.uid)
         is_first = it.measurement is None
@@ -186,6 +190,9 @@ def wanted_status(
         ConnectionCondition.HEALTHY: found.healthy,
         ConnectionCondition.CHECKS_PASSED: found.checks_passed,
     }
+    if found.outlook and (is_ready := conditions[ConnectionCondition.READY]).status:
+        message = f"{is_ready.message} {found.outlook}"
+        conditions[ConnectionCondition.READY] = replace(is_ready, message=message)
     if found.compacting is not None:
         conditions[ConnectionCondition.COMPACTING] = found.compacting
         # The spec's interval is too short for an etcd with Kubernetes objects, and is refused. That is a fault

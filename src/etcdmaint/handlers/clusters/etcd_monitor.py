@@ -35,6 +35,7 @@ from etcdmaint.handlers.runtime.connection_pool import SharedConnection
 from etcdmaint.handlers.runtime.dependencies import Dependencies
 from etcdmaint.health._compacted import CompactionObserver
 from etcdmaint.health.measurement import Measurement, unreachable
+from etcdmaint.health.observation import Observation
 from etcdmaint.health.survey import Survey
 from etcdmaint.kube.client import KubeError
 from etcdmaint.kube.resources import ObjectRef
@@ -240,6 +241,11 @@ class EtcdMonitor:
         if survey.silent:
             self.distrust()
         return survey, measurement
+
+    @property
+    def observation(self) -> Observation | None:
+        """What the last measurement that reached etcd has seen."""
+        return self._surveyor.observation
 
     def reread_metrics(self) -> None:
         """Have the next measurement scrape /metrics. This does not make that measurement come sooner."""

@@ -73,7 +73,11 @@ def with_summary(resource: Resource, obj: Json, status: Json, now: datetime) -> 
     # The condition that shows an unfinished setup, although Ready may be True.
     unmet = None
     if resource == ETCD_CONNECTIONS:
-        protected = by_type.get(ConnectionCondition.PROTECTED, _STARTING) if _protects(obj) else {}
+        protected = (
+            by_type.get(ConnectionCondition.PROTECTED, _STARTING)
+            if asks_for_protection(obj)
+            else {}
+        )
         columns["protected"] = protected.get("status", "Off")
         if protected.get("reason") in _NOT_SET_UP:
             unmet = protected
@@ -94,7 +98,7 @@ def with_summary(resource: Resource, obj: Json, status: Json, now: datetime) -> 
     return {key: value for key, value in summarized.items() if value is not None}
 
 
-def _protects(connection: Json) -> bool:
+def asks_for_protection(connection: Json) -> bool:
     """Return whether an EtcdConnection asks for any quota protection."""
     asked = part_of(connection, "spec", "quotaProtection")
     return bool(asked.get("earlyCompaction") or asked.get("rescue"))

@@ -184,3 +184,12 @@ async def test_a_status_that_a_clock_dated_in_the_future_is_written_anew() -> No
     obj, found, now = {"metadata": {"generation": 1}}, Measurement(fine, fine), datetime.now(UTC)
     obj["status"] = wanted_status(obj, found, now + timedelta(hours=3))
     assert wanted_status(obj, found, now)["measuredAt"] < obj["status"]["measuredAt"]
+
+
+async def test_only_while_protection_is_off_the_status_says_what_it_would_lack():
+    async with working() as world:
+        await world.connect()
+        assert "Quota protection would be limited" in world.condition("Ready")["message"]
+        await world.connect(2, quotaProtection={"rescue": True})
+        await world.clock.advance(30)
+        assert "Quota protection" not in world.condition("Ready")["message"]
