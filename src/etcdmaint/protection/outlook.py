@@ -1,7 +1,7 @@
-"""Says in one sentence what quota protection would absorb on a cluster's hosts, for a person who tries it. Pure.
+"""Says in one sentence what quota protection would absorb on a cluster's hosts. Pure.
 
-It asks `overloads`, by which protection itself decides, about ever larger writers. Without a reading of the heap,
-only the rules that bear a writer for good can hold.
+It asks `overloads`, by which protection itself decides, about ever larger writers. Without a reading of the
+heap, only the rules that bear a writer for good can hold.
 
 Each change of the sentence is a write to etcd. So its inputs move slowly, and its figures are powers of two.
 """

@@ -751,7 +751,7 @@ tests:
     - exp_labels: {severity: warning, namespace: a, name: etcd, kind: EtcdCluster, reason: SizeUnknown}
       exp_annotations:
         summary: Quota protection cannot act on etcd a/etcd.
-        description: The size of its volume or memory is not known. Set spec.resources.limits.memory of the EtcdCluster.
+        description: The size of its volume or memory is not known. Set the annotation etcdmaint.io/memory-size of the EtcdCluster.
         runbook: docs/runbooks/QuotaProtection.md
     - exp_labels: {severity: warning, namespace: a, name: etcd, kind: Standalone, reason: SizeUnknown}
       exp_annotations:

@@ -162,7 +162,7 @@ groups:
         {{ if ne $labels.reason "SizeUnknown" }}The label reason says why, and the log of etcdmaint has the details.
         {{- else }}The size of its volume or memory is not known. Set
         {{ if eq $labels.kind "Standalone" }}--volume-size and --memory-size of `etcdmaint protect`.
-        {{- else if eq $labels.kind "EtcdCluster" }}spec.resources.limits.memory of the EtcdCluster.
+        {{- else if eq $labels.kind "EtcdCluster" }}the annotation etcdmaint.io/memory-size of the EtcdCluster.
         {{- else }}spec.volumeSize and spec.memorySize of the EtcdConnection.{{ end }}{{ end }}
       runbook: docs/runbooks/QuotaProtection.md
   - alert: EtcdUnreachable
