@@ -7,4 +7,5 @@
 - It is full: `_rescue`.
 
 `sampler` reads the sizes and alarms, `contents` samples the values, and `incidents` records what was done.
+`outlook` says what protection would absorb while it is off.
 """

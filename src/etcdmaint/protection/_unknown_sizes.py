@@ -8,7 +8,7 @@ the pages that a compaction copies can fill the disk.
 
 from __future__ import annotations
 
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 from etcdmaint.api.conditions import Condition
 from etcdmaint.health.hosts import hosts_of
@@ -53,6 +53,15 @@ class UnknownSizes:
             if is_on
         )
         return Condition(False, NotProtected.SIZE_UNKNOWN, " ".join((*sentences, _NOT_LIMITED)))
+
+    def added_to(self, obstacle: Condition) -> Condition:
+        """Return the obstacle with a sentence on the missing fields that it does not name yet."""
+        rest = replace(
+            self,
+            volume=self.volume and self.fields.volume_size not in obstacle.message,
+            memory=self.memory and self.fields.memory_size not in obstacle.message,
+        )
+        return replace(obstacle, message=f"{obstacle.message} Also, {rest}.") if rest else obstacle
 
     @property
     def when_full(self) -> str:

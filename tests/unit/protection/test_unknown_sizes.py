@@ -77,3 +77,26 @@ def test_on_an_unknown_volume_the_alarm_is_not_even_disarmed(scene):
     state(scene, volume_size=None)
     scene.world.nospace = True
     assert (timeless(scene.step(RESCUE)), scene.world.nospace) == ("SizeUnknown", True)
+
+
+@pytest.mark.parametrize(("entry", "reason"), [(1000, "Rescued"), (MIB, "SizeUnknown")])
+def test_with_only_the_memory_unknown_a_writer_of_small_values_is_rescued(scene, entry, reason):
+    state(scene, memory_size=None)
+    scene.entry = entry
+    assert timeless(fill(scene)) == reason
+
+
+@pytest.mark.parametrize("ends_full", [False, True])
+def test_a_hold_names_each_missing_size_once(scene, ends_full):
+    state(scene, **dict.fromkeys(FLAGS))
+    scene.entry = MIB
+    assert timeless(fill(scene) if ends_full else scene.grow(BOTH)) == "SizeUnknown"
+    message = scene.protector.condition.message
+    assert "with further writes" in message
+    assert [message.count(f"set {flag}") for flag in FLAGS.values()] == [1, 1]
+
+
+def test_a_rescue_that_is_off_does_not_ask_for_a_size(scene):
+    state(scene, volume_size=None)
+    scene.entry = MIB
+    assert timeless(fill(scene, EARLY)) == "RescueOff"

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
 from datetime import UTC, datetime, timedelta
 from typing import Any
 
@@ -189,7 +190,11 @@ async def test_a_status_that_a_clock_dated_in_the_future_is_written_anew() -> No
 async def test_only_while_protection_is_off_the_status_says_what_it_would_lack():
     async with working() as world:
         await world.connect()
-        assert "Quota protection would be limited" in world.condition("Ready")["message"]
+        (it,) = world.connections
+        found = replace(it.measurement, healthy=Condition(True, "Healthy", "All is well"))
+        ready = find_condition(
+            wanted_status(it.obj, found, datetime.now(UTC))["conditions"], "Ready"
+        )
+        assert "All is well. Quota protection would be limited" in ready["message"]
         await world.connect(2, quotaProtection={"rescue": True})
-        await world.clock.advance(30)
-        assert "Quota protection" not in world.condition("Ready")["message"]
+        assert it.measurement.outlook == ""
