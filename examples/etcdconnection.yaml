@@ -14,3 +14,6 @@ spec:
   quotaProtection:
     earlyCompaction: true
     rescue: true
+  # Quota protection is limited until you state what each member's host has for it.
+  # volumeSize: SIZE
+  # memorySize: SIZE

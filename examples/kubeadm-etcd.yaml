@@ -33,6 +33,9 @@ spec:
   quotaProtection:
     earlyCompaction: true
     rescue: true
+  # Quota protection is limited until you state what each member's host has for it.
+  # volumeSize: SIZE
+  # memorySize: SIZE
 ---
 # Says of each member what would be done. The run itself is the same without dryRun, under another name.
 apiVersion: etcd-operator.cozystack.io/v1alpha2

@@ -217,7 +217,7 @@ def test_a_cluster_full_of_history_is_healed_by_the_operator_alone(
     """NOSPACE by history; compacted without the election, defragmented, disarmed."""
     etcd = etcd_cluster_factory(quota_backend_bytes=16 * MIB)
     operator = start_operator(connection_intervals={"interval": 2.0, "retry": 2.0})
-    connect(plane, namespace, etcd, compaction={"interval": "10s"})
+    connect(plane, namespace, etcd, compaction={"interval": "10s"}, volumeSize="20Gi")
     until(lambda: rounds(operator, "won"), "takes part")
     fill_with_history(etcd)
     # Who refuses a write raises the alarm, and need not wait for it.
