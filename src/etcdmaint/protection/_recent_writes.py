@@ -16,7 +16,6 @@ from etcdmaint.etcd.client import MemberClient
 from etcdmaint.etcd.metrics import MemberMetrics
 from etcdmaint.etcd.types import KeyValue, MemberStatus
 from etcdmaint.health._next_fill import CACHE_SECONDS, Writer
-from etcdmaint.protection._early_compaction.growth import Growth
 from etcdmaint.storage.latest_changes import latest_changes
 
 # Shares of the quota: the latest writes that a mean is taken of, and what is a burst between two samples.
@@ -54,7 +53,7 @@ class RecentWrites:
         self._stored_share = _Mean()
         self._status: MemberStatus | None = None
         self._metrics: MemberMetrics | None = None
-        # The times and `Growth.written` of the samples within `CACHE_SECONDS`, and of the one before.
+        # The times and totals of the samples within `CACHE_SECONDS`, and of the one before.
         self._written = deque[tuple[float, float]]()
 
     @property
@@ -73,17 +72,22 @@ class RecentWrites:
     def add(
         self,
         at: float,
-        growth: Growth,
         status: MemberStatus,
         metrics: MemberMetrics | None,
+        *,
         quota: int,
+        total: float,
+        rate: float,
     ) -> None:
-        """Take a sample that `growth` has just taken, with the member's latest /metrics."""
+        """Take a sample of a member, with its latest /metrics.
+
+        Clients have stored `total` bytes since the first sample, and store `rate` bytes a second.
+        """
         before, self._status = self._status, status
-        written = growth.written - self._written[-1][1] if self._written else 0.0
+        written = total - self._written[-1][1] if self._written else 0.0
         # Under NOSPACE, the entries are those of refused writes. The writer only waits.
         if before is None or not (before.errors and status.errors):
-            self._written.append((at, growth.written))
+            self._written.append((at, total))
             while len(self._written) > 1 and self._written[1][0] < at - CACHE_SECONDS:
                 self._written.popleft()
         if before is None or before.errors or not quota:
@@ -93,7 +97,7 @@ class RecentWrites:
         revisions = status.header.revision - before.header.revision
         if revisions > 0:
             self._revision_size.add(written / revisions, written, window)
-            self._rate.add(growth.rate, written, window)
+            self._rate.add(rate, written, window)
             if not status.errors:
                 entries = status.raft_index - before.raft_index
                 self._entries_of_a_revision.add(entries / revisions, written, window)

@@ -40,7 +40,14 @@ class Samples:
             reading = LogReading(self.logged, index=self.index)
             page = MemberMetrics(put_bytes=self.stored, log_reading=reading)
             self.growth.add(self.at, told, QUOTA)
-            self.writes.add(self.at, self.growth, told, page if self.has_metrics else None, QUOTA)
+            self.writes.add(
+                self.at,
+                told,
+                page if self.has_metrics else None,
+                quota=QUOTA,
+                total=self.growth.written,
+                rate=self.growth.rate,
+            )
         return self.writes.writer
 
 
