@@ -31,6 +31,8 @@ STEP_LIMIT_SECONDS = 180.0
 
 _OBJECTS, _OBJECT_BYTES = 300, 25_000
 _RELEASE = "etcdmaint"
+# On a real cluster, the chart's Job measures these. The demo has no node on which a Job could run.
+_SIZES = {"volumeSize": "2Gi", "memorySize": "2Gi"}
 # The examples' objects are in the namespace default. There is no kube-controller-manager that could carry
 # out a StorageVersionMigration, so the command line rewrites the objects.
 _VALUES = (
@@ -132,6 +134,7 @@ def running_cluster(folder: Path, kubernetes: str) -> Iterator[Cluster]:
             name="demo",
             kubernetesStorage={},
             quotaProtection={"rescue": True},
+            **_SIZES,
         )
         cluster = Cluster(folder, etcd, plane, operator, has_gateway, _create_objects(plane))
         cluster.wait(

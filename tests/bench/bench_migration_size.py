@@ -30,7 +30,7 @@ from tests.bench.bench_audit import resident
 from tests.bench.bench_migration import MIB, RESOURCES, SECRETS, digest, digests
 from tests.bench.page import table
 from tests.cluster.compressing import PATHS, PREFIXES, compressing, realistic
-from tests.cluster.objects import path_of
+from tests.cluster.objects import ROOMY, path_of
 from tests.controlplane import scale
 from tests.controlplane.bulk import BulkWriter
 from tests.controlplane.etcd import EtcdCluster
@@ -47,6 +47,7 @@ LEASES = "/apis/coordination.k8s.io/v1/namespaces/default/leases"
 PROTECTION = {
     "compaction": {"interval": "5m"},
     "quotaProtection": {"earlyCompaction": True, "rescue": True},
+    **ROOMY,
 }
 # From this quota on, etcd compacts with its own defaults.
 REAL_QUOTA = 1024 * MIB

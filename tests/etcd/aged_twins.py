@@ -26,6 +26,7 @@ class AgedScene:
     volume: int = 768 * MIB
     stated: bool = True
     members: int = 1
+    gogc: int = 30
 
     @classmethod
     def draw(cls, seed):
@@ -57,7 +58,7 @@ class AgedScene:
             extra_arguments=[f"--snapshot-count={self.count}"] if self.count else [],
             # An election would cost the ageing some of its writes.
             election_ms=2500,
-            extra_env={"GOGC": "30"},
+            extra_env={"GOGC": str(self.gogc)},
         )
         door = stack.enter_context(cluster).leader().gateway
         # A snapshot follows a whole batch of entries. Without a pause, that delays all later ones.

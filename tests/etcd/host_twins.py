@@ -160,7 +160,7 @@ def _has_caught_up(member):
 
 def start_protect(cluster, stack):
     guard = stack.enter_context(protect(cluster, "--keep=10s", "--keep-when-critical=2s"))
-    claims = ("The rescue is on", "A rescue cannot help", "is not known")
+    claims = ("The rescue is on", "A rescue cannot help", "Not protected")
     guard.wait_until(lambda: any(each in guard.log_text() for each in claims), "watching", 120)
     return guard
 

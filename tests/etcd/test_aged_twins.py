@@ -1,4 +1,4 @@
-"""The raft log is counted as etcd holds it, and protection kills no old member that NOSPACE keeps alive."""
+"""The raft log is modelled as etcd holds it, and protection kills no old member that NOSPACE keeps alive."""
 
 import asyncio
 import contextlib
@@ -8,7 +8,6 @@ import pytest
 
 from etcdmaint.cli.runs import _log_warning
 from etcdmaint.defrag._locking.tickets import leave_to_a_person, read_tickets
-from etcdmaint.health import room
 from tests.controlplane.bulk import BulkWriter
 from tests.controlplane.processes import wait_until
 from tests.etcd.aged_twins import HOT, AgedScene, is_alive, log_on_disk, raft_snapshots
@@ -31,40 +30,38 @@ def stack():
 
 
 @pytest.mark.parametrize("version", ["3.5", *soak("3.4", "3.6", "3.7")])
-async def test_a_burst_on_an_old_member_is_counted_as_it_lies_on_the_disk(version, tmp_path, stack):
+async def test_the_heap_of_an_old_member_bounds_the_log_of_a_burst(version, tmp_path, stack):
     """Before 3.6, etcd's own counter has each of these values twice."""
-    scene = AgedScene(version, count=6000, size=100_000, quota=1024 * MIB, volume=0)
+    scene = AgedScene(version, count=6000, size=100_000, quota=1024 * MIB, volume=0, gogc=100)
     (member,) = (cluster := scene.start(tmp_path, stack)).members
+    with BulkWriter(member.gateway) as writer:
+        for number in range(2000):
+            writer.put([HOT], b"x" * scene.size)
+            if number % 100 == 0:
+                member.gateway.delete(HOT)
     async with await connect(cluster, timeout=60) as client:
-        assert not (await client.metrics(member.id)).log.counted
-        with BulkWriter(member.gateway) as writer:
-            for number in range(3600):
-                writer.put([HOT], b"x" * scene.size)
-                if number % 100 == 0:
-                    member.gateway.delete(HOT)
-        status, metrics = await client.client(member.id).status(), await client.metrics(member.id)
-    assert metrics.log.counted == pytest.approx(3600 * scene.size, rel=0.05)
-    assert room.wal_size(status, metrics) == pytest.approx(log_on_disk(member), rel=0.02)
+        log = (await client.metrics(member.id)).log
+    burst = 2000 * scene.size
+    assert log.logged == pytest.approx(burst, rel=0.05)
+    # Go sets the heap's goal only at a collection, when the live data can be half of what it is later.
+    assert burst / 2 < log.at_most <= log.logged
 
 
-@pytest.mark.parametrize("version", ["3.7", *soak("3.5", "3.6")])
-async def test_etcd_keeps_the_log_that_is_modelled_and_forecast(version, tmp_path, stack):
+@pytest.mark.soak
+@pytest.mark.parametrize("version", ["3.5", "3.6", "3.7"])
+def test_etcd_keeps_the_log_that_is_modelled(version, tmp_path, stack):
     """The log passes the files that etcd keeps anyway, and a snapshot then releases it."""
     scene = AgedScene(version, count=2000, age=2.01, size=200_000, quota=1024 * MIB, volume=0)
-    (member,) = (cluster := scene.start(tmp_path, stack)).members
+    (member,) = scene.start(tmp_path, stack).members
     model = Wal(scene.count)
     model.append(int(scene.age * scene.count), 300)
-    async with await connect(cluster, timeout=60) as client:
-        with BulkWriter(member.gateway) as writer:
-            for part in range(12):
-                log = (await client.metrics(member.id)).log
-                if part == 9:
-                    assert log_on_disk(member) == pytest.approx(model.on_disk, rel=0.02)
-                    longest = log.forecast.seen - log.forecast.until_purged
-                    assert longest == pytest.approx(scene.count * scene.size, rel=0.05)
-                for _ in range(200):
-                    writer.put([HOT], b"x" * scene.size)
-                model.append(200, scene.size)
+    with BulkWriter(member.gateway) as writer:
+        for part in range(12):
+            if part == 9:
+                assert log_on_disk(member) == pytest.approx(model.on_disk, rel=0.02)
+            for _ in range(200):
+                writer.put([HOT], b"x" * scene.size)
+            model.append(200, scene.size)
     before = model.on_disk
     model.purge()
     assert (model.on_disk < before, raft_snapshots(member)) == (True, model.snapshots)

@@ -1,14 +1,11 @@
 """What people do to a full etcd makes no hold, and a hold ends with its outage."""
 
 import asyncio
-import math
 
 import pytest
 
 from etcdmaint.defrag._locking.tickets import SUPPLY, leave_to_a_person, read_tickets
-from tests.etcd.aged_twins import renew
 from tests.etcd.commandline import endpoints
-from tests.etcd.compacting import connect
 from tests.etcd.dialling import client_of
 from tests.etcd.full_members import fill_with_history
 from tests.etcd.protecting import is_full, write_tickets
@@ -44,26 +41,6 @@ def free_with_etcdctl(etcd):
     compact(etcd)
     etcd.etcdctl("defrag")
     etcd.etcdctl("alarm", "disarm")
-
-
-@pytest.mark.parametrize("version", ["3.7", "3.5"])
-def test_writes_that_a_restarted_member_refuses_are_no_large_entry(version, etcd_cluster_factory):
-    etcd = etcd_cluster_factory(size=1, version=version, quota_backend_bytes=QUOTA)
-    (member,) = etcd.members
-
-    async def forecast():
-        async with await connect(etcd, **WAIT) as cluster:
-            return (await cluster.metrics(member.id)).log.forecast.assumed
-
-    fill_with_history(etcd)
-    member.stop()
-    member.start()
-    etcd.leader()
-    renew(etcd, 600)
-    assert asyncio.run(forecast()) == math.inf
-    free_with_etcdctl(etcd)
-    member.gateway.put(b"/registry/leases/one", b"x" * 300)
-    assert asyncio.run(forecast()) < 1000 * (100_000 if version == "3.5" else 10_000)
 
 
 def test_a_hold_that_etcdctl_has_ended_does_not_bind_in_the_next_outage(

@@ -10,7 +10,7 @@ import threading
 import time
 from functools import partial
 
-from tests.cluster.objects import condition, path_of
+from tests.cluster.objects import ROOMY, condition, path_of
 from tests.cluster.operators import ROOT
 from tests.controlplane import build
 from tests.controlplane.processes import Server
@@ -72,7 +72,7 @@ def rescue(plane):
     host.run(build.program("kubectl"), "apply", "--server-side", f"--filename={ROOT}/crds")
     eventually(lambda: api.established("etcdconnections.etcdmaint.io"), "the CRDs")
     plane.etcdmaint("connect")
-    api.request("PATCH", _CONNECTION, {"spec": {"quotaProtection": {"rescue": True}}})
+    api.request("PATCH", _CONNECTION, {"spec": {"quotaProtection": {"rescue": True}, **ROOMY}})
 
     def protected():
         return condition(api.request("GET", _CONNECTION), "Protected").get("reason") == "Protected"
