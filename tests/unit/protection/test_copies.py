@@ -1,5 +1,6 @@
 """Whether a compaction of a full etcd fits the disk. A fake member has the values, and no pages."""
 
+from contextlib import nullcontext
 from dataclasses import replace
 from unittest.mock import AsyncMock, Mock
 
@@ -10,7 +11,9 @@ from etcdmaint.errors import NoDiskSpace, RPCTimeout
 from etcdmaint.etcd.metrics import MemberMetrics
 from etcdmaint.health.room import ValueSizes
 from etcdmaint.protection._rescue import copies
+from etcdmaint.protection._rescue.live_data import LiveData
 from etcdmaint.protection.protector import Protection
+from etcdmaint.target import Controllers
 from tests.unit.clock import FakeClock
 from tests.unit.compaction.stepped import WatchedStore
 from tests.unit.defrag.pretended import MIB, QUOTA, timeless
@@ -86,6 +89,23 @@ def test_a_regular_round_counts_again_only_after_deletions(monkeypatch):
         await check.require_room(*scene, member.revision)
 
     timeless(main())
+
+
+@pytest.mark.parametrize(
+    ("entry", "controllers", "is_refused"),
+    [(MIB, None, True), (1000, None, False), (1000, Controllers(), True)],
+)
+async def test_with_unknown_memory_a_regular_round_frees_only_a_harmless_writer(
+    monkeypatch, entry, controllers, is_refused
+):
+    monkeypatch.setattr(copies, "read_compacted", AsyncMock(return_value=0))
+    monkeypatch.setattr(copies, "read_entry", AsyncMock(return_value=entry))
+    monkeypatch.setattr(LiveData, "count_values", AsyncMock(return_value=ValueSizes.of([(MIB, 9)])))
+    cluster = cluster_of(using(0, db_size=2 * GIB, db_size_in_use=2 * GIB, db_size_quota=2 * GIB))
+    cluster.metrics = AsyncMock(return_value=None)
+    target = replace(TARGET, memory_size=None, controllers=controllers)
+    with pytest.raises(NoDiskSpace, match="--memory-size") if is_refused else nullcontext():
+        await copies.RoundDiskCheck(FakeClock(), 5).require_room(cluster, target, Mock(), 5)
 
 
 async def test_a_regular_round_does_not_take_silence_for_room(monkeypatch):
