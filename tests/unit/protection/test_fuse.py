@@ -61,11 +61,14 @@ def test_live_data_makes_the_next_fill_smaller_and_its_copy_needs_that_room(scen
     assert timeless(fill(scene)) == "NoDiskSpace"
 
 
-def test_early_compaction_leaves_room_for_a_copy(scene, monkeypatch):
+@pytest.mark.parametrize(("held", "reason"), [(3300, "NoDiskSpace"), (4400, "Protected")])
+def test_early_compaction_leaves_room_for_a_copy_unless_that_is_lost(
+    scene, monkeypatch, held, reason
+):
     on_volume(scene, 8192)
-    with_log(scene, 3300)
+    with_log(scene, held)
     monkeypatch.setattr(Contents, "latest", ValueSizes.of([(MIB, 1600)]))
-    assert timeless(scene.grow(replace(BOTH, rescue=False))) == "NoDiskSpace"
+    assert timeless(scene.grow(replace(BOTH, rescue=False))) == reason
 
 
 def test_early_compaction_goes_on_if_the_disk_is_full_before_the_quota(scene):
