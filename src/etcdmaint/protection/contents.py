@@ -42,6 +42,11 @@ class Contents:
         """The last sample, however old."""
         return self._sampler.latest
 
+    @property
+    def is_sampled(self) -> bool:
+        """Whether any sample has finished."""
+        return self._sampler.taken_at > -math.inf
+
     def history_in(self, in_use: int) -> int:
         """Return how many of the bytes `in_use` are history: all but the sampled live data."""
         return in_use - self._sampler.live.size.likely

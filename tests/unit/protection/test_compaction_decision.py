@@ -3,7 +3,12 @@
 import pytest
 
 from etcdmaint.health.room import ValueSizes
-from etcdmaint.protection._early_compaction.decision import CompactionInputs, SkipReason, decide
+from etcdmaint.protection._early_compaction.decision import (
+    CompactionInputs,
+    SkipReason,
+    decide,
+    may_pass_bulk_deletion,
+)
 from etcdmaint.protection._early_compaction.growth import Growth, Retention
 from tests.unit.protection.planning import DEFAULT, QUOTA, status
 
@@ -14,7 +19,13 @@ KEY = {"key_version": 1, "key_revision": 1002}
 BULK = {"values": ValueSizes.of([(10**6, 500)]), "bulk_after": 1}
 # One compaction copies little of these, and all of them beside a snapshot.
 BETWEEN = {"values": ValueSizes.of([(1000, 400_000)]), "per_revision": 10_000}
-UNKNOWN = BETWEEN | {"snapshots_seen": False, "has_freed": False}
+HIDDEN = {"is_snapshot_ruled_out": False}
+LARGE = {"values": ValueSizes.of([(10**6, 500)])}
+# Just before the last moment, one revision fits.
+NARROW = {"values": ValueSizes.of([(10**5, 5000)])}
+UNKNOWN_DISK, TIGHT_DISK = {"beyond_quota": 0}, {"beyond_quota": QUOTA // 10}
+LAST = 0.999
+"""At the fast pace, etcd is full from this share before a compaction has ended."""
 GOAL, PART = "to the goal", "a part of the way"
 
 CASES = {
@@ -30,18 +41,29 @@ CASES = {
     "a snapshot, with time": (0.85, FAST, {"snapshot_wait": 250}, SkipReason.SNAPSHOT),
     "a snapshot, without": (0.85, FAST, {"snapshot_wait": 4}, GOAL),
     "no snapshot is read": (0.9, FAST, BETWEEN, GOAL),
-    "that is not known": (0.9, FAST, UNKNOWN, PART),
-    "a step has just shown it": (0.9, FAST, UNKNOWN | {"has_freed": True}, GOAL),
-    "there is no time to find out": (0.995, FAST, UNKNOWN, GOAL),
-    "large values": (0.85, FAST, {"values": ValueSizes.of([(10**6, 500)])}, PART),
+    "that is not known": (0.9, FAST, BETWEEN | HIDDEN, PART),
+    "no step fits beside one": (0.95, FAST, BETWEEN | HIDDEN, SkipReason.NO_ROOM),
+    "the last moment beside one": (LAST, FAST, BETWEEN | HIDDEN, GOAL),
+    "large values": (0.85, FAST, LARGE, PART),
+    "steps fall behind a burst that may end": (0.95, FAST, LARGE, PART),
+    "a step would miss the last moment": (0.9978, FAST, NARROW, SkipReason.NO_ROOM),
+    "the disk allows no more then": (0.9978, FAST, NARROW | UNKNOWN_DISK, PART),
+    "the last moment": (LAST, FAST, LARGE, GOAL),
+    "the last moment, on a tight disk": (LAST, FAST, LARGE | TIGHT_DISK, PART),
+    "the last moment, on an unknown disk": (LAST, FAST, LARGE | UNKNOWN_DISK, SkipReason.NO_ROOM),
+    "a backup may begin on an unknown disk": (0.9, FAST, BETWEEN | UNKNOWN_DISK, PART),
+    "the disk ends first": (0.85, FAST, LARGE | {"beyond_quota": -QUOTA // 5}, SkipReason.NO_ROOM),
     "a bulk deletion is next": (0.85, SLOW / 2, BULK, SkipReason.NO_ROOM),
     "history piles up behind it": (0.85, 2 * SLOW, BULK, GOAL),
-    "it has to be passed soon": (0.85, FAST, BULK, PART),
-    "it lies in a flood": (0.85, FAST, BULK | {"gains_little": True}, SkipReason.NO_ROOM),
+    "that may be beside a backup": (0.85, 2 * SLOW, BULK | HIDDEN, SkipReason.NO_ROOM),
+    "that may fill the disk": (0.85, 2 * SLOW, BULK | TIGHT_DISK, SkipReason.NO_ROOM),
+    "a burst behind it may end": (0.85, FAST, BULK, SkipReason.NO_ROOM),
+    "the burst has not ended": (LAST, FAST, BULK, GOAL),
+    "it lies in a flood": (0.85, 2 * SLOW, BULK | {"gains_little": True}, SkipReason.NO_ROOM),
     "it is passed": (0.85, FAST, BULK | {"gains_little": True, "compacted": 2}, PART),
     "no step fits": (0.85, FAST, HUGE, SkipReason.NO_ROOM),
-    "etcd fills anyway": (0.95, FAST, HUGE, GOAL),
-    "new objects fill it": (0.95, FAST, HUGE | {"gains_little": True}, SkipReason.NO_ROOM),
+    "etcd fills anyway": (LAST, FAST, HUGE, GOAL),
+    "new objects fill it": (LAST, FAST, HUGE | {"gains_little": True}, SkipReason.NO_ROOM),
 }
 
 
@@ -55,3 +77,11 @@ def test_the_decision(share, pace, seen, expected):
         assert 1 < found.revision <= found.goal.revision <= 1002 - DEFAULT.keep_when_critical
         found = GOAL if found.revision == found.goal.revision else PART
     assert found == expected
+
+
+def test_a_burst_does_not_take_several_bulk_deletions_in_one_step():
+    growth = Growth()
+    for at in range(0, 1001, 10):
+        growth.add(at, status(2 + at, (0.85 - (1000 - at) * FAST) * QUOTA), QUOTA)
+    seen = CompactionInputs(DEFAULT, **LARGE)
+    assert [may_pass_bulk_deletion(growth, seen, 10, bulk) for bulk in (0, 1000)] == [True, False]

@@ -1,16 +1,23 @@
 """What keeps protection from compacting early. The tests judge by the calls that reach a fake etcd."""
 
 from dataclasses import replace
+from unittest.mock import AsyncMock
 
 import pytest
 
 from etcdmaint.errors import PermissionDenied, RPCTimeout
+from etcdmaint.etcd._local_disk import MeasuredDisk
+from etcdmaint.health._backups import BackupState
 from etcdmaint.health.consistency import MembersDiffer
 from etcdmaint.health.room import ValueSizes
+from etcdmaint.protection._early_compaction import prevention
+from etcdmaint.protection._early_compaction.backend import Backends
 from etcdmaint.protection._early_compaction.election import EarlyCompactor
 from etcdmaint.protection._early_compaction.growth import Retention
+from etcdmaint.protection._raft_log_guard import RaftLogGuard
+from etcdmaint.protection.contents import Contents
 from etcdmaint.protection.protector import Protection
-from tests.unit.defrag.pretended import MIB, Fault, now, timeless
+from tests.unit.defrag.pretended import MIB, QUOTA, Fault, now, timeless
 
 from .protected import Protected
 
@@ -87,6 +94,53 @@ def test_metrics_that_could_miss_a_snapshot_make_a_smaller_step_and_no_wait(monk
         return scene.compactions[0]
 
     assert first_step({}, tells=False) == first_step({"misses_calls": True}) < first_step({})
+
+
+def first_step(monkeypatch, values, **target):
+    """Return the revisions of the first early compaction. The members' /metrics rule out a backup."""
+    scene = Protected(monkeypatch)
+    scene.values, scene.target = values, replace(scene.target, **target)
+    grow(scene)
+    return scene.compactions[0] - 1
+
+
+def test_a_step_must_fit_the_disks_during_a_backup_and_the_quota_if_none_is_known(monkeypatch):
+    values = ValueSizes.of([(MIB // 16, 20_000)])
+    monkeypatch.setattr(RaftLogGuard, "check", AsyncMock(return_value=None))
+    monkeypatch.setattr(prevention, "keys_per_revision", lambda *_: 100)
+
+    def step_on(*quotas):
+        def measure(status):
+            size = quotas[status.header.member_id - 1]
+            return size and MeasuredDisk(int(size * QUOTA) - status.db_size, wal=0)
+
+        return first_step(monkeypatch, values, measure_disk=measure, volume_size=None)
+
+    assert step_on(9, 9, 0.9) < step_on(None, None, None) < step_on(9, 9, 1.1) < step_on(9, 9, 9)
+
+
+def test_values_that_no_sample_has_shown_count_as_the_largest(monkeypatch):
+    largest = first_step(monkeypatch, ValueSizes.of([(3 * MIB // 2, 1000)]))
+    assert first_step(monkeypatch, ValueSizes()) == largest
+    monkeypatch.setattr(Contents, "is_sampled", True)
+    assert first_step(monkeypatch, ValueSizes()) > largest
+
+
+def test_the_values_are_sampled_before_a_burst_also_without_the_rescue(scene, monkeypatch):
+    monkeypatch.setattr(Contents, "live_bytes", sample := AsyncMock(return_value=0))
+    timeless(scene.step(EARLY))
+    sample.assert_awaited_once()
+
+
+def test_pages_that_were_just_freed_do_not_rule_out_a_backup_that_is_seen(monkeypatch):
+    monkeypatch.setattr(prevention.Prevention, "_has_just_freed_pages", lambda _: True)
+    monkeypatch.setattr(prevention.Prevention, "_snapshot_wait", AsyncMock(return_value=0))
+    monkeypatch.setattr(prevention, "keys_per_revision", lambda *_: 100)
+    values, steps = ValueSizes.of([(MIB // 16, 20_000)]), []
+    for answer in BackupState.YES, BackupState.UNKNOWN:
+        monkeypatch.setattr(Backends, "backup_among", lambda *_, answer=answer: answer)
+        steps.append(first_step(monkeypatch, values))
+    assert steps[0] < steps[1]
 
 
 def test_a_step_ends_before_a_deletion_whose_copies_do_not_fit(scene):

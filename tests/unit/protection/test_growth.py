@@ -163,7 +163,8 @@ def test_free_pages_beside_which_the_file_grows_are_no_room():
         (0.85, 10**3, 20_000, 1311),
         (0.85, 10**5, 400_000, 120),
         (0.85, 10**3, 400_000, 118),
-        (0.95, 10**3, 400_000, 10_000),
+        (0.95, 10**3, 400_000, 37),
+        (0.998, 10**3, 400_000, 10_000),
     ],
 )
 def test_a_step_is_smaller_where_its_copies_do_not_fit_unless_etcd_fills_first(

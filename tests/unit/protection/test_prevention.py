@@ -98,12 +98,13 @@ async def test_pages_that_were_not_freed_count_only_where_metrics_leave_a_snapsh
 
 
 @pytest.mark.parametrize(
-    ("other", "age", "has_freed"), [(0.49, 2, True), (0.501, 2, False), (0.49, 60, False)]
+    ("other", "age", "has_freed"),
+    [(0.48, 2, True), (0.495, 2, False), (0.501, 2, False), (0.48, 60, False)],
 )
 def test_a_compaction_rules_out_a_snapshot_if_it_has_just_freed_pages_of_every_member(
     other, age, has_freed
 ):
-    sizes = {n: MemberSizes(QUOTA, int(s * QUOTA), QUOTA) for n, s in enumerate((0.49, other))}
+    sizes = {n: MemberSizes(QUOTA, int(s * QUOTA), QUOTA) for n, s in enumerate((0.48, other))}
     prevention = Prevention(dependencies(), Mock(sizes=sizes))
     prevention._began_at, prevention._baseline = -age, 0.5 * QUOTA
     assert prevention._has_just_freed_pages() is has_freed

@@ -112,7 +112,8 @@ async def test_a_compaction_that_is_refused_does_not_load_etcd_at_every_sample(m
     monkeypatch.setattr(prevention, "read_compacted", AsyncMock(return_value=0))
     monkeypatch.setattr(prevention, "read_key", AsyncMock(return_value=(None, 100)))
     monkeypatch.setattr(prevention, "read_changes", read := AsyncMock(return_value=([], 100)))
-    monkeypatch.setattr(prevention.Contents, "values", AsyncMock(return_value=ValueSizes()))
+    values = ValueSizes.of([(1000, 1000)])
+    monkeypatch.setattr(prevention.Contents, "values", AsyncMock(return_value=values))
     clock = FakeClock(stepped=True)
     deps = protector.rescue_dependencies(None, Mock(), clock, asyncio.Event(), Timing())
     one, reasons, urgent = protector.Protector(deps, find_cause), [], []

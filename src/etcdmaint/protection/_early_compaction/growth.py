@@ -186,10 +186,6 @@ class Growth:
         """Whether etcd may be full before the regular compactor has had another round."""
         return self.time_left < retention.interval + self.lead
 
-    def is_pressing(self, retention: Retention) -> bool:
-        """Whether there is no time for a compaction that frees too little, and another one after it."""
-        return self.is_near(retention) and self._used_after(2) > HEADROOM_LIMIT * self._quota
-
     @property
     def free(self) -> float:
         """The bytes of the quota that are still free by the end of a compaction that begins now."""

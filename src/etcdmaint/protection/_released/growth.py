@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import math
 
+from etcdmaint.health.quota import HEADROOM_LIMIT
 from etcdmaint.health.room import ValueSizes
 from etcdmaint.protection._early_compaction import growth
 from etcdmaint.protection._early_compaction.decision import CompactionInputs, step_size
@@ -16,6 +17,10 @@ _LEAST_SHARE = 0.01
 
 class Growth(growth.Growth):
     """`moved.with_moved_methods` gives these methods to the base class."""
+
+    def is_pressing(self, retention: Retention) -> bool:
+        """Whether there is no time for a compaction that frees too little, and another one after it."""
+        return self.is_near(retention) and self._used_after(2) > HEADROOM_LIMIT * self._quota
 
     def plan_ahead(self, retention: Retention, compacted: int) -> GrowthSample | None:
         """Return the newest sample that is not compacted, and older than the history to keep."""
@@ -46,7 +51,7 @@ class Growth(growth.Growth):
         """As `step_size`. The copies also fit into `spare` bytes."""
         seen = CompactionInputs(
             retention,
-            snapshots_seen=snapshots_seen,
+            is_snapshot_ruled_out=snapshots_seen,
             values=values,
             per_revision=per_revision,
             gains_little=gains_little,
