@@ -41,6 +41,20 @@ def _connection_with(plane, condition, **wanted):
     return wanted.items() <= objects.condition(found, condition).items() and found
 
 
+def counts_log(root):
+    """Releases up to 0.12.0 store a count of the raft log, and know no host's memory."""
+    return (root / "src/etcdmaint/health/_stored_log.py").exists()
+
+
+def _take_count(gateway):
+    """Return the key with the count, and delete it."""
+    (kv,) = gateway.post("/v3/kv/range", {"key": text(RAFT_LOG.encode())})["kvs"]
+    ttl = gateway.post("/v3/lease/timetolive", {"ID": kv["lease"]})["grantedTTL"]
+    value = gateway.get_value(RAFT_LOG.encode()).decode()
+    gateway.delete(RAFT_LOG.encode())
+    return {"key": RAFT_LOG, "value": value, "ttl": int(ttl)}
+
+
 def held(root, scratch, version):
     """The keys of an etcd that is left full, and three objects.
 
@@ -67,7 +81,8 @@ def held(root, scratch, version):
 
         install_crds(root, plane)
         protection = {"rescue": True, "earlyCompaction": True, "minHistory": "2s"}
-        objects.connect(plane, "default", etcd, volumeSize=scene.volume, quotaProtection=protection)
+        sizes = {"volumeSize": scene.volume} | ({} if counts_log(root) else {"memorySize": "1Ti"})
+        objects.connect(plane, "default", etcd, quotaProtection=protection, **sizes)
         with operator(plane):
             wait_until(
                 lambda: _connection_with(plane, "Protected", status="True"), "the tickets", 180
@@ -75,12 +90,8 @@ def held(root, scratch, version):
             supply = len(tickets(etcd))
             scene.run_away(etcd, is_over)
             began = wait_until(told, "the hold", 180, pause=1)
-        (kv,) = gateway.post("/v3/kv/range", {"key": text(RAFT_LOG.encode())})["kvs"]
-        ttl = gateway.post("/v3/lease/timetolive", {"ID": kv["lease"]})["grantedTTL"]
-        value = gateway.get_value(RAFT_LOG.encode()).decode()
-        log = {"key": RAFT_LOG, "value": value, "ttl": int(ttl)}
         # Without the count, and after a raft snapshot, only the tickets tell the successor of the hold.
-        gateway.delete(RAFT_LOG.encode())
+        count = {"log": _take_count(gateway)} if counts_log(root) else {}
         renew(etcd, scene.count)
         objects.ask(plane, "default")
         with operator(plane):
@@ -92,7 +103,7 @@ def held(root, scratch, version):
                 180,
                 pause=1,
             )
-        return {"tickets": tickets(etcd), "log": log}, [began, inherited, run]
+        return {"tickets": tickets(etcd), **count}, [began, inherited, run]
 
 
 def read_first(scratch):

@@ -68,7 +68,7 @@ def record(root, folder, scratch, *, migrations=True):
         stored["objects"].insert(-1, stories.unverified(root, scratch))
     if any(b".status.plan" in crd.read_bytes() for crd in root.glob("crds/*.yaml")):
         stored["objects"].insert(-1, setup_stories.planned(root, scratch))
-    if (root / "src/etcdmaint/health/_stored_log.py").exists():
+    if hold_stories.counts_log(root) or (root / "src/etcdmaint/health/hosts.py").exists():
         stored["holds"] = {}
         # Before 3.6, the count of the raft log has two more numbers.
         for version in ("3.7", "3.5"):

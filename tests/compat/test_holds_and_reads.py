@@ -25,14 +25,12 @@ from tests.etcd.compacting import connect
 from tests.etcd.protecting import QUOTA, is_full
 from tests.unit.kube.fakes import FakeApi
 
-each_hold = pytest.mark.parametrize(
-    ("release", "version"),
-    [(r, v) for r in surface.releases_with("holds") for v in surface.stored(r)["holds"]],
-)
+HOLDS = [(r, v) for r in surface.releases_with("holds") for v in surface.stored(r)["holds"]]
+COUNTS = [(r, v) for r, v in HOLDS if "log" in surface.stored(r)["holds"][v]]
 
 
 @pytest.mark.etcd
-@each_hold
+@pytest.mark.parametrize(("release", "version"), COUNTS)
 async def test_the_count_of_a_raft_log_is_no_leased_key_of_a_client(
     release, version, etcd_cluster_factory
 ):
@@ -51,7 +49,7 @@ async def test_the_count_of_a_raft_log_is_no_leased_key_of_a_client(
 
 
 @pytest.mark.etcd
-@each_hold
+@pytest.mark.parametrize(("release", "version"), HOLDS)
 def test_only_a_persons_rescue_ends_the_hold_of_a_release(
     release, version, etcd_cluster_factory, etcdmaint
 ):
