@@ -69,6 +69,14 @@ def test_a_small_volume_must_have_room_for_that_log(volume, found):
     assert lacks(Writer(KB), [NEW], young, fill, 16 * MIB, volume_size=volume * MIB) == found
 
 
+@pytest.mark.parametrize(("logged", "found"), [(28, []), (56, ["disk 1"])])
+def test_a_fill_that_stays_within_the_open_segment_takes_no_room(logged, found):
+    young = page(GIB, logged * MIB)
+    young = replace(young, log=replace(young.log, logged=logged * MIB))
+    fill = NextFill.after_rescue(28 * MIB, MIB)
+    assert lacks(Writer(MIB), [NEW], young, fill, 28 * MIB, volume_size=180 * MIB) == found
+
+
 @pytest.mark.parametrize(("volume", "found"), [(6.1, []), (6.0, ["disk 1"])])
 def test_a_volume_that_holds_the_longest_log_needs_no_metrics(volume, found):
     """The file, 2.33 GiB of log, the open segments, the copy and the reserve take 6.05 GiB."""

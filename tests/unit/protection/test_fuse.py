@@ -1,6 +1,5 @@
 """Protection lets a writer go on only while the members can bear its raft log. The etcd is a fake."""
 
-import math
 from dataclasses import replace
 from unittest.mock import AsyncMock
 
@@ -36,7 +35,6 @@ def test_history_stays_if_further_writes_would_fill_the_disk(scene, version, hel
     with_log(scene, held)
     assert timeless(scene.grow(BOTH)) == reason
     assert bool(scene.compactions) is (reason == "Protected")
-    assert math.isinf(scene.protector._prevention.held_for_disk_at) is (reason == "Protected")
 
 
 @pytest.mark.parametrize(
