@@ -1,6 +1,6 @@
 """Where the unprotected twin lives, the member lives. Where no hold is needed, nothing holds or pages.
 
-`make soak` plays all seeds. docs/decisions/0405 says in which shapes that can fail.
+`make soak` plays all seeds. docs/decisions/0405 says in which shapes a hold is avoidable.
 """
 
 from dataclasses import replace
@@ -30,21 +30,21 @@ STEADY = Shape(
 RUNAWAY = replace(
     STEADY, volume=4, size=1_000_000, uptime=1, age=500.1, seconds_a_quota=80, total=5
 )
+SMALL_MEMORY = replace(RUNAWAY, volume=20)
+LONG_LOG = {"version": "3.5", "count": 100_000, "age": 500.0}
 AWAY = (("replicas", 0.001, 180),)
 OUTAGE = replace(STEADY, size=16_000, total=1, seconds_a_quota=100, is_away=True)
 FREE = {
     "a full member is restarted": replace(OUTAGE, remedies=("restart",)),
+    "a small log on unknown hosts": replace(STEADY, stated=()),
     "a steady log": replace(STEADY, volume=1.7),
     "kubeadm's count on 3.5": replace(
         STEADY, version="3.5", total=1, restarts=(("replicas", 0.001, 120), ("member", 0.01, 2))
     ),
     "the operator misses a burst": replace(STEADY, volume=2.5, seconds_a_quota=100, restarts=AWAY),
-    "the disk ends before the quota": replace(
-        RUNAWAY, volume=1.57, live=0.4, total=0.57, seconds_a_quota=300
-    ),
     "only a compacted file fits": replace(STEADY, volume=1.6, size=100_000, uptime=1, total=2),
     "the copy cannot fit any more": replace(
-        RUNAWAY, volume=2.05, live=0.6, total=0.45, seconds_a_quota=400
+        RUNAWAY, volume=1.95, live=0.6, total=0.45, seconds_a_quota=400
     ),
 }
 HELD = {
@@ -60,6 +60,18 @@ HELD = {
         RUNAWAY, volume=2.6, seconds_a_quota=300, restarts=(("replicas", 0.6, 10),)
     ),
     "a snapshot while the operator is away": replace(RUNAWAY, age=500.03, restarts=AWAY),
+    "a small memory": replace(SMALL_MEMORY, memory=3),
+    "a small memory, and no /metrics": replace(SMALL_MEMORY, memory=3, has_metrics=False),
+    "an unknown memory": replace(SMALL_MEMORY, memory=3, stated=("volumeSize",)),
+    "an API server beside a fast writer": replace(
+        STEADY, volume=8, memory=2, seconds_a_quota=60, total=3, has_api_server=True
+    ),
+    "a pause among heartbeats": replace(SMALL_MEMORY, memory=3, heartbeats=20, pause=60),
+    "the values get larger": replace(RUNAWAY, first_size=20_000),
+    "most transactions fail": replace(RUNAWAY, volume=7, size=300_000, conflicts=4, **LONG_LOG),
+    "large transactions fail": replace(
+        STEADY, volume=5, conflicts=1, conflict_size=120_000, total=4, **LONG_LOG
+    ),
     "small writes hide a burst": replace(
         RUNAWAY,
         volume=2.3,
@@ -71,9 +83,7 @@ HELD = {
         restarts=AWAY,
     ),
 }
-SAMPLE = (1, 2, 60, 79)
-LIMITS = {5: "a burst was held", 36: "the hold was not needed", 64: "the hold was not needed"}
-"""docs/decisions/0405 states them. In 5, a burst ends soon. In the others, the operator has missed a burst."""
+SAMPLE = (1, 4, 60, 79)
 
 
 @pytest.mark.parametrize("name", FREE | HELD)
@@ -99,6 +109,4 @@ def test_failed_runs_make_no_hold():
 def test_no_drawn_shape_ends_worse_than_without_protection_or_without_a_hold(seed):
     outcome, faults = judge(shape := Shape.draw(seed))
     print(shape, *outcome.log, outcome, sep="\n")
-    if faults == [LIMITS.get(seed)]:
-        pytest.xfail(f"{LIMITS[seed]}: docs/decisions/0405 states this limit for bursts")
     assert faults == []

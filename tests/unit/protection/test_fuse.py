@@ -125,6 +125,19 @@ def test_an_unknown_size_is_never_stored_as_a_hold_and_stating_it_ends_that(scen
     assert timeless(main()) == "Rescued"
 
 
+def test_a_hold_for_an_unknown_size_does_not_ask_all_members_each_second(scene):
+    scene.target = replace(scene.target, memory_size=None)
+    scene.entry = MIB
+
+    async def main():
+        await fill(scene)
+        scene.world.awaited.clear()
+        await scene.sleep(2)
+        return await scene.step(RESCUE)
+
+    assert (timeless(main()), scene.world.awaited.count("metrics")) == ("SizeUnknown", 1)
+
+
 def test_a_stored_hold_outlasts_the_correction_of_its_size(scene):
     known = scene.target
     scene.target = replace(known, memory_size=4096 * MIB)
