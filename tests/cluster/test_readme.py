@@ -114,7 +114,7 @@ def test_compression_and_compaction_can_each_be_pasted_during_the_trial(
             assert "more memory and disk" in upgrade(team, "Compact")
             (waited,) = run_kubectl(plane, "Compact")
             assert "condition met" in waited
-            assert team.settings() == PROTECTED | {"volumeSize": "20Gi"}
+            assert team.settings() == PROTECTED
             until(
                 lambda: condition(team.get(CONNECTION), "Compacting").get("reason") == "Starting",
                 "the operator has joined the election",
@@ -142,7 +142,7 @@ def test_compaction_can_be_turned_on_alone(trial):
     section = "Compaction alone"
     page = linked_page("compaction.md", section)
     assert "Quota protection is on" not in upgrade(trial, section, page)
-    assert trial.settings() == {"compaction": {"interval": "5m"}, "volumeSize": "20Gi"}
+    assert trial.settings() == {"compaction": {"interval": "5m"}}
 
     def has_joined_the_election():
         return condition(trial.get(CONNECTION), "Compacting").get("reason") == "Starting"
@@ -163,7 +163,7 @@ def test_nightly_defragmentation_can_be_turned_on_alone(trial):
     section = "Nightly defragmentation alone"
     page = linked_page("policy.md", section)
     upgrade(trial, section, page)
-    assert trial.settings() == {"volumeSize": "20Gi"}
+    assert trial.settings() == {}
     policy = trial.get(POLICY)["spec"]
     assert not any(policy.get(field) for field in ("when", "dryRun", "suspend"))
 
@@ -188,7 +188,7 @@ def test_each_part_alone_can_be_pasted_after_the_other(trial):
     assert not trial.get(POLICY)["spec"].get("suspend")
 
     upgrade(trial, compaction, compaction_page)
-    assert trial.settings() == {"compaction": {"interval": "5m"}, "volumeSize": "20Gi"}
+    assert trial.settings() == {"compaction": {"interval": "5m"}}
 
 
 @pytest.mark.parametrize("page", ["compaction.md", "storage-compression-configuration.md"])
