@@ -40,7 +40,7 @@ def measure(cluster):
 def test_a_member_without_a_limit_has_at_most_the_hosts_memory(
     etcd_cluster_factory, options, count
 ):
-    host = measure(etcd_cluster_factory(size=1, version="3.6", **options))
+    host = measure(etcd_cluster_factory(size=1, **options))
     total = int(Path("/proc/meminfo").read_text().split()[1]) * 1024
     assert LIMIT < host.memory.bytes < total
     assert host.snapshot_count == count

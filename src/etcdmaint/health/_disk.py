@@ -181,7 +181,7 @@ def disk_of(
     measure = None if _is_overridden(volumes, status.db_size) else volumes.measure_disk
     if not (here := measure and measure(status)):
         volume = volume_of(volumes, status.header.member_id, status.db_size)
-        return volume and _estimated(volume, status, metrics)
+        return _estimated(volume, status, metrics) if volume else None
     disk = Disk(status, metrics, here.free, here.wal, True, here.leftovers)
     if (size := volumes.volume_size) and status.db_size <= size < disk.size:
         stated = _estimated(Size(size, SizeSource.STATED), status, metrics)

@@ -48,7 +48,7 @@ def _volume(target: Target, observation: Observation, member_id: int) -> Size | 
     if (status := observation.status(member_id)) is None:
         return volume_of(target, member_id)
     disk = disk_of(target, status, observation.metrics.get(member_id))
-    return disk and (disk.volume or Size(disk.size, SizeSource.MEASURED))
+    return (disk.volume or Size(disk.size, SizeSource.MEASURED)) if disk else None
 
 
 def _measured(target: Target, observation: Observation, member_id: int) -> Host | None:
