@@ -133,6 +133,25 @@ async def test_a_quota_that_really_is_small_ends_no_worse_than_its_twin(etcd_clu
         assert store.member.status().db_size < QUOTA
 
 
+async def test_a_burst_that_its_twin_takes_is_not_refused_for_the_copies(etcd_cluster_factory):
+    """Old revisions lie between large values, so one compaction copies half of the quota."""
+    async with started(etcd_cluster_factory, scale.unscaled(), old=0) as store:
+
+        def store_pair(number):
+            store.writer.put([b"/registry/secrets/%d" % number], VALUE)
+            store.writer.put([b"/registry/configmaps/state"], VALUE[:20_000])
+
+        fill_exactly(store.etcd, store_pair, 0.79)
+        before = compacted_to(store.member)
+        # It adds 0.4 % of the quota a second, and ends at 92 %.
+        for _ in range(32):
+            await store.wait(1)
+            store.writer.put([b"/registry/configmaps/hot"], bytes(QUOTA // 250))
+        await store.wait(30)
+        assert compacted_to(store.member) > before
+        assert store.member.status().db_size < QUOTA
+
+
 async def test_the_compaction_of_another_client_shows_from_its_start_to_its_end(
     etcd_cluster_factory,
 ):
