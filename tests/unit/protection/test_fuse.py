@@ -52,6 +52,16 @@ def test_the_rescue_needs_room_for_one_more_fill(scene, counted, reason):
     assert ("defragment" in scene.writes) is (reason == "Rescued")
 
 
+@pytest.mark.parametrize(("memory", "reason"), [(64 << 30, "Rescued"), (4 << 30, "LogFillsMemory")])
+def test_the_full_file_stands_for_a_quota_that_is_not_known(scene, memory, reason):
+    runs(scene, "3.5.21")
+    for member in scene.world.members.values():
+        member.quota = 0
+    scene.target = replace(scene.target, memory_size=memory, snapshot_count=10_000)
+    scene.entry = MIB
+    assert timeless(fill(scene)) == reason
+
+
 def test_live_data_makes_the_next_fill_smaller_and_its_copy_needs_that_room(scene):
     on_volume(scene, 8192)
     with_log(scene, 3700)
