@@ -125,6 +125,21 @@ def test_a_measured_log_needs_no_metrics(wal, found):
 
 
 @pytest.mark.parametrize(
+    ("wal", "count", "found"),
+    [
+        (3, None, []),
+        (4, None, ["memory 1"]),
+        pytest.param(0, None, ["memory 1"], id="the log is on another volume"),
+        pytest.param(3, 999, ["memory 1"], id="the disk lacks entries from before a snapshot"),
+    ],
+)
+def test_without_metrics_a_measured_log_bounds_the_heap(wal, count, found):
+    sizes = {"volume_size": None, "memory_size": 15 * GIB, "snapshot_count": count}
+    disk = MeasuredDisk(AMPLE, wal * GIB)
+    assert lacks(Writer(MIB), [OLD], measure_disk=lambda _: disk, **sizes) == found
+
+
+@pytest.mark.parametrize(
     ("version", "heap", "found"),
     [(NEW, 1.5, []), (NEW, 1.6, ["memory 1"]), (OLD, 3.8, []), (OLD, 4, ["memory 1"])],
 )
