@@ -45,7 +45,7 @@ async def test_the_count_of_a_raft_log_is_no_leased_key_of_a_client(
         sample = await LeaseSampler(SystemClock(), 60).sample(
             cluster.client(seen.leader), seen, "/registry"
         )
-    assert len(sample.leases) == 1
+    assert (sample.count, len(sample.sample)) == (2, 1)
 
 
 @pytest.mark.etcd
