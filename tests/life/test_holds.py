@@ -43,9 +43,6 @@ FREE = {
     ),
     "the operator misses a burst": replace(STEADY, volume=2.5, seconds_a_quota=100, restarts=AWAY),
     "only a compacted file fits": replace(STEADY, volume=1.6, size=100_000, uptime=1, total=2),
-    "the copy cannot fit any more": replace(
-        RUNAWAY, volume=1.95, live=0.6, total=0.45, seconds_a_quota=400
-    ),
 }
 HELD = {
     "a runaway writer": RUNAWAY,
@@ -94,6 +91,12 @@ def test_a_hold_comes_where_it_is_needed(name):
     assert outcome.held == outcome.is_full == (name in HELD)
     assert outcome.room_for_a_copy or not outcome.held
     assert outcome.second_outage == ("Complete" if (FREE | HELD)[name].between_outages else "")
+
+
+def test_a_hold_ends_once_the_copy_cannot_fit_any_more():
+    outcome = play(replace(RUNAWAY, volume=2.05, live=0.6, total=0.45, seconds_a_quota=400))
+    print(*outcome.log, outcome, sep="\n")
+    assert (outcome.died, outcome.is_full) == (False, False)
 
 
 def test_failed_runs_make_no_hold():
