@@ -13,6 +13,7 @@ from tests.cluster.conftest import OperatorFactory
 from tests.cluster.cozystack import Cozystack
 from tests.cluster.objects import (
     DEFRAG_API,
+    ROOMY,
     apply,
     condition,
     connect,
@@ -217,7 +218,7 @@ def test_a_cluster_full_of_history_is_healed_by_the_operator_alone(
     """NOSPACE by history; compacted without the election, defragmented, disarmed."""
     etcd = etcd_cluster_factory(quota_backend_bytes=16 * MIB)
     operator = start_operator(connection_intervals={"interval": 2.0, "retry": 2.0})
-    connect(plane, namespace, etcd, compaction={"interval": "10s"}, volumeSize="20Gi")
+    connect(plane, namespace, etcd, compaction={"interval": "10s"}, **ROOMY)
     until(lambda: rounds(operator, "won"), "takes part")
     fill_with_history(etcd)
     # Who refuses a write raises the alarm, and need not wait for it.
@@ -259,7 +260,9 @@ def test_a_full_etcd_is_compacted_only_once_the_copies_fit_its_volume(
         member.gateway.put(b"large/%d" % number, b"x" * 200_000)
     fill_exactly(etcd, lambda number: member.gateway.put(b"k%d" % (number % 3), b"x" * 200_000))
     volume = f"{member.status().db_size // MIB + 5}Mi"
-    connect(plane, namespace, etcd, compaction={"interval": "10s"}, volumeSize=volume)
+    connect(
+        plane, namespace, etcd, compaction={"interval": "10s"}, **ROOMY | {"volumeSize": volume}
+    )
     start_operator(connection_intervals={"interval": 2.0, "retry": 2.0})
 
     def told() -> dict[str, Any]:
