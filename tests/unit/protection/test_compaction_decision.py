@@ -48,6 +48,9 @@ CASES = {
     "steps fall behind a burst that may end": (0.95, FAST, LARGE, PART),
     "a step would miss the last moment": (0.9978, FAST, NARROW, SkipReason.NO_ROOM),
     "the disk allows no more then": (0.9978, FAST, NARROW | UNKNOWN_DISK, PART),
+    "a flood has no last moment": (0.9975, FAST, NARROW | {"gains_little": True}, PART),
+    "the step frees enough to wait for it": (0.997, FAST, NARROW, PART),
+    "the writes stop at the quota": (LAST, FAST, NARROW | {"beyond_quota": 10**6}, PART),
     "the last moment": (LAST, FAST, LARGE, GOAL),
     "the last moment, on a tight disk": (LAST, FAST, LARGE | TIGHT_DISK, PART),
     "the last moment, on an unknown disk": (LAST, FAST, LARGE | UNKNOWN_DISK, SkipReason.NO_ROOM),
@@ -79,9 +82,10 @@ def test_the_decision(share, pace, seen, expected):
     assert found == expected
 
 
-def test_a_burst_does_not_take_several_bulk_deletions_in_one_step():
+@pytest.mark.parametrize("pace", [2 * SLOW, FAST])
+def test_a_step_that_can_be_divided_does_not_pass_a_bulk_deletion(pace):
     growth = Growth()
     for at in range(0, 1001, 10):
-        growth.add(at, status(2 + at, (0.85 - (1000 - at) * FAST) * QUOTA), QUOTA)
+        growth.add(at, status(2 + at, (0.85 - (1000 - at) * pace) * QUOTA), QUOTA)
     seen = CompactionInputs(DEFAULT, **LARGE)
     assert [may_pass_bulk_deletion(growth, seen, 10, bulk) for bulk in (0, 1000)] == [True, False]
