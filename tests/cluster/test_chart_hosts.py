@@ -78,32 +78,36 @@ def team(plane, tmp_path, capsys, monkeypatch):
 
 
 def test_an_upgrade_measures_the_cron_job_follows_and_turning_it_off_ends_protection(team):
-    def wait_protected(status):
+    def wait_shown(protected, memory):
         def shown():
             found = team.get(CONNECTION)
-            is_it = condition(found, "Protected").get("status") == status
-            return is_it and found["status"].get("hosts")
+            (host,) = found.get("status", {}).get("hosts") or [{}]
+            state = condition(found, "Protected").get("status"), host.get("memory")
+            return host if state == (protected, memory) else None
 
-        return wait_until(shown, f"Protected is {status}", 120)
+        return wait_until(shown, f"Protected is {protected}, and the memory {memory}", 150)
 
     # The chart of 0.12.0 runs today's Job here. Its own Job had measured nothing.
     team.sync("--set=connect.profile=kubeadm,connect.mode=protect", chart=CHART_0_12)
     team.plane.kubectl("annotate", "-n", "kube-system", "secret/kube-etcd-ca", f"{ANNOTATION}-")
-    said = team.sync("--reuse-values")
-    assert "can have 200Mi of memory" in said.err
-    assert "set spec.volumeSize" not in said.err
-    assert (team.memory(), team.settings()) == ([200], PROTECTED)
+    # The new operator can start before the new Job does.
+    with team.operator():
+        wait_shown("False", "unknown")
+        said = team.sync("--reuse-values")
+        assert "can have 200Mi of memory" in said.err
+        assert "set spec.volumeSize" not in said.err
+        host = wait_shown("True", "200Mi")
+    assert (host["memorySource"], host["volumeSource"]) == ("Measured", "Measured")
+    assert (host["snapshotCount"], team.settings()) == (10000, PROTECTED)
 
     team.limit("190Mi")
     team.renew()
     assert (team.memory(), team.settings()) == ([190], PROTECTED)
+
+    team.sync("--reuse-values", "--set=connect.measure.enabled=false")
+    assert team.memory() == []
     with team.operator():
-        (host,) = wait_protected("True")
-        assert (host["memoryBytes"], host["snapshotCount"]) == (190 << 20, 10000)
-        assert (host["memorySource"], host["volumeSource"]) == ("Measured", "Measured")
-        team.sync("--reuse-values", "--set=connect.measure.enabled=false")
-        assert team.memory() == []
-        wait_protected("False")
+        wait_shown("False", "unknown")
 
     team.helm("rollback", "x", "1")
     team.run_job(team.helm("get", "manifest", "x"))

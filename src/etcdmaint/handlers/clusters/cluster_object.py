@@ -31,10 +31,12 @@ from etcdmaint.health._compacted import needs_compactor, with_stall
 from etcdmaint.health.measurement import Measurement
 from etcdmaint.kube.client import Json
 from etcdmaint.kube.resources import ObjectRef
+from etcdmaint.kube.targets.host_record import can_have_record
 from etcdmaint.observability import metrics
 from etcdmaint.observability._reclaimed import show_reclaimed
 
 _MAX_CONCURRENT_MEASUREMENTS = 32
+_RECORD_SECONDS = 60.0
 
 
 @dataclass(slots=True, eq=False, kw_only=True)
@@ -96,6 +98,10 @@ class ClusterObjectController(CompactingController[ClusterObject]):
             await self._refresh_sizes(it)
             if compactor := it.compaction.compactor:
                 it.etcd.note_compaction(compactor.progress.outcome.revision)
+            target = it.etcd.target
+            if target and not target.hosts and can_have_record(it.ref.namespace, it.ref.name):
+                # After an upgrade, the chart's Job stores its first measurement, which changes no generation.
+                it.etcd.reread_target(_RECORD_SECONDS)
             measurement = await it.etcd.measure(
                 it.generation, compaction_gap=self._compaction_gap(it)
             )

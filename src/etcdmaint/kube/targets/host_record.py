@@ -94,15 +94,19 @@ def annotation_of(secret: Json) -> str | None:
     return part_of(secret, "metadata", "annotations").get(ANNOTATION)
 
 
+def can_have_record(namespace: str, connection: str) -> bool:
+    """Whether this is one of the EtcdConnections that `connect` makes."""
+    return namespace == NAMESPACE and connection in _CONNECTIONS
+
+
 async def recorded_hosts(
     api: KubeApi, namespace: str, connection: str, authority: SecretData | None
 ) -> dict[int, Host]:
     """Return the measured hosts for an EtcdConnection, by member ID. Raises KubeError.
 
-    Only the connections that `connect` makes have a record. `authority` is the Secret with the connection's CA,
-    which a person may have replaced by another one.
+    `authority` is the Secret with the connection's CA, which a person may have replaced by another one.
     """
-    if namespace != NAMESPACE or connection not in _CONNECTIONS or authority is None:
+    if authority is None or not can_have_record(namespace, connection):
         return {}
     text = authority.annotations.get(ANNOTATION)
     if authority.name != SECRET:
