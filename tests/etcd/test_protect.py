@@ -463,7 +463,7 @@ def test_a_volume_size_below_the_file_is_ignored_with_one_warning(etcd_cluster_f
         "The volume size of 1Mi is ignored, because etcd's file is larger: correct --volume-size."
     )
     with protect(cluster, "--volume-size=1Mi") as service:
-        wait_said(service, f"are not limited. {warning}")
+        wait_said(service, f"The rescue is on. {warning}")
         fill(cluster)
-        wait_said(service, "Not rescued: the size of etcd's volume is not known")
+        wait_said(service, "Rescued: dropped history")
         assert service.log_text().count("VolumeSizeIgnored") == 1
