@@ -4,6 +4,7 @@
 - A command's flag overrides both, because nothing can be edited in a full cluster.
 - What a command measures on its own host replaces an earlier record of that host.
 - For quota protection, the smallest size of another member stands in for one that is not measured.
+  If none is measured, the former members do: a restore, or a rollout of new nodes, can change every ID.
 
 `_disk.disk_of` applies the first three to a volume.
 """
@@ -27,7 +28,7 @@ def hosts_of(target: Target, observation: Observation) -> dict[int, Host]:
     """Return the host of each member as it counts for quota protection, by member ID."""
     target = with_other_volume(target, observation)
     measured = {each.id: _measured(target, observation, each.id) for each in observation.members}
-    other = _other_member([host for host in measured.values() if host])
+    other = _other_member([host for host in measured.values() if host] or target.hosts.values())
     return {
         member_id: replace(
             _with_stated(target, _completed(host, other)),
@@ -41,7 +42,8 @@ def with_other_volume(target: Target, observation: Observation) -> Target:
     """Return the target in which the smallest measured volume stands in for those that are not measured."""
     measured = replace(target, volume_size=None, other_volume=None)
     volumes = (_volume(measured, observation, each.id) for each in observation.members)
-    return replace(target, other_volume=_standing_in(volumes))
+    former = (each.volume for each in target.hosts.values())
+    return replace(target, other_volume=_standing_in(volumes) or _standing_in(former))
 
 
 def _volume(target: Target, observation: Observation, member_id: int) -> Size | None:

@@ -72,10 +72,11 @@ class TestEachSize:
         seen = observation(statuses={2: status(2), 3: status(3)})
         assert sizes(target(Host(**{name: measured(2000)})), name, seen)[0] == (2000, MEASURED)
 
-    def test_the_record_of_a_removed_member_does_not_count(self, name):
-        assert (
-            sizes(Target(seeds=(), hosts={9: Host(**{name: measured(2000)})}), name) == [None] * 3
-        )
+    def test_a_removed_member_stands_in_until_a_present_one_is_measured(self, name):
+        former = {9: Host(**{name: measured(2000)})}
+        assert sizes(Target(seeds=(), hosts=former), name) == [(2000, OTHER)] * 3
+        one_new = Target(seeds=(), hosts=former | {1: Host(**{name: measured(3000)})})
+        assert sizes(one_new, name) == [(3000, MEASURED), (3000, OTHER), (3000, OTHER)]
 
 
 def test_a_measurement_on_this_host_replaces_the_record_and_stands_in():
