@@ -24,6 +24,11 @@ class Size:
     bytes: int
     source: SizeSource
     measured_at: datetime | None = None
+    kept_free: int = 0
+    """The part of a volume's bytes that the kubelet wants free.
+
+    Beyond that it deletes images and evicts Pods, but never a member. So a file and its copy may use them.
+    """
 
     @property
     def origin(self) -> str:

@@ -6,6 +6,7 @@ The host is a folder with an installer's files and a /proc. etcd and the API ser
 import json
 import os
 from datetime import UTC, datetime, timedelta
+from functools import partial
 from pathlib import Path
 from types import SimpleNamespace
 from unittest.mock import AsyncMock, Mock
@@ -16,10 +17,13 @@ import yaml
 from etcdmaint.cli import app, start
 from etcdmaint.cli.connect import hosts, measure
 from etcdmaint.cli.source.connection import ConnectionOptions
+from etcdmaint.defrag._copy_room import why_copy_does_not_fit
+from etcdmaint.defrag.rule import MemberSizes
 from etcdmaint.errors import RPCTimeout
 from etcdmaint.etcd.endpoint import AddressMap, Endpoint
 from etcdmaint.etcd.host import Host, Size
 from etcdmaint.etcd.types import Member
+from etcdmaint.health._next_fill import NextFill, Writer, overloads
 from etcdmaint.host import addresses, volume
 from etcdmaint.host.known_places import known_place
 from etcdmaint.kube.client import Forbidden
@@ -37,6 +41,7 @@ from etcdmaint.target import Target
 from tests.cluster.chart import CHART
 from tests.etcd.hosts import MANIFESTS, static_pod
 from tests.etcd.proc import ADDRESS, write_proc
+from tests.unit.health.observations import observation, status
 from tests.unit.kube.fakes import FakeApi
 
 MIB, GIB = 1 << 20, 1 << 30
@@ -259,9 +264,25 @@ def test_the_init_container_reports_and_goes_on_also_if_that_fails(pod, monkeypa
         ("minikube", 40, 0),
     ],
 )
-async def test_the_kubelets_disk_counts_only_down_to_its_eviction_threshold(pod, name, free, kept):
+async def test_the_kubelets_eviction_threshold_is_recorded(pod, name, free, kept):
     pod.free, pod.kubelets_blocks = free * GIB, 100 * GIB // 4096
-    assert (await pod.install(name).record()).volume.bytes == VOLUME + (free - kept - 40) * GIB
+    size = (await pod.install(name).record()).host.volume
+    assert (size.bytes, size.kept_free) == (VOLUME + (free - 40) * GIB, kept * GIB)
+
+
+async def test_a_disk_near_that_threshold_has_room_for_a_copy_but_not_for_a_long_log(pod):
+    """The kubelet lets images pile up until 85 % of the disk is used, and then deletes them down to 80 %."""
+    pod.free, pod.kubelets_blocks = 16 * GIB, 100 * GIB // 4096
+    host = (await pod.install("kubeadm").record()).host
+    target = Target(seeds=(), hosts={1: Host(volume=host.volume)}, memory_size=64 * GIB)
+    full = MemberSizes(2 * GIB, GIB, 2 * GIB)
+    for urgent in (False, True):
+        assert not why_copy_does_not_fit(target, status(1, alike=True), None, full, urgent=urgent)
+    seen = observation(statuses={1: status(1, alike=True, version="3.7.3")})
+    lacking = partial(overloads, target, seen, 2 * GIB, NextFill.after_rescue(2 * GIB, GIB))
+    assert lacking(Writer(1000)) == []
+    (overload,) = lacking(Writer(250_000))
+    assert overload.why.endswith("less than the 15Gi that the kubelet wants free")
 
 
 @pytest.mark.parametrize(

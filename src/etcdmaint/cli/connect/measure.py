@@ -62,9 +62,12 @@ async def measure(connection: ConnectionOptions, cluster: ClusterClient) -> Meas
     now = datetime.now(UTC).replace(microsecond=0)
     volume = None
     if found := _volume(configured, setup):
-        free = found.free - _kept_by_kubelet(found, INSTALLERS[place.profile].eviction_thresholds)
-        size = free + status.db_size + OPEN_SEGMENTS * SEGMENT
-        volume = VolumeRecord(bytes=size, at=now, data_dir=str(setup.data_dir))
+        volume = VolumeRecord(
+            bytes=found.free + status.db_size + OPEN_SEGMENTS * SEGMENT,
+            at=now,
+            data_dir=str(setup.data_dir),
+            kept_free=_kept_by_kubelet(found, INSTALLERS[place.profile].eviction_thresholds),
+        )
     record = MemberRecord(
         at=now,
         memory=min(filter(None, limits)),

@@ -41,6 +41,12 @@ class VolumeRecord(_Part):
     bytes: _Positive
     at: _Time
     data_dir: str
+    kept_free: Annotated[int, Field(ge=0, le=1 << 60)] = 0
+
+    @property
+    def size(self) -> Size:
+        """The volume, as a `Host` has it."""
+        return Size(self.bytes, SizeSource.MEASURED, self.at, self.kept_free)
 
 
 class MemberRecord(_Part):
@@ -56,10 +62,9 @@ class MemberRecord(_Part):
     @property
     def host(self) -> Host:
         """The sizes, as a `Target` has them."""
-        volume = self.volume
         return Host(
             memory=Size(self.memory, SizeSource.MEASURED, self.at),
-            volume=Size(volume.bytes, SizeSource.MEASURED, volume.at) if volume else None,
+            volume=self.volume.size if self.volume else None,
             snapshot_count=self.snapshot_count,
             memory_with_api_server=self.memory_with_api_server,
         )
