@@ -51,6 +51,7 @@ CASES = {
     "a flood has no last moment": (0.9975, FAST, NARROW | {"gains_little": True}, PART),
     "the step frees enough to wait for it": (0.997, FAST, NARROW, PART),
     "the writes stop at the quota": (LAST, FAST, NARROW | {"beyond_quota": 10**6}, PART),
+    "few steps are left": (0.995, FAST, {"values": ValueSizes.of([(1000, 400_000)])}, GOAL),
     "the last moment": (LAST, FAST, LARGE, GOAL),
     "the last moment, on a tight disk": (LAST, FAST, LARGE | TIGHT_DISK, PART),
     "the last moment, on an unknown disk": (LAST, FAST, LARGE | UNKNOWN_DISK, SkipReason.NO_ROOM),
