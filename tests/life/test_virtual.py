@@ -56,7 +56,8 @@ def test_a_migration_defragments_only_after_a_burst():
     """Early compaction holds this burst, unless a member is blocked."""
     scene = Scene.draw(147)
     replacement, _ = scene.events
-    outcome, log = play(replace(scene, events=(replacement,)))
+    # The burst can leave over 80 % in use. This disk defragments that within the liveness probe's time.
+    outcome, log = play(replace(scene, events=(replacement,), disk=50e6))
     assert (outcome.refused, outcome.faults) == (0, [])
     migration, _, _ = "\n".join(log).partition("the events have ended")
     assert "the migration has failed" not in migration
