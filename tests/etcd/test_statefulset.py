@@ -115,9 +115,9 @@ def test_connect_refers_to_the_secret_and_adds_only_defragmentation(secured, hos
 
 
 def test_a_command_skips_only_the_member_whose_claim_is_too_small(secured, hosting, etcdmaint):
-    hosting.claims({"csi": {"driver": "pd.csi.storage.gke.io"}}, ("8Gi", "1Mi", "8Gi"))
+    hosting.claims({"csi": {"driver": "pd.csi.storage.gke.io"}}, ("8Gi", "48Ki", "8Gi"))
     before = [each.defrag_count() for each in secured.members]
-    assert "the volume has 1Mi" in etcdmaint("defrag", "--all", FLAG).out
+    assert "the volume has 48Ki" in etcdmaint("defrag", "--all", FLAG).out
     after = [each.defrag_count() for each in secured.members]
     assert [new - old for old, new in zip(before, after, strict=True)] == [1, 0, 1]
 

@@ -92,7 +92,8 @@ class PodHosts(UserDict[int, Host]):
 
     async def _find(self, member: Member, members: Collection[Member]) -> Json | None:
         alone = len(members) == 1
-        return await find_own_pod(self._api, member, self._namespace, self._seeds, alone=alone)
+        pod = await find_own_pod(self._api, member, self._namespace, self._seeds, alone=alone)
+        return dict(pod) if pod else None
 
     async def note(self, objects: Mapping[int, Json | None]) -> bool:
         """Take the sizes from each member's Pod, if it has one. Return False if a claim could not be read."""
