@@ -124,7 +124,10 @@ class Ending:
 def play(scene, folder, *, protected):
     with contextlib.ExitStack() as stack:
         cluster = scene.start(folder, stack)
-        guard = start_protect(cluster, stack) if protected else None
+        # Nothing else tells the quota of such a member, and its unknown disk allows no rescue.
+        is_silent = scene.version == "3.5" and scene.hidden and not scene.metrics
+        flags = [f"--quota-backend-bytes={scene.quota}"] * is_silent
+        guard = start_protect(cluster, stack, *flags) if protected else None
         writer, value = stack.enter_context(_writer(cluster.leader())), b"x" * scene.size
 
         def write():
@@ -158,9 +161,9 @@ def _has_caught_up(member):
         return status.raft_applied_index >= status.raft_index
 
 
-def start_protect(cluster, stack):
-    guard = stack.enter_context(protect(cluster, "--keep=10s", "--keep-when-critical=2s"))
-    claims = ("The rescue is on", "A rescue cannot help", "Not protected")
+def start_protect(cluster, stack, *flags):
+    guard = stack.enter_context(protect(cluster, "--keep=10s", "--keep-when-critical=2s", *flags))
+    claims = ("The rescue is on", "A rescue cannot help", "is not known", "are not known")
     guard.wait_until(lambda: any(each in guard.log_text() for each in claims), "watching", 120)
     return guard
 

@@ -32,7 +32,15 @@ def guard(scene, cluster, stack):
     return stack.enter_context(protect(cluster, f"--volume-size={scene.volume}", *regular))
 
 
-def test_a_flood_of_secrets_is_left_readable_and_healed_after_its_deletion(tmp_path, stack):
+def rescue(scene, cluster, etcdmaint):
+    """These volumes have no room for the log of another fill, so protection leaves the rescue to a person."""
+    said = etcdmaint("rescue", "--yes", f"--volume-size={scene.volume}", endpoints(cluster))
+    assert (said.code, is_full(cluster)) == (0, False), said.everything
+
+
+def test_a_flood_of_secrets_is_left_readable_and_healed_after_its_deletion(
+    tmp_path, stack, etcdmaint
+):
     scene = TightScene(spare=16 * MIB, new=1, regular=True)
     cluster = scene.start(tmp_path, stack)
     (member,), service = cluster.members, guard(scene, cluster, stack)
@@ -40,16 +48,15 @@ def test_a_flood_of_secrets_is_left_readable_and_healed_after_its_deletion(tmp_p
     wait_said(service, "is not compacted: a compaction can need")
     assert compacted_to(member) <= 1
     member.gateway.delete(FLOOD, prefix_end(FLOOD))
-    wait_said(service, "Rescued:")
-    assert not is_full(cluster)
+    wait_until(lambda: compacted_to(member) > 1, "the deleted Secrets are compacted", 120)
+    rescue(scene, cluster, etcdmaint)
 
 
-def test_one_hot_object_beside_helms_secrets_is_rescued(tmp_path, stack):
+def test_one_hot_object_beside_helms_secrets_is_rescued(tmp_path, stack, etcdmaint):
     """The volume has room for the larger of the two copies and the reserve, but not for both."""
     scene = TightScene(spare=28 * MIB, new=0, helm=10 * MIB)
-    cluster = scene.start(tmp_path, stack)
-    wait_said(guard(scene, cluster, stack), "Rescued:")
-    assert not is_full(cluster)
+    scene.fill(cluster := scene.start(tmp_path, stack))
+    rescue(scene, cluster, etcdmaint)
 
 
 @pytest.mark.parametrize("new", [0, 1])
@@ -92,7 +99,7 @@ def test_a_writer_that_goes_on_is_stopped_by_nospace_before_its_log_fills_the_vo
 
 @pytest.mark.soak
 @pytest.mark.parametrize("seed", range(24))
-def test_no_rescue_kills_a_member_whose_twin_lives(seed, tmp_path, stack):
+def test_no_rescue_kills_a_member_whose_twin_lives(seed, tmp_path, stack, etcdmaint):
     print(scene := TightScene.draw(seed))
     twin, cluster = (scene.start(tmp_path / name, stack) for name in ("twin", "protected"))
     scene.fill(twin)
@@ -107,4 +114,4 @@ def test_no_rescue_kills_a_member_whose_twin_lives(seed, tmp_path, stack):
     wait_until(lambda: not member.server.running or is_decided(), "a decision", 120, pause=0.3)
     assert member.server.running, service.log_text()
     if not scene.new and 3 * (scene.helm + scene.size) < scene.spare:
-        wait_said(service, "Rescued:")
+        rescue(scene, cluster, etcdmaint)
