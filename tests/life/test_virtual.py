@@ -56,9 +56,9 @@ def test_a_migration_defragments_only_after_a_burst():
     """Early compaction holds this burst, unless a member is blocked."""
     scene = Scene.draw(147)
     replacement, _ = scene.events
-    # The burst can leave over 80 % in use. This disk defragments that within the liveness probe's time.
-    outcome, log = play(replace(scene, events=(replacement,), disk=50e6))
+    outcome, log = play(replace(scene, events=(replacement,)))
     assert (outcome.refused, outcome.faults) == (0, [])
+    assert not any("with further writes" in line for line in log)
     migration, _, _ = "\n".join(log).partition("the events have ended")
     assert "the migration has failed" not in migration
     assert migration.index("WriteBurst") < migration.index("etcd: turn")

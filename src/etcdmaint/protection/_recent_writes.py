@@ -78,10 +78,13 @@ class RecentWrites:
         quota: int,
         total: float,
         rate: float,
+        is_extrapolated: bool,
     ) -> None:
         """Take a sample of a member, with its latest /metrics.
 
         Clients have stored `total` bytes since the first sample, and store `rate` bytes a second.
+        `is_extrapolated`: `total` has grown by an earlier rate. If the writes have stalled meanwhile, as in
+        an election, those bytes would make the few revisions look huge.
         """
         before, self._status = self._status, status
         written = total - self._written[-1][1] if self._written else 0.0
@@ -96,9 +99,10 @@ class RecentWrites:
         window = _WINDOW * quota
         revisions = status.header.revision - before.header.revision
         if revisions > 0:
-            self._revision_size.add(written / revisions, written, window)
             self._rate.add(rate, written, window)
-            if not status.errors:
+            if not is_extrapolated:
+                self._revision_size.add(written / revisions, written, window)
+            if not (status.errors or is_extrapolated):
                 entries = status.raft_index - before.raft_index
                 self._entries_of_a_revision.add(entries / revisions, written, window)
             self.is_watched = self._revision_size.weight >= window and written < _UNWATCHED * quota

@@ -27,7 +27,9 @@ class Samples:
         self.at = self.revision = self.index = self.stored = self.logged = 0
         self.take()
 
-    def take(self, number=0, size=0, *, failed=0, failed_size=0, times=1, errors=()):
+    def take(
+        self, number=0, size=0, *, failed=0, failed_size=0, times=1, errors=(), member=1, **hidden
+    ):
         for _ in range(times):
             self.at += 5
             self.revision += number
@@ -35,11 +37,11 @@ class Samples:
             self.stored += number * size
             self.logged += number * size + failed * failed_size
             sizes = {"db_size": self.stored, "db_size_in_use": self.stored}
-            told = status(1, raft_index=self.index, errors=errors, **sizes)
+            told = status(member, raft_index=self.index, errors=errors, **sizes)
             told = replace(told, header=replace(told.header, revision=self.revision))
             reading = LogReading(self.logged, index=self.index)
             page = MemberMetrics(put_bytes=self.stored, log_reading=reading)
-            self.growth.add(self.at, told, QUOTA)
+            self.growth.add(self.at, told, QUOTA, **hidden)
             self.writes.add(
                 self.at,
                 told,
@@ -47,6 +49,7 @@ class Samples:
                 quota=QUOTA,
                 total=self.growth.written,
                 rate=self.growth.rate,
+                is_extrapolated=self.growth.is_extrapolated,
             )
         return self.writes.writer
 
@@ -56,6 +59,13 @@ def test_a_steady_writer_is_described_as_it_is():
     writer = samples.take(100, 100_000, times=60)
     assert (writer.entry, writer.rate, writer.logged_for_a_byte) == (100_000, 2 * MB, 1)
     assert (writer.recent, samples.writes.is_watched) == (310 * MB, True)
+
+
+@pytest.mark.parametrize("how", [{"member": 2}, {"obscured": True, "write_rate": 20 * MB}])
+def test_a_stall_does_not_make_the_few_revisions_look_huge(how):
+    samples = Samples()
+    samples.take(1000, 100_000, times=5)
+    assert samples.take(1, 600, **how).entry == 100_000
 
 
 def test_heartbeats_in_a_pause_do_not_hide_large_entries():

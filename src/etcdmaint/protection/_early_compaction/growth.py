@@ -69,7 +69,8 @@ class Growth:
 
     `rate` is in bytes a second, and `written` is its sum since the first sample. The caller sets
     `compaction_seconds`, and the `new_share` of the writes that stays live. `scattered` are the
-    fragmented free bytes, which the writes cannot use.
+    fragmented free bytes, which the writes cannot use. `is_extrapolated` says that the last sample did not show
+    what was written, so that `written` has grown by a rate.
     """
 
     def __init__(self) -> None:
@@ -80,6 +81,7 @@ class Growth:
         self._used = self._quota = 0
         # Whether only one status was added so far.
         self._is_first = False
+        self.is_extrapolated = False
         self.scattered = 0
         # The free bytes at the last sample, if the file had grown then.
         self._free_while_growing: int | None = None
@@ -105,6 +107,7 @@ class Growth:
         self._at = at
         self._quota = quota or 0
         self._is_first = last is None
+        self.is_extrapolated = True
         revision = status.header.revision
         if last is not None and last.header.member_id == status.header.member_id:
             if revision < last.header.revision:
@@ -119,6 +122,8 @@ class Growth:
             elif (obscured or grown < 0) and self.revision_rate:
                 # Assume the recent number of bytes for each revision.
                 grown = revisions * self.rate / self.revision_rate
+            else:
+                self.is_extrapolated = False
             self.written += max(0, grown)
             # Under NOSPACE the writers only wait, and go on at the same rate afterwards.
             # A status lists the armed alarms in `errors`.
