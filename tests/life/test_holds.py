@@ -63,6 +63,15 @@ HELD = {
     "an API server beside a fast writer": replace(
         STEADY, volume=8, memory=2, seconds_a_quota=60, total=3, has_api_server=True
     ),
+    "an API server beside a long log": replace(
+        SMALL_MEMORY,
+        version="3.5",
+        size=500_000,
+        live=0.05,
+        memory=3.6,
+        seconds_a_quota=190,
+        has_api_server=True,
+    ),
     "a pause among heartbeats": replace(SMALL_MEMORY, memory=3, heartbeats=20, pause=60),
     "the values get larger": replace(RUNAWAY, first_size=20_000),
     "most transactions fail": replace(RUNAWAY, volume=7, size=300_000, conflicts=4, **LONG_LOG),

@@ -181,10 +181,10 @@ def disk_of(
     measure = None if _is_overridden(volumes, status.db_size) else volumes.measure_disk
     if not (here := measure and measure(status)):
         volume = volume_of(volumes, status.header.member_id, status.db_size)
-        return _estimated(volume, status, metrics) if volume else None
+        return estimated_disk(volume, status, metrics) if volume else None
     disk = Disk(status, metrics, here.free, here.wal, True, here.leftovers)
     if (size := volumes.volume_size) and status.db_size <= size < disk.size:
-        stated = _estimated(Size(size, SizeSource.STATED), status, metrics)
+        stated = estimated_disk(Size(size, SizeSource.STATED), status, metrics)
         # The measured log can be longer than the estimate.
         return min(disk, stated, key=lambda each: each.free)
     return disk
@@ -210,6 +210,7 @@ def _is_overridden(volumes: Volumes, file: int) -> bool:
     return "volume_size" in volumes.overrides and (volumes.volume_size or -1) >= file
 
 
-def _estimated(volume: Size, status: MemberStatus, metrics: MemberMetrics | None) -> Disk:
+def estimated_disk(volume: Size, status: MemberStatus, metrics: MemberMetrics | None) -> Disk:
+    """Return the disk of a member on a volume of this size."""
     wal = disk_need(status.db_size, 0, volume.bytes, wal_size(status, metrics)).wal
     return Disk(status, metrics, max(0, volume.bytes - status.db_size - wal), wal, volume=volume)

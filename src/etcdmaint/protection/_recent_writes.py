@@ -57,6 +57,11 @@ class RecentWrites:
         self._written = deque[tuple[float, float]]()
 
     @property
+    def total(self) -> float:
+        """The bytes that clients have stored since the first sample."""
+        return self._written[-1][1] if self._written else 0.0
+
+    @property
     def writer(self) -> Writer:
         """The writes as the samples show them. Without /metrics, every entry counts as large as a revision."""
         logged = self._entries_of_a_revision.value

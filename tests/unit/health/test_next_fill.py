@@ -5,6 +5,7 @@ from dataclasses import replace
 import pytest
 
 from etcdmaint.api.vocabulary import SizeSource
+from etcdmaint.errors import RPCTimeout
 from etcdmaint.etcd._local_disk import MeasuredDisk
 from etcdmaint.etcd._raft_log import LogReading, RaftLog
 from etcdmaint.etcd.host import Host, Size
@@ -23,7 +24,9 @@ def page(heap, log=0):
     return MemberMetrics(heap_goal=heap, keys=1000, log=RaftLog(AMPLE, log, log))
 
 
-def lacks(writer, versions=(NEW,), metrics=None, fill=HALF_FULL, quota=QUOTA, **target):
+def lacks(
+    writer, versions=(NEW,), metrics=None, fill=HALF_FULL, quota=QUOTA, change=None, **target
+):
     """Return what is lacking, each with the member's number, and a "?" if that size is not known."""
     numbers = range(1, len(versions) + 1)
     seen = observation(
@@ -31,6 +34,7 @@ def lacks(writer, versions=(NEW,), metrics=None, fill=HALF_FULL, quota=QUOTA, **
         statuses={n: status(n, version=versions[n - 1], db_size=quota) for n in numbers},
     )
     seen = replace(seen, metrics=dict.fromkeys(numbers, metrics))
+    seen = replace(seen, statuses={**seen.statuses, **(change or {})})
     target = Target(seeds=(), **{"volume_size": AMPLE, "memory_size": AMPLE, **target})
     return [
         f"{'memory' if each.of_memory else 'disk'} {each.member[-1]}{'?' * each.lacks_size}"
@@ -201,3 +205,30 @@ def test_no_hold_comes_where_the_volume_is_full_before_the_quota(anyway, snapsho
     metrics = MemberMetrics(log=log, log_reading=LogReading(log.logged, snapshots))
     fill = NextFill(GIB, GIB, anyway=anyway)
     assert lacks(Writer(MIB), metrics=metrics, fill=fill, volume_size=3 * GIB) == found
+
+
+@pytest.mark.parametrize(("shared", "found"), [(8, []), (7, ["memory 1"])])
+def test_a_long_log_must_fit_beside_a_cache_that_nospace_lets_in_too(shared, found):
+    host = Host(memory=Size(shared * GIB, SizeSource.MEASURED), memory_with_api_server=shared * GIB)
+    writer = Writer(MIB, 6 * MIB, 900 * MIB)
+    assert lacks(writer, [OLD], page(3 * GIB), memory_size=None, hosts={1: host}) == found
+
+
+@pytest.mark.parametrize(
+    ("memory", "volume", "found"), [(8, 8, []), (4, 8, ["memory 2"]), (8, 5, ["disk 2"])]
+)
+def test_a_member_that_does_not_answer_is_judged_by_its_host(memory, volume, found):
+    def host(memory, volume):
+        memory, volume = (Size(each * GIB, SizeSource.MEASURED) for each in (memory, volume))
+        return Host(memory=memory, volume=volume)
+
+    scene = {"hosts": {1: host(64, 64), 2: host(memory, volume)}, "change": {2: RPCTimeout("busy")}}
+    assert lacks(Writer(MIB), [NEW, NEW], page(GIB, log=GIB), **scene) == found
+
+
+@pytest.mark.parametrize(("index", "found"), [(2500, []), (5_000_000, ["disk 1"])])
+def test_after_a_restart_the_log_may_be_twice_the_entries_in_the_heap(index, found):
+    reading = LogReading(2500 * MIB)
+    metrics = MemberMetrics(heap_goal=5 * GIB, log=reading.log(5 * GIB), log_reading=reading)
+    change = {1: status(1, version=NEW, db_size=QUOTA, raft_index=index)}
+    assert lacks(Writer(MIB), metrics=metrics, change=change, volume_size=8 * GIB) == found

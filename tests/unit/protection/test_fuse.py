@@ -11,6 +11,7 @@ from etcdmaint.cli.runs._log_warning import log_warning
 from etcdmaint.defrag.sweep import Sweep
 from etcdmaint.etcd._local_disk import MeasuredDisk
 from etcdmaint.health.room import ValueSizes
+from etcdmaint.protection._raft_log_guard import RaftLogGuard
 from etcdmaint.protection._recent_writes import PastWrites
 from etcdmaint.protection._rescue.live_data import LiveData
 from etcdmaint.protection.contents import Contents
@@ -254,6 +255,30 @@ def test_a_policys_run_judges_by_the_latest_changes_and_by_known_sizes(scene, si
     deps = scene.dependencies(patience=0.0, **POLICY)
     sweep = Sweep(replace(deps, read_entry=AsyncMock(return_value=entry)), connect=scene.connect)
     assert timeless(sweep.run(scene.state)).state.reason == reason
+
+
+@pytest.mark.parametrize(("live", "reason"), [(1600, "Complete"), (100, "ProtectionHolds")])
+def test_without_history_a_policys_run_admits_only_what_the_live_data_leaves(scene, live, reason):
+    scene.target = replace(scene.target, memory_size=8 << 30)
+    with_log(scene, 100)
+    scene.shown["heap_goal"] = 2000 * MIB
+    scene.world.resize(2048 * MIB, live * MIB)
+    scene.world.nospace = True
+    assert scene.run(**POLICY).state.reason == reason
+
+
+@pytest.mark.parametrize(("memory", "reason"), [(12, "Rescued"), (11, "LogFillsMemory")])
+def test_the_writes_after_the_last_reading_count_with_the_fill(scene, monkeypatch, memory, reason):
+    scene.target = replace(scene.target, memory_size=memory << 30)
+    scene.entry = MIB
+    scene.shown["heap_goal"] = 100 * MIB
+
+    async def main():
+        await scene.grow(BOTH)
+        monkeypatch.setattr(RaftLogGuard, "_read_metrics", AsyncMock())
+        return await fill(scene)
+
+    assert timeless(main()) == reason
 
 
 @pytest.mark.parametrize("done", [0, 2])
