@@ -10,6 +10,7 @@ from etcdmaint.compaction.election import Result, State, run_round
 from etcdmaint.errors import NoDiskSpace, RPCTimeout
 from etcdmaint.etcd.metrics import MemberMetrics
 from etcdmaint.health.room import ValueSizes
+from etcdmaint.protection._recent_writes import PastWrites
 from etcdmaint.protection._rescue import copies
 from etcdmaint.protection._rescue.live_data import LiveData
 from etcdmaint.protection.protector import Protection
@@ -92,14 +93,19 @@ def test_a_regular_round_counts_again_only_after_deletions(monkeypatch):
 
 
 @pytest.mark.parametrize(
-    ("entry", "controllers", "is_refused"),
-    [(MIB, None, True), (1000, None, False), (1000, Controllers(), True)],
+    ("past", "controllers", "is_refused"),
+    [
+        (PastWrites(MIB, 2000), None, True),
+        (PastWrites(1000, 2_000_000), None, False),
+        (PastWrites(1000, 2_000_000), Controllers(), True),
+        pytest.param(PastWrites(1000, 2000), None, True, id="heartbeats after a burst"),
+    ],
 )
 async def test_with_unknown_memory_a_regular_round_frees_only_a_harmless_writer(
-    monkeypatch, entry, controllers, is_refused
+    monkeypatch, past, controllers, is_refused
 ):
     monkeypatch.setattr(copies, "read_compacted", AsyncMock(return_value=0))
-    monkeypatch.setattr(copies, "read_entry", AsyncMock(return_value=entry))
+    monkeypatch.setattr(copies, "read_past_writes", AsyncMock(return_value=past))
     monkeypatch.setattr(LiveData, "count_values", AsyncMock(return_value=ValueSizes.of([(MIB, 9)])))
     cluster = cluster_of(using(0, db_size=2 * GIB, db_size_in_use=2 * GIB, db_size_quota=2 * GIB))
     cluster.metrics = AsyncMock(return_value=None)
