@@ -249,17 +249,17 @@ spec:
                   description: >-
                     The memory that each member can have, including what it uses already. Quota protection
                     stops making room for a writer that would exhaust it. If the memory is also measured, the
-                    smaller size counts. At most 1Ei.
+                    smaller size counts. From 1Mi to 1Ei.
                   x-kubernetes-int-or-string: true
                   maxLength: 64
                   x-kubernetes-validations:
                     - rule: >-
                         oldSelf.hasValue() && oldSelf.value() == self ||
                         string(self).matches('^[+-]?([0-9]+(\\.[0-9]*)?|\\.[0-9]+)([KMGTPE]i|[numkMGTPE]|[eE][+-]?[0-9]{1,3})?$') &&
-                        quantity(string(self)).compareTo(quantity(string(self).endsWith('m') ? '1Ki' : '1')) >= 0 &&
+                        quantity(string(self)).compareTo(quantity('1Mi')) >= 0 &&
                         quantity(string(self)).compareTo(quantity('1Ei')) <= 0
                       optionalOldSelf: true
-                      message: memorySize must be a quantity such as 200Mi, greater than 0 and at most 1Ei, and m means thousandths of a byte
+                      message: memorySize must be a quantity such as 8Gi, from 1Mi to 1Ei, and m means thousandths of a byte
                 snapshotCount:
                   description: >-
                     The members' --snapshot-count, which etcd does not report. Set it if it is not etcd's default

@@ -110,6 +110,16 @@ def mistaken_unit(value: object) -> str:
     return f"{quoted(value)} is {amount}: write a size such as 200Mi" if size < 1 else ""
 
 
+def too_small_for_host(value: object) -> str:
+    """Explain a size of a host's memory or volume that is below 1Mi, such as `8`; "" for any other."""
+    size = size_or_none(value)
+    if size is None or size >= _BINARY["Mi"]:
+        return ""
+    return (
+        f"{quoted(value)} is only {format_count(size, 'byte')}: write a size such as 512Mi or 8Gi"
+    )
+
+
 def format_bytes(size: int) -> str:
     """Format a size as a short quantity for a field or a flag: `1.2Gi`, `-3.5Ki`, `512`.
 

@@ -21,6 +21,7 @@ from etcdmaint.api.fields import (
     Int64,
     MaxTurn,
     MemberId,
+    MemorySize,
     ObjectName,
     SecretRef,
     Size,
@@ -108,7 +109,7 @@ class EtcdConnectionSpec(Spec):
     auth: AuthSpec | None = None
     metrics_port: int | None = None
     volume_size: Size | None = None
-    memory_size: Size | None = None
+    memory_size: MemorySize | None = None
     snapshot_count: int | None = None
     quota_backend_bytes: Size | None = None
     max_turn: MaxTurn | None = None

@@ -24,6 +24,7 @@ from etcdmaint.quantities import (
     parse_duration,
     parse_percent,
     quoted,
+    too_small_for_host,
 )
 
 MAX_SIZE: Final = 1 << 60
@@ -104,6 +105,13 @@ def _size(value: object) -> int:
     return size
 
 
+def _memory_size(value: object) -> int:
+    size = _size(value)
+    if mistake := too_small_for_host(value):
+        raise InvalidInput("", mistake)
+    return size
+
+
 def _member_id(value: object) -> int:
     if not (isinstance(value, str) and _MEMBER_ID.fullmatch(value)):
         raise InvalidInput("", f"{quoted(value)} is not a member ID in hexadecimal")
@@ -122,6 +130,9 @@ def _tuple(value: object) -> object:
 
 Size = Annotated[int, BeforeValidator(_size)]
 """Bytes, from 1 to 1Ei, written as a Kubernetes quantity."""
+
+MemorySize = Annotated[int, BeforeValidator(_memory_size)]
+"""A Size from 1Mi on."""
 
 MaxTurn = Annotated[
     float, BeforeValidator(lambda value: _duration(value, (1.0, MAX_TURN), "from 1s to 24h"))

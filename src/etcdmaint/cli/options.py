@@ -21,7 +21,14 @@ import click
 from etcdmaint.cli.console import FORMATS
 from etcdmaint.cli.progress import hidden
 from etcdmaint.errors import InvalidInput
-from etcdmaint.quantities import mistaken_unit, parse_bytes, parse_duration, parse_percent, quoted
+from etcdmaint.quantities import (
+    mistaken_unit,
+    parse_bytes,
+    parse_duration,
+    parse_percent,
+    quoted,
+    too_small_for_host,
+)
 
 if TYPE_CHECKING:
     from etcdmaint.compression.resources import Keyspace
@@ -106,6 +113,13 @@ def _object(text: str) -> ObjectName:
     return ObjectName(LABEL.read(namespace), NAME.read(name))
 
 
+def _host_size(text: str) -> int:
+    size: int = SIZE.read(text)
+    if mistake := too_small_for_host(text):
+        raise InvalidInput("", mistake)
+    return size
+
+
 def _brake_seconds(text: str) -> float:
     seconds = parse_duration(text, "")
     if not 5 <= seconds <= 30 * 24 * 3600:
@@ -131,6 +145,8 @@ BRAKE_DURATION = Parsed("duration", _brake_seconds)
 """How long a brake lasts."""
 SIZE = _positive_type(parse_bytes, "0")
 """A Kubernetes quantity such as 200Mi, in bytes, above 0."""
+HOST_SIZE = Parsed("size", _host_size)
+"""The SIZE of a member's memory or volume, from 1Mi on."""
 RATE = Parsed("size", lambda text: None if text == "0" else SIZE.read(text))
 """Bytes a second, such as 20Mi; 0 is no limit, which is None."""
 PERCENT = Parsed("percent", lambda text: parse_percent(text, ""))
@@ -252,7 +268,7 @@ VOLUME_SIZE = option(
     "Size of the volume with each member's data and write-ahead log. What the command makes etcd write must "
     "fit it. It overrides a stated or measured size. Default: the free space is measured for a member on this "
     "host.",
-    type=SIZE,
+    type=HOST_SIZE,
 )
 
 

@@ -11,6 +11,7 @@ from rich.console import Console
 from rich.live import Live
 
 from etcdmaint.cli import console
+from etcdmaint.cli.commands.protect import protect
 from etcdmaint.cli.commands.top import WriterRow, WritersReport, _Screen
 from etcdmaint.cli.options import SIZE
 from etcdmaint.cli.source.etcdctl_options import read_address_map, target_from
@@ -44,6 +45,14 @@ def test_endpoints_may_have_spare_commas_and_quotes(text):
 def test_a_size_with_a_mistaken_unit_is_refused(text, told):
     with pytest.raises(InvalidInput, match=told):
         SIZE.read(text)
+
+
+@pytest.mark.parametrize("flag", ["--memory-size", "--volume-size"])
+def test_a_hosts_size_without_its_unit_is_refused(flag):
+    (option,) = (each for each in protect.params if flag in each.opts)
+    assert option.type.read("1Mi") == 1 << 20
+    with pytest.raises(InvalidInput, match="'8' is only 8 bytes: write a size such as"):
+        option.type.read("8")
 
 
 def test_crds_and_api_services_are_named_as_in_kubectl():

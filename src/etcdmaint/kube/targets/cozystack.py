@@ -18,7 +18,7 @@ from etcdmaint.defrag.run import DesiredMember
 from etcdmaint.errors import ClusterNotReady
 from etcdmaint.etcd.endpoint import Endpoint
 from etcdmaint.kube._pods.host import memory_beside
-from etcdmaint.quantities import format_part, mistaken_unit, size_or_none
+from etcdmaint.quantities import format_part, size_or_none, too_small_for_host
 from etcdmaint.target import Fields, Target
 
 CLUSTER_LABEL = "etcd-operator.cozystack.io/cluster"
@@ -80,7 +80,7 @@ def read_cluster(cluster: Json, members: Sequence[Json], snapshots: Sequence[Jso
     storage = {**part_of(cluster, "spec", "storage"), **part_of(observed, "storage")}
     volume = size_or_none(storage.get("size"))
     stated = stated_memory(cluster)
-    memory = None if mistaken_unit(stated) else size_or_none(stated)
+    memory = None if too_small_for_host(stated) else size_or_none(stated)
     if memory and storage.get("medium") == "Memory":
         memory = memory_beside(memory, volume)
     return Target(

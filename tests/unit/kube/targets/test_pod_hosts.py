@@ -255,7 +255,13 @@ async def test_an_etcdcluster_has_its_pods_sizes_for_one_more_request_a_minute(s
 
 @pytest.mark.parametrize(
     ("stated", "medium", "memory"),
-    [("8Gi", "", 8 * GIB), ("8Gi", "Memory", 7 * GIB), ("8 GB", "", None), ("800m", "", None)],
+    [
+        ("8Gi", "", 8 * GIB),
+        ("8Gi", "Memory", 7 * GIB),
+        ("8 GB", "", None),
+        ("800m", "", None),
+        ("8", "", None),
+    ],
 )
 def test_an_annotation_states_the_memory_of_an_etcdcluster(stated, medium, memory):
     cluster = objects.cluster(
