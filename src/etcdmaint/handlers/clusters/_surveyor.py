@@ -88,8 +88,10 @@ class Surveyor:
 
     @property
     def observation(self) -> Observation | None:
-        """What the last survey has seen."""
-        return self._survey.observation if self._survey else None
+        """What the last survey has seen, with the latest /metrics. Most surveys read none themselves."""
+        if self._survey is None:
+            return None
+        return replace(self._survey.observation, metrics=self._survey.latest.members)
 
     def forget_if_restored(self, survey: Survey) -> bool:
         """Return whether the survey shows a restore from a backup. If so, drop what was known before."""

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from dataclasses import replace
 from datetime import UTC, datetime, timedelta
+from functools import partial
 from typing import Any
 
 import pytest
@@ -19,6 +20,7 @@ from etcdmaint.errors import (
 from etcdmaint.handlers.clusters.connection import wanted_status
 from etcdmaint.handlers.clusters.etcd_monitor import probe
 from etcdmaint.health.measurement import Measurement
+from etcdmaint.target import Target
 from tests.unit.compaction.stepped import FakeCluster
 from tests.unit.handlers.etcds import Etcd, working
 from tests.unit.kube.fakes import Unavailable
@@ -198,3 +200,15 @@ async def test_only_while_protection_is_off_the_status_says_what_it_would_lack()
         assert "All is well. Quota protection would be limited" in ready["message"]
         await world.connect(2, quotaProtection={"rescue": True})
         assert it.measurement.outlook == ""
+
+
+async def test_the_outlook_knows_a_quota_from_the_metrics_between_two_scrapes(monkeypatch):
+    sized = partial(Target, volume_size=64 << 30, memory_size=64 << 30)
+    monkeypatch.setattr("tests.unit.handlers.etcds.Target", sized)
+    async with working() as world:
+        world.quota = 2 << 30
+        await world.connect()
+        (it,) = world.connections
+        for _ in range(12):
+            await world.clock.advance(15)
+            assert "would absorb a client" in it.measurement.outlook
