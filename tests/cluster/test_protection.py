@@ -116,7 +116,7 @@ def test_on_an_unknown_disk_a_full_etcd_is_left_alone_until_its_size_is_stated(
 
         until(lambda: words in message(), f"{kind} says {words}")
 
-    says("Protected", "set spec.volumeSize of the EtcdConnection and spec.memorySize")
+    says("Protected", "set spec.volumeSize and spec.memorySize of the EtcdConnection")
     assert protected(plane, namespace) == "SizeUnknown"
     assert 'reason="SizeUnknown"} 0' in operator.metrics()
     before = member.status().revision

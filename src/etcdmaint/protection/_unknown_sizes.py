@@ -30,12 +30,17 @@ class UnknownSizes:
     def __bool__(self) -> bool:
         return self.volume or self.memory
 
+    @property
+    def _volume_field(self) -> str:
+        """The field without its object, which the memory's field names too."""
+        return self.fields.volume_size.partition(" of ")[0]
+
     def __str__(self) -> str:
         """A phrase that names each missing size and its field."""
         if self.volume and self.memory:
             return (
                 "the sizes of etcd's volume and memory are not known: "
-                f"set {self.fields.volume_size} and {self.fields.memory_size}"
+                f"set {self._volume_field} and {self.fields.memory_size}"
             )
         if self.volume:
             return f"the size of etcd's volume is not known: set {self.fields.volume_size}"
@@ -44,6 +49,8 @@ class UnknownSizes:
     def ahead(self, *, compacts_early: bool, rescues: bool) -> Condition:
         """Return the condition Protected while etcd accepts writes, given the actions that are turned on."""
         sentences = [f"Not protected, because {self}."]
+        if self.volume and self.memory and self.fields == Fields():
+            sentences.append("On a member's host, root and etcd's user need neither flag.")
         if self.volume:
             sentences.append("Until then, a full etcd is neither rescued nor compacted.")
         limited = {"Early compaction": compacts_early, "The rescue": rescues and not self.volume}
@@ -58,7 +65,7 @@ class UnknownSizes:
         """Return the obstacle with a sentence on the missing fields that it does not name yet."""
         rest = replace(
             self,
-            volume=self.volume and self.fields.volume_size not in obstacle.message,
+            volume=self.volume and self._volume_field not in obstacle.message,
             memory=self.memory and self.fields.memory_size not in obstacle.message,
         )
         return replace(obstacle, message=f"{obstacle.message} Also, {rest}.") if rest else obstacle

@@ -7,6 +7,8 @@ import pytest
 
 from etcdmaint.api.vocabulary import SizeSource
 from etcdmaint.etcd.host import Host, Size
+from etcdmaint.protection._unknown_sizes import UnknownSizes
+from etcdmaint.target import Fields
 from tests.unit.defrag.pretended import MIB, QUOTA, timeless
 from tests.unit.protection.parts import GIB, ROOMY
 from tests.unit.protection.protected import BOTH, RESCUE, fill, with_tickets
@@ -37,10 +39,17 @@ def test_the_first_step_names_each_missing_size_and_stating_it_ends_that(scene, 
         assert [name for name, flag in FLAGS.items() if flag in found.message] == missing
         assert ("neither rescued" in found.message) == ("volume_size" in missing)
         assert ("Early compaction works" in found.message) == bool(allowed.retention)
+        assert ("root and etcd's user" in found.message) == (missing == list(FLAGS))
         state(scene, **ROOMY)
         assert await scene.step(allowed) == "Protected"
 
     timeless(main())
+
+
+def test_the_operator_names_the_object_of_both_fields_once_and_no_user():
+    fields = Fields(volume_size="spec.a of the Object", memory_size="spec.b of the Object")
+    found = UnknownSizes(fields, volume=True, memory=True).ahead(compacts_early=True, rescues=True)
+    assert "set spec.a and spec.b of the Object. Until then" in found.message
 
 
 def test_the_measurement_of_one_host_is_enough(scene):
