@@ -54,6 +54,7 @@ NEVER_DRAWN = {
     "only_announced": "No plan reads it. It decides the check Compaction, and `may_lack_root`.",
     "may_lack_root": "It changes no step. test_compactor.py has its finding.",
     "is_denied": "It adds one step before the others, which test_compactor.py has.",
+    "unknown_sizes": "It adds one sentence to a step, which test_pace.py has.",
 }
 
 
