@@ -76,6 +76,7 @@ def test_a_full_etcd_heals_with_no_person_acting(small):
     assert restarts(small) == before
 
 
+@pytest.mark.usefixtures("protected_afterwards")
 def test_an_install_with_only_a_profile_and_the_mode_is_measured_and_heals_a_full_etcd(small):
     """Nothing is left of the guide's installation, and no size is stated."""
     release = ("etcdmaint", f"--namespace={NAMESPACE}")
@@ -101,8 +102,9 @@ def test_an_install_with_only_a_profile_and_the_mode_is_measured_and_heals_a_ful
     assert QUOTA < measured["memoryBytes"] < os.sysconf("SC_PHYS_PAGES") * os.sysconf("SC_PAGESIZE")
     assert QUOTA < measured["volumeBytes"] < shutil.disk_usage(small.data).total
 
-    # Ten seconds of this writer's history exceed the quota, so early compaction cannot prevent the outage.
-    small.write_until_full()
+    # Early compaction would keep this writer from filling etcd.
+    protect(small, early=False, rescue=True)
+    assert len(rewrite(small, QUOTA / 20, 200, "--outages=1")["outages"]) == 1
     wait_until(lambda: incidents(small, "NoSpace"), "the rescue's incident", 120.0, pause=1.0)
     assert small.etcdctl("alarm", "list").stdout == ""
     small.run("kubectl", "create", "configmap", "--namespace=default", "taken")
