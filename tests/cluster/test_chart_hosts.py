@@ -90,10 +90,11 @@ def test_an_upgrade_measures_the_cron_job_follows_and_turning_it_off_ends_protec
     # The chart of 0.12.0 runs today's Job here. Its own Job had measured nothing.
     team.sync("--set=connect.profile=kubeadm,connect.mode=protect", chart=CHART_0_12)
     team.plane.kubectl("annotate", "-n", "kube-system", "secret/kube-etcd-ca", f"{ANNOTATION}-")
+    team.helm("upgrade", "x", str(CHART), "--reuse-values")
     # The new operator can start before the new Job does.
     with team.operator():
         wait_shown("False", "unknown")
-        said = team.sync("--reuse-values")
+        said = team.run_job(team.helm("get", "manifest", "x"))
         assert "can have 200Mi of memory" in said.err
         assert "set spec.volumeSize" not in said.err
         host = wait_shown("True", "200Mi")
