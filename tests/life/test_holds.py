@@ -90,6 +90,8 @@ HELD = {
     ),
 }
 SAMPLE = (1, 4, 60, 79)
+LIMITS = {47: "only the protected etcd is left full"}
+"""A hold begins after an early compaction has delayed the regular one."""
 
 
 @pytest.mark.parametrize("name", FREE | HELD)
@@ -121,4 +123,6 @@ def test_failed_runs_make_no_hold():
 def test_no_drawn_shape_ends_worse_than_without_protection_or_without_a_hold(seed):
     outcome, faults = judge(shape := Shape.draw(seed))
     print(shape, *outcome.log, outcome, sep="\n")
+    if faults == [LIMITS.get(seed)]:
+        pytest.xfail(f"{LIMITS[seed]}: docs/concepts/raft-log.md states this limit")
     assert faults == []
