@@ -1,67 +1,24 @@
 """The chart's Job and its CronJob record their host, with their own rights, and the operator shows it."""
 
-from ipaddress import ip_address
-
 import pytest
 
-from etcdmaint.cli.connect import measure
-from etcdmaint.host import addresses
-from etcdmaint.kube.targets.host_record import ANNOTATION, parse_record
-from tests.cluster.chart import CHART, ROOT, of_kind
+from etcdmaint.kube.targets.host_record import ANNOTATION
+from tests.cluster.chart import CHART, ROOT
+from tests.cluster.measured_team import MeasuredTeam
 from tests.cluster.objects import condition
 from tests.cluster.team import CONNECTION, PROTECTED, Team, reachable_plane
 from tests.controlplane.processes import wait_until
 from tests.etcd.commandline import PatientCommandLine
-from tests.etcd.proc import ADDRESS, write_proc
 
 pytestmark = [pytest.mark.cluster, pytest.mark.etcd, pytest.mark.timeout(600)]
 
 CHART_0_12 = ROOT / "tests/compat/charts/0b170741.tgz"
-SECRET = "/api/v1/namespaces/kube-system/secrets/kube-etcd-ca"
-MANIFEST = """
-spec:
-  containers:
-  - command: [etcd, --data-dir=/var/lib/etcd, --snapshot-count=10000]
-    resources: {limits: {memory: %s}}
-"""
 HAND_WRITTEN = """
 apiVersion: etcdmaint.io/v1alpha1
 kind: EtcdConnection
 metadata: {name: %s, namespace: default}
 spec: {endpoints: ["127.0.0.1:1"], %s}
 """
-
-
-class MeasuredTeam(Team):
-    """Its host has the member's address, manifest and data directory. The Jobs get their variables."""
-
-    def __init__(self, plane, folder, etcdmaint, monkeypatch):
-        super().__init__(plane, folder, etcdmaint)
-        self._monkeypatch = monkeypatch
-        write_proc(folder / "proc")
-        monkeypatch.setattr(measure, "PROC", folder / "proc")
-        monkeypatch.setattr(addresses, "_resolved", lambda _: {ip_address(ADDRESS)})
-        for each in ("var/lib/etcd/member", "etc/kubernetes/manifests"):
-            (folder / "host" / each).mkdir(parents=True)
-        self.limit("200Mi")
-
-    def limit(self, size):
-        (self.folder / "host/etc/kubernetes/manifests/etcd.yaml").write_text(MANIFEST % size)
-
-    def run(self, job):
-        with self._monkeypatch.context() as patch:
-            for each in job["spec"]["template"]["spec"]["containers"][0].get("env", ()):
-                patch.setenv(each["name"], each["value"])
-            return super().run(job)
-
-    def renew(self):
-        (cron,) = of_kind(self.manifests, "CronJob")
-        said = self.run(cron["spec"]["jobTemplate"] | {"metadata": cron["metadata"]})
-        assert said.code == 0, said.everything
-
-    def memory(self):
-        text = self.get(SECRET)["metadata"]["annotations"].get(ANNOTATION)
-        return [each.memory >> 20 for each in parse_record(text).get("kube-etcd", {}).values()]
 
 
 @pytest.fixture(scope="module")

@@ -7,6 +7,7 @@ import pytest
 import yaml
 
 from tests.cluster.chart import CHART, helm
+from tests.cluster.measured_team import MeasuredTeam
 from tests.cluster.objects import condition, connect, defragmentations, phase_of
 from tests.cluster.operators import ROOT, until
 from tests.cluster.tables import only_row
@@ -100,7 +101,7 @@ def test_compression_and_compaction_can_each_be_pasted_during_the_trial(
     tmp_path, capsys, monkeypatch
 ):
     with reachable_plane(tmp_path) as plane:
-        team = Team(plane, tmp_path, PatientCommandLine(capsys, monkeypatch))
+        team = MeasuredTeam(plane, tmp_path, PatientCommandLine(capsys, monkeypatch), monkeypatch)
         team.release(mode="observe")
         trial = team.specs()
 
@@ -111,7 +112,7 @@ def test_compression_and_compaction_can_each_be_pasted_during_the_trial(
             assert "`etcdmaint gateway enable configmaps`" in table
             assert team.specs() == trial
 
-            assert "more memory and disk" in upgrade(team, "Compact")
+            assert "only while the hosts have the memory" in upgrade(team, "Compact")
             (waited,) = run_kubectl(plane, "Compact")
             assert "condition met" in waited
             assert team.settings() == PROTECTED

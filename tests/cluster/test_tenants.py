@@ -47,6 +47,8 @@ def every_field(name, endpoints):
         "endpoints": endpoints,
         "metricsPort": int(endpoints[0].rpartition(":")[2]),
         "volumeSize": "1Ti",
+        "memorySize": "1Ti",
+        "snapshotCount": 1,
         "quotaBackendBytes": "1Mi",
         "maxTurn": "30m",
         "controlPlane": {"renewDeadline": "10m", "enforce": False},
