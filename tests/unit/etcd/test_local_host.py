@@ -61,9 +61,9 @@ class Machine:
         self.write(f"{viewer}/mountinfo", f"40 36 0:36 {root} /cg rw shared:9 - {kind}\n")
 
     def cgroup(self, path, limit, taken, viewer="self"):
-        self.write(f"{viewer}/root/cg{path}/memory.max", f"{(limit and limit * MIB) or 'max'}\n")
+        self.write(f"{viewer}/{FILES}/cg{path}/memory.max", f"{(limit and limit * MIB) or 'max'}\n")
         stat = f"anon_thp 5\nanon {taken * MIB}\nfile {900 * MIB}\nshmem 0\n"
-        self.write(f"{viewer}/root/cg{path}/memory.stat", stat)
+        self.write(f"{viewer}/{FILES}/cg{path}/memory.stat", stat)
 
     def measure(self, after=30):
         self.now += after
@@ -123,7 +123,7 @@ def test_memory_high_counts_as_a_limit(host):
     host.write("7/cgroup", "0::/etcd\n")
     host.mount("self", V2)
     host.cgroup("/etcd", 2000, 300)
-    host.write("self/root/cg/etcd/memory.high", f"{700 * MIB}\n")
+    host.write(f"self/{FILES}/cg/etcd/memory.high", f"{700 * MIB}\n")
     assert host.sizes() == (700, None)
 
 
@@ -132,7 +132,7 @@ def test_version_1_counts_on_a_host_with_both_and_so_do_files_in_memory(host, li
     host.write("7/cgroup", "5:cpu,cpuacct:/other\n4:memory:/docker/a\n0::/other\n")
     host.mount("self", V1)
     stat = f"hierarchical_memory_limit {limit}\ntotal_rss {300 * MIB}\ntotal_rss_huge 7\n"
-    host.write("self/root/cg/docker/a/memory.stat", f"{stat}total_shmem {100 * MIB}\n")
+    host.write(f"self/{FILES}/cg/docker/a/memory.stat", f"{stat}total_shmem {100 * MIB}\n")
     assert host.sizes() == (size, None)
 
 
@@ -200,7 +200,7 @@ def test_only_the_api_server_of_another_local_etcd_does_not_count(host, flags, c
 def test_of_k3s_only_the_growth_is_the_members_and_its_file_has_the_count(host):
     host.start(7, "k3s-server", 900)
     host.etcd.is_embedded = True
-    host.write("7/root/data/config", "name: a\nsnapshot-count: 10000\n")
+    host.write(f"7/{FILES}/data/config", "name: a\nsnapshot-count: 10000\n")
     assert host.sizes() == (4000, 4000)
     host.uses(7, 2900)
     host.available(2000)
@@ -226,7 +226,7 @@ def test_of_k3s_only_the_growth_is_the_members_and_its_file_has_the_count(host):
 def test_the_snapshot_count(host, words, variables, count):
     host.start(7, "etcd", 300, *words.split())
     host.write("7/environ", f"HOME=/\0{variables}\0")
-    host.write("7/root/etc/etcd.yaml", "snapshot-count: 700\n")
-    host.write("7/root/etc/broken.yaml", "snapshot-count: [\n")
+    host.write(f"7/{FILES}/etc/etcd.yaml", "snapshot-count: 700\n")
+    host.write(f"7/{FILES}/etc/broken.yaml", "snapshot-count: [\n")
     host.write("7/cwd/etcd.yaml", '{"snapshot-count": 800}')
     assert host.measure().snapshot_count == count
