@@ -18,6 +18,8 @@ from tests.unit.health.observations import MIB, status
 HOUR = 3600
 V1 = "cgroup cgroup rw,memory"
 V2 = "cgroup2 cgroup2 rw"
+FILES = "root"
+"""The folder in /proc that shows the files of a process."""
 
 
 class Machine:
