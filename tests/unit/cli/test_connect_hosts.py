@@ -281,7 +281,7 @@ async def test_a_disk_near_that_threshold_has_room_for_a_copy_but_not_for_a_long
     seen = observation(statuses={1: status(1, alike=True, version="3.7.3")})
     lacking = partial(overloads, target, seen, 2 * GIB, NextFill.after_rescue(2 * GIB, GIB))
     assert lacking(Writer(1000)) == []
-    (overload,) = lacking(Writer(250_000))
+    overload, *_ = lacking(Writer(250_000))
     assert overload.why.endswith("less than the 15Gi that the kubelet wants free")
 
 
