@@ -17,12 +17,12 @@ from etcdmaint.api.vocabulary import SizeSource
 from etcdmaint.etcd.host import Host, Size
 from etcdmaint.kube.client import Forbidden, Json, KubeApi, NotFound
 from etcdmaint.kube.resources import SECRETS
+from etcdmaint.kube.targets._namespace_hint import CONNECTIONS
 from etcdmaint.kube.targets.credentials import SecretData
 
 ANNOTATION = "etcdmaint.io/hosts"
 NAMESPACE = "kube-system"
 SECRET = "kube-etcd-ca"  # noqa: S105 - only the name of an object
-_CONNECTIONS = ("kube-etcd", "kube-etcd-events")
 
 _Positive = Annotated[int, Field(gt=0, le=1 << 60)]
 _Time = Annotated[
@@ -101,7 +101,7 @@ def annotation_of(secret: Json) -> str | None:
 
 def can_have_record(namespace: str, connection: str) -> bool:
     """Whether this is one of the EtcdConnections that `connect` makes."""
-    return namespace == NAMESPACE and connection in _CONNECTIONS
+    return namespace == NAMESPACE and connection in CONNECTIONS
 
 
 async def recorded_hosts(
