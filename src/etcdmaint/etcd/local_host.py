@@ -90,10 +90,12 @@ class LocalHosts:
         if (member := self._disks.find(status)) is None:
             return None
         if member.process != watched.process or now - watched.searched_at >= _SEARCH_SECONDS:
-            watched.process, watched.searched_at = member.process, now
+            watched.process = member.process
+            watched.searched_at = now
             watched.api_servers = tuple(self._api_servers(member))
             watched.snapshot_count = _snapshot_count(member)
-        watched.host, watched.measured_at = _measure(member.process, watched, int(now // 60)), now
+        watched.host = _measure(member.process, watched, int(now // 60))
+        watched.measured_at = now
         return watched.host
 
     def _api_servers(self, member: LocalMember) -> Iterator[Path]:
@@ -109,7 +111,8 @@ class LocalHosts:
 
 
 def _measure(process: Path, watched: _Watched, minute: int) -> Host | None:
-    available, own = available_memory(process.parent), anonymous_memory(process)
+    available = available_memory(process.parent)
+    own = anonymous_memory(process)
     if available is None or own is None:
         return None
     servers = {each: size for each in watched.api_servers if (size := anonymous_memory(each))}

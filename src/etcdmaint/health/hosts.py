@@ -89,7 +89,8 @@ def _with_stated(target: Target, host: Host) -> Host:
     # Without a measurement, the controllers on the members' hosts show that an API server is there too.
     is_shared = bool(shared or (target.controllers and not host.memory))
     if "memory_size" in target.overrides:
-        host, shared = Host(), None
+        host = Host()
+        shared = None
     return Host(
         memory=smallest((stated, host.memory)),
         snapshot_count=count,

@@ -112,14 +112,16 @@ class RecentWrites:
                 self._entries_of_a_revision.add(entries / revisions, written, window)
             self.is_watched = self._revision_size.weight >= window and written < _UNWATCHED * quota
         if metrics is None:
-            self._entry_size, self._stored_share = _Mean(), _Mean()
+            self._entry_size = _Mean()
+            self._stored_share = _Mean()
         elif self._metrics and not status.errors:
             self._compare(self._metrics, metrics, window)
         self._metrics = metrics
 
     def _compare(self, before: MemberMetrics, after: MemberMetrics, window: float) -> None:
         """Take what one etcd process has logged and stored between two readings."""
-        first, last = before.log_reading, after.log_reading
+        first = before.log_reading
+        last = after.log_reading
         is_same = (before.server_id, before.process_start) == (after.server_id, after.process_start)
         if not (first and last and is_same) or before.put_bytes is None or after.put_bytes is None:
             return

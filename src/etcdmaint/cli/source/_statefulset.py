@@ -202,7 +202,8 @@ async def open_statefulset(
     # The note names a volume that is unknown, or else the smallest.
     size, size_source = min(volumes.values(), key=lambda each: each[0] or 0)
     if given_size := context.params.get("volume_size"):
-        size, size_source = given_size, "--volume-size"
+        size = given_size
+        size_source = "--volume-size"
     memory = _memory_note(hosts, context.params.get("memory_size"))
     tls_names = {
         Endpoint(p.name, listener.port, secure): name_to_verify(_host(p), names_by_pod[p.name])

@@ -22,7 +22,8 @@ def to_status(
 
 
 def _entry(member: ConnectionMember, host: Host) -> ConnectionHost:
-    memory, volume = host.memory, host.volume
+    memory = host.memory
+    volume = host.volume
     times = (size.measured_at for size in (memory, volume) if size)
     return ConnectionHost(
         member_id=member.member_id,
