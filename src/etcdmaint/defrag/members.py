@@ -16,7 +16,7 @@ from datetime import datetime
 
 from etcdmaint.defrag._copy_room import why_copy_does_not_fit
 from etcdmaint.defrag.record import MemberRow, Outcome, Role
-from etcdmaint.defrag.rule import MemberSizes, Rule, effective_quota, evaluate
+from etcdmaint.defrag.rule import UNKNOWN_QUOTA, MemberSizes, Rule, effective_quota, evaluate
 from etcdmaint.defrag.run import DesiredMember, LeaderTransfer
 from etcdmaint.errors import ClusterNotHealthy, NoDiskSpace
 from etcdmaint.health._backups import BackupState, backup_of
@@ -42,6 +42,19 @@ def member_sizes(target: Target, observation: Observation, member_id: int) -> Me
     stated = stated_quota(target, member_id, name)
     quota = effective_quota(quota_of(status, observation.metrics.get(member_id), stated))
     return MemberSizes(status.db_size, status.db_size_in_use, quota)
+
+
+def sizes_for_fill(target: Target, observation: Observation) -> list[MemberSizes]:
+    """Return the sizes of the members that have answered, to work out how much fills etcd.
+
+    Under NOSPACE, the largest file stands for a quota that is not known, as in 3.5 without /metrics.
+    """
+    answering = (each.id for each in observation.members if observation.status(each.id))
+    sizes = [member_sizes(target, observation, each) for each in answering]
+    if not observation.is_full:
+        return sizes
+    full = max(each.db_size for each in sizes)
+    return [replace(each, quota=full) if each.quota == UNKNOWN_QUOTA else each for each in sizes]
 
 
 def judge_member(

@@ -472,6 +472,24 @@ def test_a_person_is_warned(scene, monkeypatch, version, sizes, counted, entry, 
     assert bool(warning) is bool(told)
 
 
+@pytest.mark.parametrize("is_full", [True, False])
+def test_a_warning_takes_only_a_full_file_for_a_quota_that_is_not_known(
+    scene, monkeypatch, is_full
+):
+    runs(scene, "3.5.21")
+    scene.use(1)
+    scene.world.nospace = is_full
+    for member in scene.world.members.values():
+        member.quota = 0
+    scene.target = replace(scene.target, memory_size=4 << 30)
+    monkeypatch.setattr(_log_warning, "read_entry", AsyncMock(return_value=MIB))
+
+    async def main():
+        return await log_warning(await scene.connect(), scene.target)
+
+    assert ("member m1 could run out of its 4Gi" in timeless(main())) is is_full
+
+
 @pytest.mark.parametrize(("counted", "is_held"), [(3200, False), (3700, True)])
 def test_the_smallest_quota_ends_a_fill_for_a_warning_as_for_a_hold(scene, counted, is_held):
     on_volume(scene, 8192)
