@@ -69,6 +69,7 @@ def test_it_heals_names_the_cause_and_shows_metrics(etcd_cluster_factory, versio
     assert not is_full(cluster)
     assert "100 % of the latest bytes were /service/" in said
     assert "xxxx" not in said
+    assert len(re.findall(r"The memory of member .*measured.*its volume is .*measured", said)) == 1
     # By these, the alerts tell it from an operator.
     assert '\netcdmaint_quota_protection_enabled{kind="Standalone",name="patroni"' in shown
     assert "\netcdmaint_build_info" not in shown

@@ -22,9 +22,11 @@ from etcdmaint.defrag.run import RunDependencies
 from etcdmaint.errors import EtcdmaintError
 from etcdmaint.etcd.cluster import ClusterClient, voters_of
 from etcdmaint.etcd.metrics import MemberMetrics
+from etcdmaint.health.hosts import hosts_of
 from etcdmaint.protection._floods.flood_watch import FloodWatch
 from etcdmaint.protection._rescue.copies import RoundDiskCheck
 from etcdmaint.protection.protector import FindCause, Protection, Protector
+from etcdmaint.target import Target
 
 # Seconds.
 _RETRY = 5.0
@@ -61,6 +63,7 @@ class ProtectionService:
         self._participant: Participant | None = None
         self._check = RoundDiskCheck(deps.clock, deps.timing.rpc_timeout)
         self._refreshed_at = -math.inf
+        self._logged: set[int] = set()
 
     @property
     def cluster(self) -> ClusterClient | None:
@@ -151,4 +154,20 @@ class ProtectionService:
             )
             self._participant.require_room = partial(self._check.require_room, cluster, target)
             self._compactors.join(self._participant)
-        return await self.protector.step(cluster, target, self._allowed)
+        pause = await self.protector.step(cluster, target, self._allowed)
+        self._log_hosts(target)
+        return pause
+
+    def _log_hosts(self, target: Target) -> None:
+        """Log the sizes that count for each member's host, once, after that member's first answer."""
+        sampler = self.protector.sampler
+        if not (new := sampler.sizes.keys() - self._logged):
+            return
+        self._logged |= new
+        for member_id, host in hosts_of(sampler.believed(target), sampler.observation).items():
+            if member_id in new:
+                message = (
+                    f"The memory of member {sampler.observation.name(member_id)} is "
+                    f"{host.memory or 'not known'}, and its volume is {host.volume or 'not known'}."
+                )
+                self._deps.recorder.event(Severity.NORMAL, "HostSizes", message)
