@@ -385,14 +385,14 @@ async def examine_cluster(
 
 def _unknown_sizes(connection: ConnectionOptions, observation: Observation) -> tuple[str, ...]:
     """Return `Facts.unknown_sizes`."""
-    from etcdmaint.health.hosts import hosts_of
+    from etcdmaint.protection._unknown_sizes import unknown_sizes
 
     target = connection.target
     if connection.object_name:
         # The operator does not measure this host.
         target = replace(target, measure_disk=None, measure_host=None)
-    hosts = hosts_of(target, observation).values()
-    return tuple(name for name in ("volume", "memory") if not all(getattr(h, name) for h in hosts))
+    unknown = unknown_sizes(target, observation)
+    return tuple(name for name in ("volume", "memory") if getattr(unknown, name))
 
 
 def _with_flags(facts: Facts, connection: ConnectionOptions, scope: Scope) -> Facts:
