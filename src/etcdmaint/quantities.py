@@ -110,14 +110,14 @@ def mistaken_unit(value: object) -> str:
     return f"{quoted(value)} is {amount}: write a size such as 200Mi" if size < 1 else ""
 
 
-def too_small_for_host(value: object) -> str:
-    """Explain a size of a host's memory or volume that is below 1Mi, such as `8`; "" for any other."""
-    size = size_or_none(value)
-    if size is None or size >= _BINARY["Mi"]:
-        return ""
-    return (
-        f"{quoted(value)} is only {format_count(size, 'byte')}: write a size such as 512Mi or 8Gi"
-    )
+def parse_host_size(value: str | int) -> int:
+    """Parse the size of a host's memory or volume. Raises InvalidInput, also below 1Mi, as for `8`."""
+    size = parse_bytes(value)
+    if size < _BINARY["Mi"]:
+        amount = f"only {format_count(size, 'byte')}" if size > 0 else "not greater than 0"
+        fault = f"{quoted(value)} is {amount}: write a size such as 512Mi or 8Gi"
+        raise InvalidInput("", mistaken_unit(value) or fault)
+    return size
 
 
 def format_bytes(size: int) -> str:

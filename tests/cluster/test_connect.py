@@ -198,10 +198,10 @@ def test_what_the_object_says_counts_as_for_the_operator(
 ) -> None:
     """A volume without room, and the annotation that stops everything."""
     host.connect()
-    change(plane, spec={"volumeSize": "32Ki"})
+    change(plane, spec={"volumeSize": "1Mi"})
     before = [member.defrag_count() for member in host.etcd.members]
     said = host.by_object("defrag", "--all")
-    assert "the volume has 32Ki" in said.out
+    assert "the volume has 1Mi" in said.out
     change(plane, metadata={"annotations": {"etcdmaint.io/paused": "true"}})
     for command in (["defrag", "--all"], ["compact", "--interval=1s"]):
         said = host.by_object(*command)

@@ -18,10 +18,10 @@ from etcdmaint.api.conditions import find_condition
 from etcdmaint.api.fields import (
     AS_TUPLE,
     Count,
+    HostSize,
     Int64,
     MaxTurn,
     MemberId,
-    MemorySize,
     ObjectName,
     SecretRef,
     Size,
@@ -108,8 +108,8 @@ class EtcdConnectionSpec(Spec):
     tls: TlsSpec | None = None
     auth: AuthSpec | None = None
     metrics_port: int | None = None
-    volume_size: Size | None = None
-    memory_size: MemorySize | None = None
+    volume_size: HostSize | None = None
+    memory_size: HostSize | None = None
     snapshot_count: int | None = None
     quota_backend_bytes: Size | None = None
     max_turn: MaxTurn | None = None

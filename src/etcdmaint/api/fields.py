@@ -22,9 +22,9 @@ from etcdmaint.quantities import (
     mistaken_unit,
     parse_bytes,
     parse_duration,
+    parse_host_size,
     parse_percent,
     quoted,
-    too_small_for_host,
 )
 
 MAX_SIZE: Final = 1 << 60
@@ -105,11 +105,9 @@ def _size(value: object) -> int:
     return size
 
 
-def _memory_size(value: object) -> int:
-    size = _size(value)
-    if mistake := too_small_for_host(value):
-        raise InvalidInput("", mistake)
-    return size
+def _host_size(value: object) -> int:
+    parse_host_size(value)  # type: ignore[arg-type]  # it refuses every other type
+    return _size(value)
 
 
 def _member_id(value: object) -> int:
@@ -131,8 +129,8 @@ def _tuple(value: object) -> object:
 Size = Annotated[int, BeforeValidator(_size)]
 """Bytes, from 1 to 1Ei, written as a Kubernetes quantity."""
 
-MemorySize = Annotated[int, BeforeValidator(_memory_size)]
-"""A Size from 1Mi on."""
+HostSize = Annotated[int, BeforeValidator(_host_size)]
+"""The Size of a member's memory or volume, from 1Mi on."""
 
 MaxTurn = Annotated[
     float, BeforeValidator(lambda value: _duration(value, (1.0, MAX_TURN), "from 1s to 24h"))

@@ -25,9 +25,9 @@ from etcdmaint.quantities import (
     mistaken_unit,
     parse_bytes,
     parse_duration,
+    parse_host_size,
     parse_percent,
     quoted,
-    too_small_for_host,
 )
 
 if TYPE_CHECKING:
@@ -113,13 +113,6 @@ def _object(text: str) -> ObjectName:
     return ObjectName(LABEL.read(namespace), NAME.read(name))
 
 
-def _host_size(text: str) -> int:
-    size: int = SIZE.read(text)
-    if mistake := too_small_for_host(text):
-        raise InvalidInput("", mistake)
-    return size
-
-
 def _brake_seconds(text: str) -> float:
     seconds = parse_duration(text, "")
     if not 5 <= seconds <= 30 * 24 * 3600:
@@ -145,7 +138,7 @@ BRAKE_DURATION = Parsed("duration", _brake_seconds)
 """How long a brake lasts."""
 SIZE = _positive_type(parse_bytes, "0")
 """A Kubernetes quantity such as 200Mi, in bytes, above 0."""
-HOST_SIZE = Parsed("size", _host_size)
+HOST_SIZE = Parsed("size", parse_host_size)
 """The SIZE of a member's memory or volume, from 1Mi on."""
 RATE = Parsed("size", lambda text: None if text == "0" else SIZE.read(text))
 """Bytes a second, such as 20Mi; 0 is no limit, which is None."""

@@ -304,9 +304,9 @@ def _connection_accepted() -> Iterator[Case]:
     for port in (1, 2381, 65535):
         yield Case(f"metricsPort {port}", connection(metricsPort=port))
     for size in ("20Gi", 21474836480, "1Ei", "2.5", "8e9"):
-        yield Case(f"volumeSize {size}", connection(volumeSize=size))
         yield Case(f"quotaBackendBytes {size}", connection(quotaBackendBytes=size))
     for size in ("1Mi", "8G", 21474836480, "1Ei", "8e9", "1181116006400m"):
+        yield Case(f"volumeSize {size}", connection(volumeSize=size))
         yield Case(f"memorySize {size}", connection(memorySize=size))
     for turn in TURNS:
         yield Case(f"maxTurn {turn!r}", connection(maxTurn=turn))
@@ -432,6 +432,7 @@ def _connection_refused() -> Iterator[Case]:
         spec = connection(snapshotCount=value)
         yield Case(f"snapshotCount {value!r}", spec, "spec.snapshotCount")
     for value in (8, "2.5", "8192", "1023Ki"):
+        yield Case(f"volumeSize {value!r}", connection(volumeSize=value), "spec.volumeSize")
         yield Case(f"memorySize {value!r}", connection(memorySize=value), "spec.memorySize")
     for value in (*NO_SIZES, *WRONG_SIZES):
         yield Case(f"volumeSize {value!r:.70}", connection(volumeSize=value), "spec.volumeSize")

@@ -9,16 +9,17 @@ or takes a snapshot.
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
+from contextlib import suppress
 from typing import Any
 
 from etcdmaint.api.metadata import is_paused
 from etcdmaint.api.names import MEMORY_SIZE_ANNOTATION, PAUSED_ANNOTATION
 from etcdmaint.api.objects import part_of
 from etcdmaint.defrag.run import DesiredMember
-from etcdmaint.errors import ClusterNotReady
+from etcdmaint.errors import ClusterNotReady, InvalidInput
 from etcdmaint.etcd.endpoint import Endpoint
 from etcdmaint.kube._pods.host import memory_beside
-from etcdmaint.quantities import format_part, size_or_none, too_small_for_host
+from etcdmaint.quantities import format_part, parse_host_size, size_or_none
 from etcdmaint.target import Fields, Target
 
 CLUSTER_LABEL = "etcd-operator.cozystack.io/cluster"
@@ -79,8 +80,9 @@ def read_cluster(cluster: Json, members: Sequence[Json], snapshots: Sequence[Jso
     )
     storage = {**part_of(cluster, "spec", "storage"), **part_of(observed, "storage")}
     volume = size_or_none(storage.get("size"))
-    stated = stated_memory(cluster)
-    memory = None if too_small_for_host(stated) else size_or_none(stated)
+    memory = None
+    with suppress(InvalidInput):
+        memory = parse_host_size(stated_memory(cluster) or "")
     if memory and storage.get("medium") == "Memory":
         memory = memory_beside(memory, volume)
     return Target(

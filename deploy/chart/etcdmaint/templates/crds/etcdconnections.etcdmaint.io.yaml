@@ -241,17 +241,17 @@ spec:
                   description: >-
                     The size of the volume with each member's data. A member is skipped when its volume has
                     too little space for the copy and the write-ahead log. If the volume is also measured, the
-                    smaller size counts. At most 1Ei.
+                    smaller size counts. From 1Mi to 1Ei.
                   x-kubernetes-int-or-string: true
                   maxLength: 64
                   x-kubernetes-validations:
                     - rule: >-
                         oldSelf.hasValue() && oldSelf.value() == self ||
                         string(self).matches('^[+-]?([0-9]+(\\.[0-9]*)?|\\.[0-9]+)([KMGTPE]i|[numkMGTPE]|[eE][+-]?[0-9]{1,3})?$') &&
-                        quantity(string(self)).compareTo(quantity(string(self).endsWith('m') ? '1Ki' : '1')) >= 0 &&
+                        quantity(string(self)).compareTo(quantity('1Mi')) >= 0 &&
                         quantity(string(self)).compareTo(quantity('1Ei')) <= 0
                       optionalOldSelf: true
-                      message: volumeSize must be a quantity such as 200Mi, greater than 0 and at most 1Ei, and m means thousandths of a byte
+                      message: volumeSize must be a quantity such as 20Gi, from 1Mi to 1Ei, and m means thousandths of a byte
                 memorySize:
                   description: >-
                     The memory that each member can have, including what it uses already. Quota protection
