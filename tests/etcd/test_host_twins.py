@@ -36,9 +36,9 @@ def cases(scenes, *, of_three):
         marks = NEEDS_ROOT if scene.cgroup or scene.volume else pytest.mark.soak
         for version in ("3.5", "3.6", "3.7"):
             one = replace(scene, version=version)
-            # It keeps its whole log in memory. Without /metrics, only the log's files bound that.
+            # It keeps its whole log in memory.
             if scene is BENCHMARK and version == "3.5":
-                one = replace(one, memory=2560 * MIB)
+                one = replace(one, memory=2048 * MIB)
             variants = {"metrics": one, "grpc only": replace(one, metrics=False)}
             if name in of_three:
                 variants["three"] = replace(one, members=3)

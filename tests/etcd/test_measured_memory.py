@@ -1,4 +1,4 @@
-"""The memory and the --snapshot-count of a real member that runs on this host are measured."""
+"""The memory, the --snapshot-count and the log of a real member that runs on this host are measured."""
 
 import asyncio
 import contextlib
@@ -13,6 +13,8 @@ from etcdmaint.etcd.endpoint import Endpoint
 from etcdmaint.etcd.local_host import LocalHosts
 from tests.controlplane.etcd import EtcdCluster
 from tests.controlplane.memory import limit_heap, memory_cgroup, start_in
+from tests.controlplane.processes import wait_until
+from tests.etcd.aged_twins import raft_snapshots
 from tests.etcd.host_twins import NEEDS_ROOT
 
 pytestmark = pytest.mark.etcd
@@ -61,3 +63,24 @@ def test_a_limit_counts_however_much_of_it_the_member_uses(tmp_path, limit):
         for number in range(100):
             member.gateway.put(b"%d" % number, b"x" * MIB)
         assert measure(cluster).memory.bytes == pytest.approx(LIMIT, abs=16 * MIB)
+
+
+@pytest.mark.parametrize("version", ["3.5", "3.6", "3.7"])
+def test_the_log_is_measured_from_the_last_raft_snapshot(etcd_cluster_factory, version):
+    """Both parts of the log span two segments."""
+    cluster = etcd_cluster_factory(
+        size=1, version=version, extra_arguments=["--snapshot-count=100"]
+    )
+    (member,) = cluster.members
+    earlier = raft_snapshots(member)
+    for _ in range(70):
+        member.gateway.put(b"large", b"x" * MIB)
+    while member.status().raft_index < 120:
+        member.gateway.put(b"small", b"x")
+    wait_until(lambda: raft_snapshots(member) != earlier, "a snapshot")
+    for _ in range(60):
+        member.gateway.put(b"large", b"x" * MIB)
+    log = measure(cluster).measure_log()
+    assert 60 * MIB < log.since_snapshot < 60.1 * MIB
+    assert 70 * MIB < log.for_followers < 70.1 * MIB
+    assert log.purged_entries == 0

@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
-from dataclasses import dataclass
+from collections.abc import Callable, Iterable
+from dataclasses import dataclass, field
 from datetime import UTC, datetime
 
 from etcdmaint.api.vocabulary import SizeSource
@@ -41,6 +41,17 @@ class Size:
         return f"{format_size(self.bytes)} ({self.origin})"
 
 
+@dataclass(frozen=True, slots=True)
+class KeptLog:
+    """The bytes of the entries that a member can have in memory, as its write-ahead log shows them."""
+
+    since_snapshot: int
+    for_followers: int = 0
+    """Those of the entries before the last raft snapshot that etcd keeps for slow followers."""
+    purged_entries: int = 0
+    """How many of the entries for followers the disk does not have."""
+
+
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Host:
     """The memory and the data volume of one member. What is not known is None."""
@@ -54,6 +65,8 @@ class Host:
 
     That is more than `memory` if a container limits the member.
     """
+    measure_log: Callable[[], KeptLog | None] | None = field(default=None, compare=False)
+    """A function that measures the member's log, if the member runs on this host."""
 
 
 def smallest(sizes: Iterable[Size | None]) -> Size | None:

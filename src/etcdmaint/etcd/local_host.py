@@ -14,11 +14,13 @@ import time
 from collections.abc import Callable, Iterator
 from contextlib import suppress
 from dataclasses import dataclass, field
+from functools import partial
 from pathlib import Path
 
 from etcdmaint.api.vocabulary import SizeSource
 from etcdmaint.etcd._local_disk import LocalDisks, LocalMember
 from etcdmaint.etcd.host import Host, Size
+from etcdmaint.etcd.kept_log import measure_log
 from etcdmaint.etcd.process_memory import (
     anonymous_memory,
     available_memory,
@@ -94,7 +96,7 @@ class LocalHosts:
             watched.searched_at = now
             watched.api_servers = tuple(self._api_servers(member))
             watched.snapshot_count = _snapshot_count(member)
-        watched.host = _measure(member.process, watched, int(now // 60))
+        watched.host = _measure(member, watched, int(now // 60))
         watched.measured_at = now
         return watched.host
 
@@ -110,7 +112,8 @@ class LocalHosts:
                     yield process
 
 
-def _measure(process: Path, watched: _Watched, minute: int) -> Host | None:
+def _measure(member: LocalMember, watched: _Watched, minute: int) -> Host | None:
+    process = member.process
     available = available_memory(process.parent)
     own = anonymous_memory(process)
     if available is None or own is None:
@@ -137,6 +140,7 @@ def _measure(process: Path, watched: _Watched, minute: int) -> Host | None:
         memory=Size(max(1, min(memory, shared)), SizeSource.MEASURED),
         snapshot_count=watched.snapshot_count,
         memory_with_api_server=None if usual is None else max(1, shared),
+        measure_log=partial(measure_log, member),
     )
 
 

@@ -20,8 +20,8 @@ from etcdmaint.health._disk import disk_of, volume_of
 from etcdmaint.health.observation import Observation
 from etcdmaint.target import Target
 
-# The largest default of --snapshot-count, which is that before etcd 3.6.
-_LARGEST_DEFAULT_COUNT = 100_000
+OLD_SNAPSHOT_COUNT = 100_000
+"""The default of --snapshot-count before etcd 3.6, which is the largest."""
 
 
 def hosts_of(target: Target, observation: Observation) -> dict[int, Host]:
@@ -65,7 +65,7 @@ def _other_member(hosts: Collection[Host]) -> Host:
     shared = (each.memory_with_api_server for each in hosts)
     return Host(
         memory=_standing_in(each.memory for each in hosts),
-        snapshot_count=max(n or _LARGEST_DEFAULT_COUNT for n in counts) if any(counts) else None,
+        snapshot_count=max(n or OLD_SNAPSHOT_COUNT for n in counts) if any(counts) else None,
         memory_with_api_server=min(filter(None, shared), default=None),
     )
 
@@ -89,9 +89,10 @@ def _with_stated(target: Target, host: Host) -> Host:
     # Without a measurement, the controllers on the members' hosts show that an API server is there too.
     is_shared = bool(shared or (target.controllers and not host.memory))
     if "memory_size" in target.overrides:
-        host = Host()
+        host = replace(host, memory=None)
         shared = None
-    return Host(
+    return replace(
+        host,
         memory=smallest((stated, host.memory)),
         snapshot_count=count,
         memory_with_api_server=min(stated.bytes, shared or stated.bytes) if is_shared else None,

@@ -12,6 +12,7 @@ from types import SimpleNamespace
 import pytest
 
 from etcdmaint.etcd._local_disk import LocalMember
+from etcdmaint.etcd.host import KeptLog
 from etcdmaint.etcd.local_host import LocalHosts
 from tests.unit.health.observations import MIB, status
 
@@ -232,3 +233,29 @@ def test_the_snapshot_count(host, words, variables, count):
     host.write(f"7/{FILES}/etc/broken.yaml", "snapshot-count: [\n")
     host.write("7/cwd/etcd.yaml", '{"snapshot-count": 800}')
     assert host.measure().snapshot_count == count
+
+
+@pytest.mark.parametrize(
+    ("snapshot", "log"),
+    [
+        (20_000, KeptLog(300 + 40, for_followers=200)),
+        pytest.param(12_000, KeptLog(540, purged_entries=3099), id="the disk lacks entries"),
+    ],
+)
+def test_the_log_leaves_out_older_segments_and_what_is_only_allocated(host, snapshot, log):
+    """No record of these segments can be read, so the one that has an index counts whole."""
+    folder = f"7/{FILES}/data/member"
+    for index in (1, snapshot):
+        host.write(f"{folder}/snap/{2:016x}-{index:016x}.snap", "")
+    for number, (index, size) in enumerate([(10_000, 200), (19_000, 300), (21_000, 999)]):
+        name = f"{number:016x}-{index:016x}.wal"
+        host.write(f"{folder}/wal/{name}", "x" * size)
+    host.write(f"{folder}/wal/0.tmp", "x" * 999)
+    host.write("7/fdinfo/9", "pos:\t40\nflags:\t02100001\n")
+    (host.proc / "7/fd").mkdir()
+    (host.proc / "7/fd/9").symlink_to(f"/data/member/wal/{name}")
+    assert host.measure().measure_log() == log
+
+
+def test_a_log_that_cannot_be_read_is_not_known(host):
+    assert host.measure().measure_log() is None

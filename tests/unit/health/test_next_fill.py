@@ -8,7 +8,7 @@ from etcdmaint.api.vocabulary import SizeSource
 from etcdmaint.errors import RPCTimeout
 from etcdmaint.etcd._local_disk import MeasuredDisk
 from etcdmaint.etcd._raft_log import LogReading, RaftLog
-from etcdmaint.etcd.host import Host, Size
+from etcdmaint.etcd.host import Host, KeptLog, Size
 from etcdmaint.etcd.metrics import MemberMetrics
 from etcdmaint.health._next_fill import NextFill, Writer, overloads
 from etcdmaint.target import Controllers, Target
@@ -128,19 +128,49 @@ def test_a_measured_log_needs_no_metrics(wal, found):
     assert lacks(Writer(MIB), volume_size=None, measure_disk=lambda _: disk) == found
 
 
+def measuring(log):
+    return lambda _: Host(memory=Size(AMPLE, SizeSource.MEASURED), measure_log=lambda: log)
+
+
 @pytest.mark.parametrize(
-    ("wal", "count", "found"),
+    ("version", "log", "count", "found"),
     [
-        (3, None, []),
-        (4, None, ["memory 1"]),
-        pytest.param(0, None, ["memory 1"], id="the log is on another volume"),
-        pytest.param(3, 999, ["memory 1"], id="the disk lacks entries from before a snapshot"),
+        (OLD, KeptLog(3 * GIB), None, []),
+        (OLD, KeptLog(4 * GIB), None, ["memory 1"]),
+        pytest.param(OLD, None, None, ["memory 1"], id="the log cannot be read"),
+        pytest.param(OLD, KeptLog(3 * GIB, GIB), 999, ["memory 1"], id="entries for followers"),
+        pytest.param(OLD, KeptLog(3 * GIB, 0, 1024), 999, ["memory 1"], id="purged ones"),
+        pytest.param(OLD, KeptLog(3 * GIB, GIB), None, [], id="an earlier process's snapshot"),
+        (NEW, KeptLog(GIB), None, []),
+        pytest.param(NEW, KeptLog(GIB, GIB), None, ["memory 1"], id="3.6 forces snapshots"),
     ],
 )
-def test_without_metrics_a_measured_log_bounds_the_heap(wal, count, found):
-    sizes = {"volume_size": None, "memory_size": 15 * GIB, "snapshot_count": count}
-    disk = MeasuredDisk(AMPLE, wal * GIB)
-    assert lacks(Writer(MIB), [OLD], measure_disk=lambda _: disk, **sizes) == found
+@pytest.mark.parametrize("overrides", [frozenset(), frozenset({"memory_size", "volume_size"})])
+def test_without_metrics_a_measured_log_bounds_the_heap(version, log, count, found, overrides):
+    sizes = {"memory_size": 15 * GIB, "snapshot_count": count, "overrides": overrides}
+    assert lacks(Writer(MIB), [version], measure_host=measuring(log), **sizes) == found
+
+
+@pytest.mark.parametrize(
+    ("logged", "memory", "found"),
+    [
+        pytest.param(384, 2048, [], id="the benchmark's writer took 731 MiB"),
+        pytest.param(240, 800, ["memory 1"], id="a small host"),
+    ],
+)
+def test_an_old_member_without_metrics_is_judged_by_the_log_after_its_snapshot(
+    logged, memory, found
+):
+    """The sizes of `BENCHMARK` in tests/etcd/test_host_twins.py. The live data came before the snapshot."""
+    quota = 256 * MIB
+    live = 123 * MIB
+    target = {
+        "memory_size": memory * MIB,
+        "measure_host": measuring(KeptLog(logged * MIB, for_followers=live)),
+        "measure_disk": lambda _: MeasuredDisk(AMPLE, 10 * 64_000_000),
+    }
+    fill = NextFill.after_rescue(quota, live)
+    assert lacks(Writer(15_700, 10 * MIB), [OLD], None, fill, quota, **target) == found
 
 
 @pytest.mark.parametrize(

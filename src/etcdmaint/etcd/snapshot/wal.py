@@ -1,4 +1,4 @@
-"""Checks the write-ahead log of a stopped member, as etcd does when it starts. No entry is decoded or kept.
+"""Reads etcd's write-ahead log, and checks that of a stopped member as etcd does when it starts.
 
 A segment is a row of frames: a length of eight bytes, a record, and padding. Each record has a CRC-32C of all
 data so far. Source: etcd's storage/wal (decoder.go, ValidSnapshotEntries).
@@ -6,6 +6,7 @@ data so far. Source: etcd's storage/wal (decoder.go, ValidSnapshotEntries).
 
 from __future__ import annotations
 
+import math
 import re
 from dataclasses import dataclass, field
 from pathlib import Path
@@ -20,6 +21,8 @@ _RECORD: Final = re.compile(rb"\x08([\x01-\x05])\x10%b(?:\x1a%b|\Z)" % (_NUMBER,
 _NUMBER_FIELD: Final = re.compile(rb"([\x08\x10\x18])" + _NUMBER)
 _METADATA, _ENTRY, _STATE, _CRC, _SNAPSHOT = range(1, 6)
 _FRAME_HEADER = 8
+# A record has its own fields, and an entry's type, term and index, within so many bytes.
+_RECORD_HEAD = 64
 _SECTOR = 512
 
 
@@ -75,6 +78,26 @@ def read_ids(segment: Path) -> tuple[int, int] | None:
             return ids.get(2, 0), ids.get(1, 0)
         head = head[end + padding :]
     return None
+
+
+def first_index(segment: Path) -> int | None:
+    """Return the index with which a segment begins; None if the file is no segment."""
+    return int(name[2], 16) if (name := _SEGMENT.fullmatch(segment.name)) else None
+
+
+def bytes_up_to(segment: Path, index: int) -> int:
+    """Return how many bytes of a segment come before its first entry above `index`. Raises OSError."""
+    end = 0
+    with segment.open("rb") as file:
+        while header := int.from_bytes(file.read(_FRAME_HEADER), "little"):
+            length, padding = _frame_sizes(header)
+            if not (record := _RECORD.match(head := file.read(min(length, _RECORD_HEAD)))):
+                break
+            # Field 3 of an entry is its index.
+            if record[1][0] == _ENTRY and _numbers(head[record.end() :]).get(3, math.inf) > index:
+                break
+            end = file.seek(end + _FRAME_HEADER + length + padding)
+    return end
 
 
 def _frame_sizes(header: int) -> tuple[int, int]:
