@@ -23,6 +23,7 @@ from tests.cluster.team import wait_schema
 from tests.controlplane.apiserver import ControlPlane
 from tests.controlplane.certificates import LOOPBACK
 from tests.controlplane.etcd import EtcdCluster
+from tests.controlplane.processes import wait_until
 from tests.controlplane.tls import ClusterTls
 from tests.etcd.commandline import PatientCommandLine
 from tests.unit.cli.commandline import Said
@@ -199,6 +200,12 @@ def test_what_the_object_says_counts_as_for_the_operator(
     """A volume without room, and the annotation that stops everything."""
     host.connect()
     change(plane, spec={"volumeSize": "1Mi"})
+    host.etcd.leader().gateway.put(b"/large", b"x" * (1 << 20))
+    wait_until(
+        lambda: all(m.gateway.status().db_size > 1 << 20 for m in host.etcd.members),
+        "each file is larger than the volume",
+        30,
+    )
     before = [member.defrag_count() for member in host.etcd.members]
     said = host.by_object("defrag", "--all")
     assert "the volume has 1Mi" in said.out
