@@ -72,3 +72,13 @@ class Host:
 def smallest(sizes: Iterable[Size | None]) -> Size | None:
     """Return the smallest of the sizes that are known, or None."""
     return min(filter(None, sizes), key=lambda size: size.bytes, default=None)
+
+
+def parse_snapshot_count(text: str) -> int | None:
+    """Read a --snapshot-count as Go does. Return None for etcd's default, which 0 also stands for."""
+    try:
+        # A leading 0 makes the number octal.
+        count = int(text, 8 if text.isdecimal() and text.startswith("0") else 0)
+    except ValueError:
+        return None
+    return count if 0 < count < 2**63 else None

@@ -19,7 +19,7 @@ from pathlib import Path
 
 from etcdmaint.api.vocabulary import SizeSource
 from etcdmaint.etcd._local_disk import LocalDisks, LocalMember
-from etcdmaint.etcd.host import Host, Size
+from etcdmaint.etcd.host import Host, Size, parse_snapshot_count
 from etcdmaint.etcd.kept_log import measure_log
 from etcdmaint.etcd.process_memory import (
     anonymous_memory,
@@ -95,7 +95,8 @@ class LocalHosts:
             watched.process = member.process
             watched.searched_at = now
             watched.api_servers = tuple(self._api_servers(member))
-            watched.snapshot_count = _snapshot_count(member)
+            count = _settings(member).get("--snapshot-count", "")
+            watched.snapshot_count = parse_snapshot_count(count)
         watched.host = _measure(member, watched, int(now // 60))
         watched.measured_at = now
         return watched.host
@@ -158,13 +159,6 @@ def _settings(member: LocalMember) -> dict[str, str]:
     # k3s writes the file `config` into etcd's data directory.
     file = member.database.parents[2] / "config" if member.is_embedded else None
     return etcd_settings(member.process, file)
-
-
-def _snapshot_count(member: LocalMember) -> int | None:
-    """Return the member's --snapshot-count; None for etcd's default, which 0 also stands for."""
-    with suppress(ValueError):
-        return int(_settings(member).get("--snapshot-count", "0"), 0) or None
-    return None
 
 
 def _client_ports(member: LocalMember) -> set[str]:

@@ -6,6 +6,7 @@ from dataclasses import dataclass, replace
 from pathlib import Path, PurePath
 
 from etcdmaint.etcd.endpoint import Endpoint
+from etcdmaint.etcd.host import parse_snapshot_count
 from etcdmaint.host.configuration import HostConfiguration
 from etcdmaint.host.settings import Settings
 
@@ -34,13 +35,12 @@ def setup_of(host: HostConfiguration, member: Settings, *, is_main: bool) -> Mem
     data_dir = _data_dir(member)
     if not member.flags and is_main and profile.etcd_data:
         data_dir = host.data_dir / profile.etcd_data
-    count = member.flags.get("--snapshot-count", "")
     is_in_data_dir = PurePath(member.source).parent == data_dir
     return MemberSetup(
         advertised=tuple(member.urls("--advertise-client-urls")),
         data_dir=data_dir,
         config_in_data_dir=host.root.path(member.source) if is_in_data_dir else None,
-        snapshot_count=(int(count) or None) if count.isdecimal() else None,
+        snapshot_count=parse_snapshot_count(member.flags.get("--snapshot-count", "")),
         memory_limit=member.memory_limit,
         has_env_file=member.source in profile.etcd_environments,
         # With k3s, RKE2 and Talos, the files that the chart mounts do not show that there is none.

@@ -2,18 +2,15 @@
 
 from __future__ import annotations
 
-import re
 from collections.abc import Iterator, Mapping, Sequence
 from datetime import datetime
 
 from etcdmaint.api.objects import part_of
 from etcdmaint.api.vocabulary import SizeSource
-from etcdmaint.etcd.host import Host, Size, smallest
+from etcdmaint.etcd.host import Host, Size, parse_snapshot_count, smallest
 from etcdmaint.kube._pods.pod import EtcdPod, etcd_container
 from etcdmaint.kube._pods.volume import is_in_memory
 from etcdmaint.quantities import size_or_none
-
-_COUNT = re.compile(r"[1-9][0-9]{0,17}")
 
 
 class HostsOfMembers(Mapping[int, Host]):
@@ -45,11 +42,10 @@ def host_of(pod: EtcdPod, volume: int | None, now: datetime) -> Host:
     memory = _memory_limit(pod)
     if memory and is_in_memory(pod):
         memory = memory_beside(memory, volume)
-    count = pod.settings.get("snapshot-count", "")
     return Host(
         memory=Size(memory, SizeSource.POD, now) if memory else None,
         volume=Size(volume, SizeSource.POD, now) if volume else None,
-        snapshot_count=int(count) if _COUNT.fullmatch(count) else None,
+        snapshot_count=parse_snapshot_count(pod.settings.get("snapshot-count", "")),
     )
 
 
