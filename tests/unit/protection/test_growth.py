@@ -86,6 +86,15 @@ def test_the_first_compaction_of_a_burst_is_not_spent_on_the_idle_time_before_it
     assert growth.plan(DEFAULT, 0).at == 15
 
 
+@pytest.mark.parametrize(("times", "cut"), [((0, *range(15, 22)), 15), (range(22), 11)])
+def test_a_burst_between_two_samples_does_not_wait_until_the_later_one_is_old(times, cut):
+    """It fills etcd after 29 seconds. When the sample of second 15 is old enough, no step has room."""
+    growth = Growth()
+    for at in times:
+        growth.add(at, status(100 + 400 * at, (0.48 + 0.018 * at) * QUOTA), QUOTA)
+    assert growth.plan(Retention(10, 2), compacted=100).at == cut
+
+
 def test_the_normal_history_is_kept_where_it_fits_beside_slow_compactions():
     assert min(simulate(400, live=0.48, takes=18).kept) >= 75
 

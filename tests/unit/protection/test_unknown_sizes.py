@@ -66,6 +66,17 @@ def test_another_obstacle_keeps_its_reason_and_does_not_hide_the_size(scene):
     assert scene.protector.condition.message.endswith("is not known: set --memory-size.")
 
 
+def test_an_unknown_quota_is_named_first_because_nothing_is_compacted_early_without_it(scene):
+    state(scene, **dict.fromkeys(FLAGS))
+    for member in scene.world.members.values():
+        member.quota = 0
+    assert timeless(scene.step(BOTH)) == "QuotaUnknown"
+    assert scene.protector.condition.message == (
+        "The members' quota is not known: set --quota-backend-bytes. Also, the sizes of etcd's volume "
+        "and memory are not known: set --volume-size and --memory-size."
+    )
+
+
 @pytest.mark.parametrize("volume", [None, MIB], ids=["not stated", "below the file"])
 def test_on_an_unknown_volume_no_rescue_begins_until_its_size_is_stated(scene, volume):
     async def main():

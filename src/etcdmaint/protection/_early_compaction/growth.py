@@ -14,6 +14,7 @@ cannot use.
 from __future__ import annotations
 
 from dataclasses import dataclass
+from itertools import pairwise
 
 from etcdmaint.etcd.types import MemberStatus
 from etcdmaint.health._filling import seconds_that_fit, seconds_until_full
@@ -261,6 +262,12 @@ class Growth:
             return False
         written_at_compacted = self._written_at(compacted)
         room_for_history = self._quota - self._used + self.written - written_at_compacted
+        # A cut is a sample. So what was written between two stays until the later one is old enough.
+        room_for_history -= sum(
+            after.written - before.written
+            for before, after in pairwise(self._samples)
+            if before.at <= self._at - retention.keep < after.at
+        )
         # New objects that lie between the history are copied when it goes. So waiting for it costs more room.
         copied_share = min(self.new_share, 1 - self.new_share)
         # Not critical if the writes of the normal retention and of two compactions fit, together with their
