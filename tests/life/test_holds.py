@@ -90,8 +90,10 @@ HELD = {
     ),
 }
 SAMPLE = (1, 4, 60, 79)
-LIMITS = {47: "only the protected etcd is left full"}
-"""A hold begins after an early compaction has delayed the regular one."""
+# The regular compaction keeps up with this writer. The memory allows one early compaction, and no second.
+LOST_ROUND = replace(
+    SMALL_MEMORY, size=200_000, live=0.16, seconds_a_quota=800, total=1.3, memory=3.6, **LONG_LOG
+)
 
 
 @pytest.mark.parametrize("name", FREE | HELD)
@@ -110,6 +112,16 @@ def test_a_hold_ends_once_the_copy_cannot_fit_any_more():
     assert (outcome.died, outcome.is_full) == (False, False)
 
 
+@pytest.mark.parametrize("restarts", [(), (("replicas", 0.82, 10),)], ids=["watched", "restarted"])
+def test_a_hold_makes_up_for_the_round_that_an_early_compaction_has_cost(restarts):
+    shape = replace(LOST_ROUND, restarts=restarts)
+    outcome, twin = play(shape), play(shape, protected=False)
+    print(*outcome.log, outcome, sep="\n")
+    assert sum("compacted early to" in line for line in outcome.log) == 1
+    assert (outcome.held, outcome.died) == (True, False)
+    assert (outcome.was_full, twin.was_full) == (False, False)
+
+
 def test_failed_runs_make_no_hold():
     outcome = play(replace(OUTAGE, remedies=("defrag",), between_outages="protection"))
     print(*outcome.log, outcome, sep="\n")
@@ -123,6 +135,4 @@ def test_failed_runs_make_no_hold():
 def test_no_drawn_shape_ends_worse_than_without_protection_or_without_a_hold(seed):
     outcome, faults = judge(shape := Shape.draw(seed))
     print(shape, *outcome.log, outcome, sep="\n")
-    if faults == [LIMITS.get(seed)]:
-        pytest.xfail(f"{LIMITS[seed]}: docs/concepts/raft-log.md states this limit")
     assert faults == []

@@ -8,6 +8,7 @@ from etcdmaint.protection._early_compaction.decision import (
     SkipReason,
     decide,
     may_pass_bulk_deletion,
+    overdue_round,
 )
 from etcdmaint.protection._early_compaction.growth import Growth, Retention
 from tests.unit.protection.planning import DEFAULT, QUOTA, status
@@ -90,3 +91,41 @@ def test_a_step_that_can_be_divided_does_not_pass_a_bulk_deletion(pace):
         growth.add(at, status(2 + at, (0.85 - (1000 - at) * pace) * QUOTA), QUOTA)
     seen = CompactionInputs(DEFAULT, **LARGE)
     assert [may_pass_bulk_deletion(growth, seen, 10, bulk) for bulk in (0, 1000)] == [True, False]
+
+
+# Revision 1000 + n is written at second n, and it is second 1000. The regular compactor has lost a round.
+LATE = {"retention": Retention(75, 10, 300), "compacted": 1350, "key_revision": 1900}
+OVERDUE = {
+    "it keeps one interval": (0, FAST, {}, 1700),
+    "a new process estimates the age": (940, FAST, {}, 1700),
+    "it has seen too little for that": (990, FAST, {}, 0),
+    "the next regular round keeps its work": (0, FAST, {"key_revision": 1650}, 1649),
+    "the regular compactor is on time": (0, FAST, {"compacted": 1410}, 0),
+    "a new process finds it on time": (940, FAST, {"compacted": 1410}, 0),
+    "no lost round explains so much history": (0, FAST, {"compacted": 1050}, 0),
+    "no regular compactor is known": (0, FAST, {"retention": DEFAULT}, 0),
+    "nobody has won a round": (0, FAST, {"key_revision": 0}, 0),
+    "another has just won": (0, FAST, {"announced": 1600}, 0),
+    "etcd lasts until the next round": (0, SLOW, {}, 0),
+    "more must be kept": (940, FAST, {"retention": Retention(75, 75, 300)}, 0),
+}
+
+
+@pytest.mark.parametrize(("since", "pace", "seen", "expected"), OVERDUE.values(), ids=OVERDUE)
+def test_the_overdue_round(since, pace, seen, expected):
+    growth = Growth()
+    for at in range(since, 1001, 10):
+        growth.add(at, status(1000 + at, (0.85 - (1000 - at) * pace) * QUOTA), QUOTA)
+    assert overdue_round(growth, CompactionInputs(**LATE | seen)) == expected
+
+
+@pytest.mark.parametrize("writes", [range(20), range(97, 100)], ids=["pauses", "resumes"])
+def test_a_fast_writers_history_does_not_seem_old_to_a_new_process(writes):
+    """It has written the history in 300 seconds or less, at 100 revisions a second."""
+    growth, revision = Growth(), 40_000
+    for at in range(100):
+        revision += 100 if at in writes else 1
+        growth.add(at, status(revision, (0.98 + at / 10_000) * QUOTA), QUOTA)
+        late = LATE | {"key_revision": 39_000}
+        for compacted in range(10_000, 39_000, 500) if at >= writes[-1] else ():
+            assert not overdue_round(growth, CompactionInputs(**late | {"compacted": compacted}))

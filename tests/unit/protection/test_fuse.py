@@ -8,13 +8,16 @@ import pytest
 from etcdmaint.api.protection import IncidentCause
 from etcdmaint.cli.runs import _log_warning
 from etcdmaint.cli.runs._log_warning import log_warning
+from etcdmaint.compaction.election import KEY
 from etcdmaint.defrag.sweep import Sweep
 from etcdmaint.etcd._local_disk import MeasuredDisk
 from etcdmaint.health.room import ValueSizes
+from etcdmaint.protection._early_compaction.growth import Retention
 from etcdmaint.protection._raft_log_guard import RaftLogGuard
 from etcdmaint.protection._recent_writes import PastWrites
 from etcdmaint.protection._rescue.live_data import LiveData
 from etcdmaint.protection.contents import Contents
+from etcdmaint.protection.protector import Protection
 from etcdmaint.target import Fields
 from tests.unit.defrag.pretended import MIB, timeless
 
@@ -425,6 +428,44 @@ def test_a_writer_of_the_smaller_part_is_not_named(scene):
     scene.cause = IncidentCause(resource="configmaps", writer="price-syncer", percent=40)
     timeless(fill(scene))
     assert "Stop the client that fills etcd" in scene.protector.condition.message
+
+
+@pytest.mark.parametrize(
+    ("pause", "needs_room", "makes_up"),
+    [
+        pytest.param(25, False, True, id="two intervals of writes fit"),
+        pytest.param(19, False, False, id="NOSPACE would stop this writer"),
+        pytest.param(25, True, False, id="the regular round would be left out"),
+    ],
+)
+def test_a_hold_makes_up_for_a_regular_round_and_costs_no_other(scene, pause, needs_room, makes_up):
+    on_volume(scene, 8192)
+    with_log(scene, 5200)
+    scene.values = ValueSizes.of([(MIB, 300)])
+    allowed = Protection(Retention(75, 10, 300, needs_room))
+
+    async def main():
+        for percent in range(15, 100, 3):
+            await scene.sleep(pause)
+            scene.use(percent / 100)
+            if percent == 15:
+                scene.compacted = scene.world.revision
+            if percent == 51:
+                scene.announce(scene.compacted)
+            await scene.step(allowed)
+
+    timeless(main())
+    key = scene.world.keys[KEY]
+    assert (scene.compactions, key.version) == ([key.mod_revision - 1] * makes_up, 1)
+
+
+def test_a_full_etcd_is_promised_no_rescue_before_that_is_decided(scene, monkeypatch):
+    on_volume(scene, 8192)
+    with_log(scene, 5200)
+    told = []
+    monkeypatch.setattr(scene, "event", lambda _severity, _reason, message: told.append(message))
+    assert timeless(fill(scene)) == "NoDiskSpace"
+    assert told[0] == "etcd is full. Checking whether it can be rescued."
 
 
 def test_a_hold_ends_when_the_regular_compaction_has_made_room(scene):

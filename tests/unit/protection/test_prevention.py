@@ -1,16 +1,21 @@
 """Why early compaction holds back. No etcd is asked."""
 
+from dataclasses import replace
 from unittest.mock import AsyncMock, Mock
 
 import pytest
 
+from etcdmaint.api.vocabulary import SizeSource
 from etcdmaint.defrag.rule import MemberSizes
+from etcdmaint.etcd.host import Host, Size
 from etcdmaint.etcd.metrics import MemberMetrics
 from etcdmaint.etcd.types import KeyValue
 from etcdmaint.health._backups import BackupState
+from etcdmaint.health.observation import Observation
 from etcdmaint.protection._early_compaction.backend import Backends
 from etcdmaint.protection._early_compaction.growth import Retention
 from etcdmaint.protection._early_compaction.prevention import Prevention
+from tests.unit.protection.parts import TARGET
 from tests.unit.protection.planning import QUOTA, status
 
 
@@ -137,3 +142,19 @@ async def test_snapshots_are_seen_if_no_page_that_was_read_can_miss_one(pages, s
     backends = Backends(Mock(monotonic=lambda: 0.0))
     await backends.read(Mock(metrics=AsyncMock(side_effect=pages)), [1, 2])
     assert backends.sees_snapshots is sees
+
+
+def test_the_disk_of_a_member_that_does_not_answer_limits_the_copies():
+    def beyond_quota(*volumes):
+        members = tuple(Mock(id=n) for n in range(1, len(volumes) + 1))
+        hosts = {n: Host(volume=Size(v * QUOTA, SizeSource.POD)) for n, v in enumerate(volumes, 1)}
+        sampler = Mock(
+            sizes={1: MemberSizes(QUOTA // 2, QUOTA // 2, QUOTA)},
+            observation=Observation(members=members, statuses={1: status(7, QUOTA // 2)}),
+            believed=lambda target: target,
+        )
+        prevention = Prevention(dependencies(), sampler)
+        prevention._followed = 1
+        return prevention._beyond_quota(replace(TARGET, volume_size=None, hosts=hosts))
+
+    assert beyond_quota(8, 2) == beyond_quota(2) < beyond_quota(8, 8) == beyond_quota(8)

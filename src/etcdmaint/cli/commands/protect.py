@@ -109,7 +109,7 @@ def protect(
     )
     configure(LogFormat(log_format))
     interval = compaction_interval or 0.0
-    retention = Retention(keep, keep_when_critical or keep, interval)
+    retention = Retention(keep, keep_when_critical or keep, interval, regular_needs_room=True)
     allowed = Protection(retention, rescue=not no_rescue)
     stopped = run_in_new_loop(serve(connection, limits, allowed, interval, listen_address, name))
     return ExitCode.DONE if stopped else ExitCode.INTERRUPTED

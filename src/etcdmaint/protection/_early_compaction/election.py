@@ -80,9 +80,11 @@ class EarlyCompactor:
         member: MemberClient,
         revision: int,
         silent: Collection[int],
-        key_version: int,
+        key_version: int | None,
     ) -> bool:
         """Start a compaction to this revision. Return False if compact_rev_key has another version now.
+
+        Without a `key_version`, it leaves that key alone, and so costs the regular compactor no round.
 
         It first compares the data of all members except the `silent` ones, which do not answer. Raises
         EtcdError and MembersDiffer. A refusal is raised again for ten seconds, without asking etcd.
@@ -105,17 +107,17 @@ class EarlyCompactor:
 
 
 async def run_early_round(
-    member: MemberClient, revision: int, key_version: int, check_right: bool, timeout: float
+    member: MemberClient, revision: int, key_version: int | None, check_right: bool, timeout: float
 ) -> bool:
     """Run one round of the election, compact if it is won, and return whether it was.
 
     `check_right` first tests the right to compact: a winner without it would only block the others.
     """
     key, head = await read_key(member, timeout=timeout)
-    if revision > head or key_version != (key.version if key else 0):
+    if revision > head or key_version not in (None, key.version if key else 0):
         return False
     # `advertised` is the revision to which the last winner has announced its compaction.
-    if (advertised(key, head) or 0) >= revision:
+    if key_version is None or (advertised(key, head) or 0) >= revision:
         # The key must not go back. The winner that wrote it may have died before it compacted.
         with contextlib.suppress(RevisionCompacted):
             await member.compact(revision, timeout=timeout)

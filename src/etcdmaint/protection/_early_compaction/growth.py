@@ -27,6 +27,10 @@ _REACTION = 3.0
 _SLOWDOWN = 1.5
 # Seconds over which the rate of growth is averaged.
 _WINDOW = 15.0
+# Seconds over which a mean hardly depends on how late a member has answered.
+_LONG_WINDOW = 60.0
+# The smoothed rate of a steady writer can differ from its mean by this factor.
+_JITTER = 1.25
 _SHORTEST_PAUSE = 0.5
 _SAMPLES_TO_QUOTA = 20
 _MAX_SAMPLES = 192
@@ -48,6 +52,8 @@ class Retention:
     keep_when_critical: float
     regular: float = 0.0
     """The regular compactor's interval; 0 where no regular compactor is known to run."""
+    regular_needs_room: bool = False
+    """Whether the regular compactor leaves out a round whose copies may not fit into the quota."""
 
     @property
     def interval(self) -> float:
@@ -225,6 +231,42 @@ class Growth:
         """
         waited = self.age_of(key_revision) >= _REGULAR_INTERVALS * retention.interval
         return not (waited or self.is_near(retention))
+
+    def overdue_cut(self, retention: Retention, compacted: int) -> int:
+        """Return the revision to which the regular compactor would compact, if it has lost a round; else 0.
+
+        It keeps two intervals of history at most, unless early compactions have cost it rounds. If etcd takes
+        writes with more history than that, NOSPACE would not have stopped this writer without them. Only a
+        known interval shows that. History of over three intervals has another cause, and needs steps.
+        """
+        interval = retention.regular
+        if not (interval and self.is_due and self.is_near(retention)):
+            return 0
+        oldest = self._revision_at(_REGULAR_INTERVALS * interval)
+        if not oldest <= compacted <= self._revision_at(2 * interval):
+            return 0
+        cut = self._revision_at(interval)
+        return cut if self.age_of(cut) >= retention.keep_when_critical else 0
+
+    def _revision_at(self, age: float) -> int:
+        """Return the latest revision that is `age` seconds old, or 0 if nothing shows it.
+
+        Before the first sample, it is estimated from the fastest writes since, and only while they are steady.
+        A pause of the writer would make its history seem old.
+        """
+        if sample := _latest(*(each for each in self._samples if self._at - each.at >= age)):
+            return sample.revision
+        first = self._samples[0]
+        span = self._at - first.at
+        means = [
+            (each.revision - first.revision) / (each.at - first.at)
+            for each in self._samples
+            if each.at - first.at >= max(_WINDOW, min(span / 2, _LONG_WINDOW))
+        ]
+        if not (means and max(means) / _JITTER < self.revision_rate < 2 * max(means)):
+            return 0
+        rate = max(*means, self.revision_rate / _JITTER)
+        return max(0, first.revision - int(rate * (age - span)))
 
     def plan(self, retention: Retention, compacted: int) -> GrowthSample | None:
         """Return the cut to compact to now, or None. `compacted` is the revision compacted so far.
