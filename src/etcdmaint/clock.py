@@ -13,6 +13,8 @@ from contextlib import suppress
 from datetime import UTC, datetime
 from typing import Any, Protocol, TypeVar
 
+from etcdmaint.task_group import TaskGroup
+
 _T = TypeVar("_T")
 
 
@@ -55,7 +57,7 @@ async def wait_for_event(clock: Clock, seconds: float, event: asyncio.Event) -> 
             async with asyncio.timeout(seconds):
                 await event.wait()
         return event.is_set()
-    async with asyncio.TaskGroup() as group:
+    async with TaskGroup() as group:
         slept = group.create_task(clock.sleep(seconds))
         came = group.create_task(event.wait())
         await asyncio.wait((slept, came), return_when=asyncio.FIRST_COMPLETED)
@@ -67,7 +69,7 @@ async def wait_for_event(clock: Clock, seconds: float, event: asyncio.Event) -> 
 async def _accompanied(work: Awaitable[_T], companion: Coroutine[Any, Any, object]) -> _T:
     """Wait for the work while the companion runs. The first error of either is raised, and not a group."""
     try:
-        async with asyncio.TaskGroup() as group:
+        async with TaskGroup() as group:
             task = group.create_task(companion)
             try:
                 return await work

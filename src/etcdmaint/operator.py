@@ -15,6 +15,8 @@ are values that a gateway, our proxy in front of etcd, has compressed.
 
 from __future__ import annotations
 
+from etcdmaint.task_group import TaskGroup
+
 if __name__ == "__main__":
     # This comes before the imports, because the command prepares the process for them.
     from etcdmaint._other_starts import run_operator_command
@@ -381,7 +383,7 @@ class Operator:
 
     async def _unless_stopped(self, work: Coroutine[Any, Any, None]) -> bool:
         """Run the work until it ends or the process is asked to stop. Return False in the second case."""
-        async with asyncio.TaskGroup() as group:
+        async with TaskGroup() as group:
             tasks = {group.create_task(work), group.create_task(self._stop.wait())}
             await asyncio.wait(tasks, return_when=asyncio.FIRST_COMPLETED)
             for task in tasks:

@@ -34,6 +34,7 @@ from etcdmaint.etcd.client import MemberClient
 from etcdmaint.etcd.cluster import ClusterClient, ask_any, voters_of
 from etcdmaint.etcd.types import KeyValue, format_id
 from etcdmaint.health.consistency import RECOUNT_AFTER, MembersDiffer, require_same_data
+from etcdmaint.task_group import TaskGroup
 
 log = logging.getLogger(__name__)
 
@@ -126,7 +127,7 @@ class Compactor:
         # Show each series of the metric from the start, at 0.
         for result in Result:
             self._count(format_id(self.cluster_id), result, 0, *self.owner)
-        async with asyncio.TaskGroup() as group:
+        async with TaskGroup() as group:
             group.create_task(self._run_rounds())
             group.create_task(self._watch())
 
@@ -285,14 +286,14 @@ class Compactors:
         self._count = count
         self._compactors: dict[_Key, Compactor] = {}
         self._tasks: dict[_Key, asyncio.Task[None]] = {}
-        self._group: asyncio.TaskGroup | None = None
+        self._group: TaskGroup | None = None
 
     def __iter__(self) -> Iterator[Compactor]:
         return iter(tuple(self._compactors.values()))
 
     async def run(self) -> None:
         """Run each compactor in a task, including those that join later, until cancelled."""
-        async with asyncio.TaskGroup() as self._group:
+        async with TaskGroup() as self._group:
             for compactor in self:
                 self._start(compactor)
             await asyncio.Event().wait()

@@ -67,6 +67,7 @@ from etcdmaint.quantities import format_size
 from etcdmaint.storage.activity import Activity, follow
 from etcdmaint.storage.source import ClusterSource, choose
 from etcdmaint.target import Target
+from etcdmaint.task_group import TaskGroup
 
 # An overloaded member is slow to give the metrics that show it.
 _METRICS_SECONDS = 4.0
@@ -363,7 +364,7 @@ class Examination:
         }
         answering = [each for each, _, _ in self.survey.answers()]
         earlier = await self._scrape([*{*surveyed, *answering}])
-        async with asyncio.TaskGroup() as group:
+        async with TaskGroup() as group:
             timing = self.watching_seconds if facts.majority else 0.0
             reads = group.create_task(time_reads(self.cluster, timing))
             activity = await self._watch_writes(facts, member_id)

@@ -28,6 +28,7 @@ from etcdmaint.health.checks import run_checks
 from etcdmaint.health.result import Check
 from etcdmaint.health.survey import Survey, take_survey
 from etcdmaint.quantities import format_size, rough_duration
+from etcdmaint.task_group import TaskGroup
 
 if TYPE_CHECKING:
     from etcdmaint.api.connection import ForecastStatus
@@ -184,7 +185,7 @@ async def read_summary(
     async def read() -> EtcdError | None:
         return read_error_of(await lock)
 
-    async with asyncio.TaskGroup() as group:
+    async with TaskGroup() as group:
         lock = group.create_task(any_answer(read_lock))
         history_task = group.create_task(any_answer(read_history))
         survey = await take_survey(

@@ -12,6 +12,7 @@ from typing import Final, TypeVar
 
 from etcdmaint.errors import EtcdError
 from etcdmaint.etcd.client import MemberClient
+from etcdmaint.task_group import TaskGroup
 
 # One more request may be open for each of these seconds of round trip. etcd answers most in a tenth of that.
 _SPACING = 0.01
@@ -101,7 +102,7 @@ class Link:
                 results[position] = await work(item)
 
         try:
-            async with asyncio.TaskGroup() as group:
+            async with TaskGroup() as group:
                 for _ in range(self._width - 1):
                     group.create_task(worker())
                 await worker()

@@ -31,6 +31,7 @@ from etcdmaint.etcd.metrics import MemberMetrics
 from etcdmaint.etcd.metrics_finder import MetricsFinder
 from etcdmaint.etcd.reachability import Unreachable
 from etcdmaint.etcd.types import Member, MemberList, MemberStatus, format_id
+from etcdmaint.task_group import TaskGroup
 
 __all__ = ["ANSWERS", "ClusterClient", "ask_any", "voters_of"]
 
@@ -221,7 +222,7 @@ class ClusterClient:
             except EtcdError as fault:
                 return fault
 
-        async with asyncio.TaskGroup() as group:
+        async with TaskGroup() as group:
             tasks = {member.id: group.create_task(ask(member)) for member in self.members}
         return {member_id: task.result() for member_id, task in tasks.items()}
 
@@ -385,7 +386,7 @@ class ClusterClient:
         deadline = max(deadline, asyncio.get_running_loop().time() + self._timeout / 2)
         # Voters first: a learner's token comes from one of them.
         for learners in (False, True):
-            async with asyncio.TaskGroup() as group:
+            async with TaskGroup() as group:
                 for member in newest.members:
                     if member.is_learner is learners and member.id not in self._clients:
                         group.create_task(

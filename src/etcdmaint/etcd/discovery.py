@@ -16,6 +16,7 @@ from etcdmaint.etcd.client import MemberClient
 from etcdmaint.etcd.endpoint import Endpoint
 from etcdmaint.etcd.reachability import Unreachable, why_unreachable
 from etcdmaint.etcd.types import Member, MemberList, format_id
+from etcdmaint.task_group import TaskGroup
 
 T = TypeVar("T")
 
@@ -54,7 +55,7 @@ async def first(
     outcome: tuple[MemberClient, T] | EtcdError = MemberUnreachable(
         "the cluster has no voter that can be asked"
     )
-    async with asyncio.TaskGroup() as group:
+    async with TaskGroup() as group:
         tasks = [group.create_task(ask(client)) for client in clients]
         for earliest in asyncio.as_completed(tasks):
             outcome = await earliest
@@ -92,7 +93,7 @@ async def member_lists(
     addresses no answer is expected, so they get only a moment more than the rest.
     """
 
-    async with asyncio.TaskGroup() as group:
+    async with TaskGroup() as group:
         tasks = {client: group.create_task(_member_list(client)) for client in clients}
         pending = set(tasks.values())
         expected = {task for client, task in tasks.items() if client.endpoint not in vacant}
@@ -135,7 +136,7 @@ async def newest(answers: MemberLists, timeout: float) -> MemberList:
         except EtcdError:
             return 0
 
-    async with asyncio.TaskGroup() as group:
+    async with TaskGroup() as group:
         indexes = {client: group.create_task(applied(client)) for client in lists}
     best = max(lists, key=lambda client: indexes[client].result())
     try:

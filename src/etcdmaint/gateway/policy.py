@@ -36,6 +36,7 @@ from etcdmaint.etcd.client import MemberClient
 from etcdmaint.etcd.endpoint import Endpoint
 from etcdmaint.etcd.types import EventKind, KeyValue
 from etcdmaint.gateway.messages import conditional, examine
+from etcdmaint.task_group import TaskGroup
 
 if TYPE_CHECKING:
     from etcdmaint.observability.gateway import GatewayMetrics
@@ -162,7 +163,7 @@ class PolicyFollower:
 
         Whatever ends a watch, the policy is read anew: etcd may have been restored.
         """
-        async with asyncio.TaskGroup() as group:
+        async with TaskGroup() as group:
             group.create_task(self._repeat(self._follow))
             group.create_task(self._repeat(self._report))
 

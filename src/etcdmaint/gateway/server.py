@@ -36,6 +36,7 @@ from etcdmaint.observability import gateway as metrics
 from etcdmaint.observability._listening import listening_socket
 from etcdmaint.observability.http import application, serving
 from etcdmaint.observability.logging import LogFormat, configure
+from etcdmaint.task_group import TaskGroup
 
 log = logging.getLogger(__name__)
 
@@ -103,7 +104,7 @@ class Gateway:
         )
         app = application({}, {"policy": lambda: follower.fault})
         sockets = [(each, _listening(each)) for each in options.listeners]
-        async with serving(app, options.listen_address), asyncio.TaskGroup() as group:
+        async with serving(app, options.listen_address), TaskGroup() as group:
             tasks = [group.create_task(follower.run())]
             for listener, sock in sockets:
                 tasks.append(group.create_task(self._accept(group, listener, sock)))
@@ -123,9 +124,7 @@ class Gateway:
         for relay in list(self._relays):
             relay.close("the gateway ends")
 
-    async def _accept(
-        self, group: asyncio.TaskGroup, listener: Listener, sock: socket.socket
-    ) -> None:
+    async def _accept(self, group: TaskGroup, listener: Listener, sock: socket.socket) -> None:
         """Take connections until this is cancelled: from then on clients are refused at once."""
         loop = asyncio.get_running_loop()
         handshakes = asyncio.Semaphore(HANDSHAKES)

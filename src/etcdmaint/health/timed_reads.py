@@ -13,6 +13,7 @@ from etcdmaint.api.vocabulary import LOCK_KEY
 from etcdmaint.errors import AuthenticationRequired, EtcdError, PermissionDenied, RPCTimeout
 from etcdmaint.etcd.client import MemberClient
 from etcdmaint.etcd.cluster import ClusterClient, voters_of
+from etcdmaint.task_group import TaskGroup
 
 # Seconds. Reads that are far apart do not meet the same stall.
 _EVERY = 0.5
@@ -46,7 +47,7 @@ class TimedReads:
 async def time_reads(cluster: ClusterClient, seconds: float) -> dict[int, TimedReads]:
     """Read one key twice a second at each voter, for so many seconds. Raises no EtcdError."""
     tasks = {}
-    async with asyncio.TaskGroup() as group:
+    async with TaskGroup() as group:
         with suppress(EtcdError):
             for member_id, client in voters_of(cluster).items():
                 tasks[member_id] = group.create_task(_at_member(client, seconds))
@@ -68,7 +69,7 @@ async def _at_member(client: MemberClient, seconds: float) -> TimedReads:
                 await call(timeout=_TIMEOUT)
             durations.append(loop.time() - began)
 
-    async with asyncio.TaskGroup() as group:
+    async with TaskGroup() as group:
         for number in range(int(seconds / _EVERY)):
             await asyncio.sleep(_EVERY if number else 0)
             group.create_task(timed(partial(client.range, LOCK_KEY, count_only=True), reads))

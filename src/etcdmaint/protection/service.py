@@ -7,7 +7,6 @@ A *rescue* makes a full etcd accept writes again: it compacts, defragments and d
 
 from __future__ import annotations
 
-import asyncio
 import contextlib
 import math
 from functools import partial
@@ -27,6 +26,7 @@ from etcdmaint.protection._floods.flood_watch import FloodWatch
 from etcdmaint.protection._rescue.copies import RoundDiskCheck
 from etcdmaint.protection.protector import FindCause, Protection, Protector
 from etcdmaint.target import Target
+from etcdmaint.task_group import TaskGroup
 
 # Seconds.
 _RETRY = 5.0
@@ -72,7 +72,7 @@ class ProtectionService:
 
     async def run(self) -> None:
         """Repeat the protector's step until stopped. A rescue first finishes its present member."""
-        async with self._connection, asyncio.TaskGroup() as group:
+        async with self._connection, TaskGroup() as group:
             compacting = group.create_task(self._compactors.run())
             recognizing = group.create_task(self._note_kube_system())
             watching = group.create_task(self._watch_for_floods())

@@ -48,6 +48,7 @@ from etcdmaint.storage.quota_usage import QuotaUsage as QuotaUsage
 from etcdmaint.storage.quota_usage import quota_usage as quota_usage
 from etcdmaint.storage.scan import MOST_FAILURES, PASSING, Scanner, ScanProgress
 from etcdmaint.storage.value_sizes import ValueSizeSampler
+from etcdmaint.task_group import TaskGroup
 
 if TYPE_CHECKING:
     from etcdmaint.compression.encryption.chain import ResourceChain
@@ -278,7 +279,7 @@ class Rewriter:
             raise _PolicyChanged
         changes = await asyncio.to_thread(list, _convert(unchanged, found))
         await self._scanner.spend(sum(len(kv.value) + len(value) for kv, value in changes))
-        async with asyncio.TaskGroup() as group:
+        async with TaskGroup() as group:
             for kv, value in changes:
                 group.create_task(self._write(member, found, kv, value))
         return {kv.key for kv in unchanged} - {kv.key for kv, _ in changes}

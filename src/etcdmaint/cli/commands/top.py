@@ -31,6 +31,7 @@ from etcdmaint.cli.source.connection import ConnectionOptions, with_connection
 from etcdmaint.cli.source.scanning import Scope, encryption_config, reading_cluster, storage_prefix
 from etcdmaint.clock import SystemClock, wait_for_event
 from etcdmaint.quantities import format_duration, format_size
+from etcdmaint.task_group import TaskGroup
 
 if TYPE_CHECKING:
     from etcdmaint.storage.activity import Activity, Writes
@@ -142,7 +143,7 @@ def top(
 
         clock = SystemClock()
         activity = Activity(clock, scope.keyspace, scope.decrypt_for)
-        async with reading_cluster(connection, scope) as etcd, asyncio.TaskGroup() as group:
+        async with reading_cluster(connection, scope) as etcd, TaskGroup() as group:
             source = etcd.scanner.source
             watching = asyncio.Event()
             counting = group.create_task(follow(source, activity, watching=watching.set))

@@ -35,6 +35,7 @@ from etcdmaint.rollout.migrations import (
 )
 from etcdmaint.rollout.plan import PendingValue
 from etcdmaint.storage.scan import PASSING
+from etcdmaint.task_group import TaskGroup
 
 _CONCURRENT_WRITES: Final = 4
 _MAX_LISTED: Final = 100
@@ -116,7 +117,7 @@ class ObjectWriter:
                     await self._write_or_list(value, location, definition)
                 self.sent += 1
 
-        async with asyncio.TaskGroup() as group:
+        async with TaskGroup() as group:
             for _ in range(_CONCURRENT_WRITES):
                 group.create_task(work())
 

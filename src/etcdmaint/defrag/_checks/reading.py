@@ -20,6 +20,7 @@ from etcdmaint.defrag._checks.result import BoundedWait
 from etcdmaint.defrag._copy_room import why_copy_does_not_fit
 from etcdmaint.defrag.record import READING_FILE
 from etcdmaint.errors import ConnectionLost, EtcdError, MemberUnreachable, RPCTimeout
+from etcdmaint.task_group import TaskGroup
 
 _MAX_BROKEN_CONNECTIONS = 3
 
@@ -121,7 +122,7 @@ class CacheWarmup:
 
     async def _ends_within(self, member_id: int, seconds: float) -> bool:
         """Start a read, and return whether it has ended within `seconds`, and before a request to stop."""
-        async with asyncio.TaskGroup() as group:
+        async with TaskGroup() as group:
             read = group.create_task(self._send_hash(member_id, seconds))
             stop = group.create_task(self._deps.stop.wait())
             done, _ = await asyncio.wait((read, stop), return_when=asyncio.FIRST_COMPLETED)

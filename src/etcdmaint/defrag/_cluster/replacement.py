@@ -7,7 +7,6 @@ lead to another etcd by mistake, while the member is only cut off and goes on de
 
 from __future__ import annotations
 
-import asyncio
 from collections.abc import Collection
 from contextlib import suppress
 
@@ -19,6 +18,7 @@ from etcdmaint.etcd.client import MemberClient
 from etcdmaint.etcd.endpoint import Endpoint
 from etcdmaint.etcd.reachability import Unreachable, why_unreachable
 from etcdmaint.etcd.types import Member
+from etcdmaint.task_group import TaskGroup
 
 _CONCLUSIVE = (None, Unreachable.OTHER_CLUSTER)
 """The results of a probe that show who is at an address: the member itself, or another etcd."""
@@ -65,7 +65,7 @@ async def _probe_voters(view: ClusterView, timeout: float) -> list[Unreachable |
     for member in voters:
         with suppress(EtcdError):
             voter_at.setdefault(view.cluster.last_endpoint(member.id), member)
-    async with asyncio.TaskGroup() as group:
+    async with TaskGroup() as group:
         probes = [
             group.create_task(_probe(view, member, endpoint, timeout))
             for endpoint, member in voter_at.items()

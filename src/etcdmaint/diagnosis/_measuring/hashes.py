@@ -31,6 +31,7 @@ from etcdmaint.etcd.types import KeyValueHash
 from etcdmaint.health.consistency import Comparison, MembersDiffer, Replica, difference_of
 from etcdmaint.health.observation import Observation
 from etcdmaint.quantities import rough_duration
+from etcdmaint.task_group import TaskGroup
 
 
 async def compare_hashes(
@@ -39,7 +40,7 @@ async def compare_hashes(
     """Compare the voters' checksums. Whatever prevents that is returned as `unchecked`."""
     deps = replace(deps, request=replace(deps.request, defragment=False))
     record = RecordWriter(deps)
-    async with ClusterView(deps, record, None, connect) as view, asyncio.TaskGroup() as group:
+    async with ClusterView(deps, record, None, connect) as view, TaskGroup() as group:
         lock = RunLock(deps, record, view, break_lock=False)
         hasher = _Hasher(lock)
         keeper = group.create_task(lock.keep())

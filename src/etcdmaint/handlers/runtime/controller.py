@@ -47,6 +47,7 @@ from etcdmaint.kube.client import (
     read_exactly,
 )
 from etcdmaint.kube.resources import ObjectRef
+from etcdmaint.task_group import TaskGroup
 
 log = logging.getLogger(__name__)
 
@@ -140,7 +141,7 @@ class Controller(ABC, Generic[T]):
         self._tracked: dict[str, T] = {}
         self._by_name: dict[ClusterKey, list[T]] = {}
         """Each value is a list, because an object and its successor share a name until the deletion is seen."""
-        self._group: asyncio.TaskGroup | None = None
+        self._group: TaskGroup | None = None
         self._throttle = LoopThrottle()
         self._installed = True
         """Whether the last list found the kind. Only a change to False is logged."""
@@ -303,7 +304,7 @@ class Controller(ABC, Generic[T]):
         """
         failures = Failures()
         self.starting = True
-        async with asyncio.TaskGroup() as group:
+        async with TaskGroup() as group:
             try:
                 while True:
                     self._list_requested.clear()
