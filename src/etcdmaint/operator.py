@@ -15,8 +15,6 @@ are values that a gateway, our proxy in front of etcd, has compressed.
 
 from __future__ import annotations
 
-from etcdmaint.task_group import TaskGroup
-
 if __name__ == "__main__":
     # This comes before the imports, because the command prepares the process for them.
     from etcdmaint._other_starts import run_operator_command
@@ -88,6 +86,7 @@ from etcdmaint.observability.observers import (
     count_rpc,
     observe_request,
 )
+from etcdmaint.task_group import TaskGroup
 
 log = logging.getLogger(__name__)
 
