@@ -95,6 +95,17 @@ def test_a_burst_between_two_samples_does_not_wait_until_the_later_one_is_old(ti
     assert growth.plan(Retention(10, 2), compacted=100).at == cut
 
 
+@pytest.mark.parametrize("pause", [0.49, 0.52, 0.55, 0.66])
+def test_a_steady_writer_does_not_make_every_decision_wait_for_the_next_sample(pause):
+    """At each sample, another one is about to be ten seconds old."""
+    growth = Growth()
+    growth.compaction_seconds = 0.4
+    for number in range(int(16 / pause)):
+        at = number * pause
+        growth.add(at, status(100 + 200 * number, (0.5 + 0.018 * at) * QUOTA), QUOTA)
+    assert growth.plan(Retention(10, 2), compacted=100) is not None
+
+
 def test_the_normal_history_is_kept_where_it_fits_beside_slow_compactions():
     assert min(simulate(400, live=0.48, takes=18).kept) >= 75
 

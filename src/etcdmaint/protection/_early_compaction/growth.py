@@ -365,11 +365,13 @@ class Growth:
         """
         next_sample = next((each for each in self._samples if each.at > cut.at), cut)
         wait = next_sample.at + keep - self._at
-        # The later cut must free more than is written during the wait and half a compaction.
+        # The next decision comes with the next sample, which is about as far away as the last one was.
+        delay = max(wait, self._at - self._samples[-2:][0].at)
+        # The later cut must free more than is written during that delay and half a compaction.
         is_worth_waiting = next_sample.written - cut.written > self.rate * (
-            wait + self.compaction_seconds / 2
+            delay + self.compaction_seconds / 2
         )
-        in_time = self.time_left > wait + self.lead
+        in_time = self.time_left > delay + self.lead
         return is_worth_waiting and in_time and 0 < wait < self.compaction_seconds
 
     def _regular_cut(self, retention: Retention, compacted: int) -> GrowthSample | None:
