@@ -27,7 +27,7 @@ DOCTOR = $(NEEDS_PYTHON) -m scripts.doctor
 WITH_NODE := $(if $(filter 1,$(NODE)),node)
 LEFT_OUT := $(if $(WITH_NODE),,and not node)
 
-.PHONY: help install doctor programs node test test-all test-rest test-platforms test-node test-kind soak repeat coverage unit unit-shipped unit-newest unit-others check format demo bundle image deploy release publish publish-files bench fuzz docs site pins clean
+.PHONY: help install doctor programs node test test-all test-rest test-platforms test-node test-kind soak repeat coverage unit unit-shipped unit-newest unit-oldest unit-others check format demo bundle image deploy release publish publish-files bench fuzz docs site pins clean
 
 help: ## Show what can be made
 	@grep -hE '^[a-z-]+:.*##' $(MAKEFILE_LIST) | sed 's/:.*##/\t/' | expand -t 15
@@ -133,11 +133,12 @@ unit: install ## Run only the quick tests that need no server
 
 unit-shipped: ## Run `make unit` on the Python of the image and the bundle
 unit-newest: ## Run `make unit` on the newest Python
-unit-shipped unit-newest: unit-%:
+unit-oldest: ## Run `make unit` on Python 3.11.2, which Debian 12 has
+unit-shipped unit-newest unit-oldest: unit-%:
 	@python=$$($(NEEDS_PYTHON) -m scripts.other_python $*) && \
 		$(MAKE) -s unit PYTHON="$$python" VENV=".venv-$$(basename "$${python%/bin/*}")"
 
-unit-others: install ## Run `make unit` on each of those two whose minor version is not that of .venv
+unit-others: install ## Run `make unit` on the oldest, and on each other one whose minor version is not that of .venv
 	@names=$$($(BIN)/python -m scripts.other_python others) && \
 		for name in $$names; do $(MAKE) -s unit-$$name || exit; done
 

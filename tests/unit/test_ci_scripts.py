@@ -45,10 +45,12 @@ def test_a_script_that_is_cut_off_fails_and_shows_the_step_that_ran(kill, code):
         ("3.11.17", "3.11.18", []),
     ],
 )
-def test_each_minor_version_of_python_runs_once(monkeypatch, shipped, newest, wanted):
+def test_each_minor_version_of_python_runs_once_and_the_oldest_always(
+    monkeypatch, shipped, newest, wanted
+):
     def pins(_, file):
         version = newest if file == other_python.NEWEST else shipped
         return [bundle_packages.Pin(name, version, "", "") for name in ("python_abi", "python")]
 
     monkeypatch.setattr(bundle_packages, "pins", pins)
-    assert other_python.others("3.11") == wanted
+    assert other_python.others("3.11") == [*wanted, "oldest"]
