@@ -298,7 +298,7 @@ def test_an_interrupted_scan_ends_at_once_and_writes_no_part_of_a_result(
 ) -> None:
     scanning = running(three, "--limit-rate=100Ki", "-o", "json")
     line = first_line(scanning)
-    while not re.match(r"[1-9]\d* of .* left", line):
+    while not re.match(r"[1-9]\d* of .*/s$", line):
         # A busy machine has read nothing yet after a second; ten seconds later it has.
         line = first_line(scanning)
     scanning.send_signal(number)

@@ -128,6 +128,9 @@ def faulty(facts: Facts) -> Iterator[Finding]:
             if group.form
         ]
         cause = f"{_join_first(forms, len(forms), '; ')}. Keys: " if forms else ""
+        # Only the faults of size have no form.
+        if not forms and any(group.resource in facts.framed for group in groups):
+            cause = "Compression lifts no limit. Uncompressed sizes: "
         yield Finding(
             state,
             f"{_counted(facts, number)} {singular if number == 1 else plural}. {consequence}",

@@ -27,8 +27,17 @@ NEAR_LIMIT: Final = 1 << 20
 """Bytes. etcd takes 1.5 MiB in a request: an object at that limit can be neither changed nor deleted."""
 
 
+def uncompressed_size(value: bytes, plaintext: bytes | None) -> int:
+    """Return the size that counts against a limit, given a stored value and what `examine` has made of it.
+
+    Compression lifts no limit. A value that outgrows a frame is sent to etcd uncompressed, and the API server
+    checks the data of a Secret or ConfigMap before it compresses them.
+    """
+    return max(len(value), len(plaintext or b""))
+
+
 class KeyRecord(NamedTuple):
-    """Describes one remembered value, without its bytes."""
+    """Describes one remembered value, without its bytes. `size` is as it is stored."""
 
     key: bytes
     size: int
@@ -36,6 +45,7 @@ class KeyRecord(NamedTuple):
     mod_revision: int
     lease: int
     form: Form
+    uncompressed_size: int = 0
 
 
 @dataclass(slots=True)
@@ -43,7 +53,7 @@ class ResourceStatistics:
     """The counts of one resource (`deployments.apps`), or of other keys with one beginning (not `located`).
 
     - `writes`: how often its keys were written since they were created.
-    - `near_limit`: the values above NEAR_LIMIT.
+    - `near_limit`: the values above NEAR_LIMIT without compression.
     - `stale`: the values that the compression policy or the encryption configuration would write otherwise.
     - `undecided`: those of which that is not known, since they were not decrypted or cannot be read.
     - `compressed_away`: the bytes that its frames save.
@@ -177,14 +187,15 @@ class StorageStatistics:
                     row.stale += ValueCount(1, size)
             damaged = content in DAMAGED or (row.located and content in _NO_OBJECT)
             is_newer = content is Content.NEWER
-            if self._top or damaged or is_newer or size > NEAR_LIMIT:
-                record = KeyRecord(key, size, version, mod_revision, lease, form)
+            full_size = uncompressed_size(value, plaintext)
+            if self._top or damaged or is_newer or full_size > NEAR_LIMIT:
+                record = KeyRecord(key, size, version, mod_revision, lease, form, full_size)
                 records.append(record)
                 if damaged and len(self.damaged) < self._keep:
                     self.damaged.append(record)
                 if is_newer and len(self.newer) < self._keep:
                     self.newer.append(record)
-                if size > NEAR_LIMIT:
+                if full_size > NEAR_LIMIT:
                     row.near_limit += 1
                     if len(self.near_limit) < self._keep:
                         self.near_limit.append(record)

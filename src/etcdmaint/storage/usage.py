@@ -131,7 +131,7 @@ class Usage:
             by = names[2]
             parsed = by and (by != "helm" or HELM_KEY not in key)
             # A value may be faulty if it is unparsed, near a size limit, or cut off. One that begins with a
-            # zero byte may be compressed, which `framed` reports.
+            # zero byte may be compressed, which hides its size.
             if not parsed or size > LARGE or not value.endswith(whole_ends) or not value[0]:
                 self._faults.add(key, value)
 

@@ -18,7 +18,7 @@ from typing import Final, NamedTuple
 from etcdmaint.compression.resources import OTHERS, Keyspace, named
 from etcdmaint.compression.stored_value import DAMAGED, FRAMED, Content, Decrypt, Form, examine
 from etcdmaint.errors import EncryptionKeyMissing
-from etcdmaint.storage.storage_statistics import NEAR_LIMIT
+from etcdmaint.storage.storage_statistics import NEAR_LIMIT, uncompressed_size
 
 REQUEST_LIMIT: Final = 3 << 19
 """Bytes: the default of etcd's --max-request-bytes."""
@@ -63,7 +63,7 @@ class FaultGroup(NamedTuple):
 
 @dataclass(slots=True)
 class FaultyValues:
-    """The number of values in a group, and the sizes and keys of the `largest`."""
+    """The number of values in a group, and the uncompressed sizes and the keys of the `largest`."""
 
     values: int = 0
     largest: list[tuple[int, bytes]] = field(default_factory=list)
@@ -112,11 +112,12 @@ class ValueFaults:
         kind = owner.resource(key)
         if kind is None:
             return
-        if len(value) > LARGE and (too_large := _fault_of_size(len(value), kind)):
-            self._count(FaultGroup(too_large, named(*kind)), key, value)
         # The keys of one cluster say nothing of another that shares its etcd.
         decrypt = self._decrypt_for(*kind) if owner is self._keyspace else None
-        form, _, stale = examine(value, key, decrypt)
+        form, plaintext, stale = examine(value, key, decrypt)
+        size = uncompressed_size(value, plaintext)
+        if size > LARGE and (too_large := _fault_of_size(size, kind)):
+            self._count(FaultGroup(too_large, named(*kind)), key, size)
         if form.content in FRAMED and owner is self._keyspace and len(self.framed) < _MAX_GROUPS:
             self.framed[named(*kind)] = bool(form.provider) or self.framed.get(named(*kind), False)
         # Each KMS v1 value takes a call to the plugin, which only a scan makes.
@@ -130,9 +131,9 @@ class ValueFaults:
                 fault = Fault.NO_IDENTITY
         if fault:
             self.no_objects += fault is Fault.DAMAGED and form.content in _NO_OBJECT
-            self._count(FaultGroup(fault, named(*kind), form), key, value)
+            self._count(FaultGroup(fault, named(*kind), form), key, size)
 
-    def _count(self, group: FaultGroup, key: bytes, value: bytes) -> None:
+    def _count(self, group: FaultGroup, key: bytes, size: int) -> None:
         if group not in self.groups:
             if len(self.groups) >= _MAX_GROUPS:
                 group = FaultGroup(group.fault, OTHERS)
@@ -140,7 +141,7 @@ class ValueFaults:
         faulty = self.groups[group]
         faulty.values += 1
         push = heapq.heappush if len(faulty.largest) < _NAMED_KEYS else heapq.heappushpop
-        push(faulty.largest, (len(value), key))
+        push(faulty.largest, (size, key))
 
     def among(self, objects: int) -> dict[FaultGroup, FaultyValues]:
         """Return the faults, given the number of values that were under the keys of objects.

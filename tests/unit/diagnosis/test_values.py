@@ -7,6 +7,7 @@ import random
 import pytest
 
 from etcdmaint.cli.reports.conclusions import conclude
+from etcdmaint.compression import frame
 from etcdmaint.compression.encryption.chain import EncryptionChain
 from etcdmaint.compression.encryption.configuration import EncryptionConfiguration
 from etcdmaint.compression.resources import Keyspace
@@ -68,6 +69,18 @@ def test_a_value_with_a_fault_is_named(key, value, state, words):
     assert finding.state is state
     assert words in finding.summary
     assert key.decode() in finding.cause
+
+
+@pytest.mark.parametrize(("key", "size"), [(POD, 1.4), (POD, 1.1), (SECRET, 0.97)])
+def test_compression_hides_no_value_that_is_near_a_limit(key, size):
+    compressed = frame.encode(sized(size))
+    assert len(compressed) < MIB // 2
+    (bare,) = diagnosed({key: sized(size)}).findings
+    (found,) = (
+        each for each in diagnosed({key: compressed}).findings if key.decode() in each.cause
+    )
+    assert (found.state, found.summary) == (bare.state, bare.summary)
+    assert found.cause == f"Compression lifts no limit. Uncompressed sizes: {bare.cause}"
 
 
 @pytest.mark.parametrize(

@@ -13,7 +13,14 @@ from etcdmaint.cli import console
 from etcdmaint.cli.options import FILE, output_option
 from etcdmaint.cli.signals import run
 from etcdmaint.cli.source.connection import ConnectionOptions, with_connection
-from etcdmaint.cli.source.scanning import Scope, read_policy, reading, watched, with_scope
+from etcdmaint.cli.source.scanning import (
+    Scope,
+    print_nothing_found,
+    read_policy,
+    reading,
+    watched,
+    with_scope,
+)
 from etcdmaint.cli.values.stored_object import CODES_OF_VALUES
 from etcdmaint.errors import EtcdmaintError, InvalidInput
 from etcdmaint.etcd.types import KeyValue
@@ -140,11 +147,8 @@ def scan(
         providers = {form.provider for row in report.resources for form in row.forms}
         if scope.chain and not scope.decrypt_kms and "kms:v1" in providers:
             console.print_note("KMS v1 values were not decrypted: add --decrypt-kms")
-        root = scope.keyspace.root.decode("utf-8", "replace")
-        if not report.values:
-            console.print_note("NO KEYS FOUND: check --resource and --storage-prefix")
-        elif not any(row.known for row in report.resources):
-            console.print_note(f"no Kubernetes objects found below {root}: check --storage-prefix")
+        if not any(row.known for row in report.resources):
+            print_nothing_found(scope, report.values)
         if fault is not None:
             raise fault
         if failure := report.failure():

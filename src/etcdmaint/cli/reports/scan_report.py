@@ -58,9 +58,10 @@ class ScannedForm:
 class ScannedResource:
     """The counts of a resource, or, if it is not `known`, of other keys with a common beginning.
 
-    `writes`: how often its keys were written since they were created. `near_limit`: values above 1 MiB.
-    `stale`: values that the policy would have written differently. `undecided`: values for which that is not
-    known. Those two are None without a policy. `newer`: intact values that a newer release has compressed.
+    `writes`: how often its keys were written since they were created. `near_limit`: values above 1 MiB
+    without compression. `stale`: values that the policy would have written differently. `undecided`: values for
+    which that is not known. Those two are None without a policy. `newer`: intact values that a newer release
+    has compressed.
     """
 
     resource: str
@@ -81,7 +82,8 @@ class ScannedResource:
 class ScannedKey:
     """A damaged, large or often written key; `writes` since it was created.
 
-    `version` and `mod_revision` are etcd's names for `writes` and `revision`; the last three make up `form`.
+    `version` and `mod_revision` are etcd's names for `writes` and `revision`. `content`, `provider` and
+    `key_name` make up `form`. `size` is as the value is stored, and limits apply to its `uncompressed_size`.
     """
 
     key: str
@@ -95,6 +97,7 @@ class ScannedKey:
     content: str = ""
     provider: str = ""
     key_name: str = ""
+    uncompressed_size: int = 0
 
 
 @dataclass(frozen=True, slots=True)
@@ -175,6 +178,7 @@ class ScanReport(console.CommandResult):
         if self.db_size is not None and self.db_size_in_use is not None:
             console.print_line(self._file(self.db_size, self.db_size_in_use))
         key_fields = ("key", "size", "writes", "form", *(("revision", "lease") if wide else ()))
+        has_compressed = any(row.uncompressed_size > row.size for row in self.near_limit)
         old_fields = ("name", "old_revisions", "bytes")
         for title, rows, fields in (
             ("Damaged values (at most 20 are listed):", self.damaged, key_fields),
@@ -186,7 +190,7 @@ class ScanReport(console.CommandResult):
             (
                 "Values above 1 MiB (etcd takes 1.5 MiB in a request by default; at most 20 are listed):",
                 self.near_limit,
-                key_fields,
+                (*key_fields, "uncompressed_size") if has_compressed else key_fields,
             ),
             ("Largest values:", self.largest, key_fields),
             ("Most written keys since their creation:", self.most_written, key_fields),
@@ -262,8 +266,8 @@ class ScanReport(console.CommandResult):
         if 10 * parts["other"] > size:
             users = "" if self.cluster_id is None else ", or users and roles"
             text += (
-                f" Other bytes may be history or unused space in pages{users}: `etcdmaint diagnose` tells "
-                "them apart."
+                f" Other bytes may be history or unused space in pages{users}: `etcdmaint diagnose` "
+                "estimates the history."
             )
         return text
 
@@ -368,9 +372,18 @@ async def build_report(
     def keys(records: list[KeyRecord]) -> list[ScannedKey]:
         return [
             ScannedKey(
-                name(key), size, writes, str(form), revision, f"{lease:x}", writes, revision, *form
+                name(key),
+                size,
+                writes,
+                str(form),
+                revision,
+                f"{lease:x}",
+                writes,
+                revision,
+                *form,
+                uncompressed_size=uncompressed,
             )
-            for key, size, writes, revision, lease, form in records
+            for key, size, writes, revision, lease, form, uncompressed in records
         ]
 
     total = statistics.total

@@ -23,7 +23,7 @@ from etcdmaint.cli.source.file_input import collecting_less, opened
 from etcdmaint.cli.source.resource_names import resource_named
 from etcdmaint.clock import SystemClock
 from etcdmaint.errors import InvalidInput
-from etcdmaint.quantities import format_duration, format_size
+from etcdmaint.quantities import format_size
 from etcdmaint.storage._read_rate import DEFAULT_BYTES_PER_SECOND
 
 if TYPE_CHECKING:
@@ -326,8 +326,20 @@ async def reading_cluster(
         yield ClusterReading(cluster, scanner, timeout)
 
 
+def print_nothing_found(scope: Scope, keys: int) -> None:
+    """Say that a scan of so many keys has met no Kubernetes object."""
+    if not keys:
+        console.print_note("NO KEYS FOUND: check --resource and --storage-prefix")
+        return
+    root = scope.keyspace.root.decode("utf-8", "replace")
+    console.print_note(f"no Kubernetes objects found below {root}: check --storage-prefix")
+
+
 def watched(progress: ScanProgress, what: str = "") -> AbstractAsyncContextManager[None]:
-    """Return a context manager that shows the progress of a scan, after the words `what`."""
+    """Return a context manager that shows the progress of a scan, after the words `what`.
+
+    It gives no remaining time. That depends on the bytes of the keys that are left, which only reading shows.
+    """
     begun = time.monotonic()
 
     def line() -> str:
@@ -336,10 +348,6 @@ def watched(progress: ScanProgress, what: str = "") -> AbstractAsyncContextManag
         text = f"{what}{progress.keys}{total} keys, {format_size(progress.bytes)}"
         if progress.waiting:
             return f"{text}; waiting for {progress.waiting}"
-        text += f", {format_size(int(progress.bytes / seconds))}/s"
-        if progress.keys and progress.expected:
-            remaining_seconds = max(progress.expected - progress.keys, 0) * seconds / progress.keys
-            text += f", {format_duration(round(remaining_seconds))} left"
-        return text
+        return f"{text}, {format_size(int(progress.bytes / seconds))}/s"
 
     return console.ProgressLine(line).shown()

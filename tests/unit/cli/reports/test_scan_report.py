@@ -8,14 +8,17 @@ from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 from types import SimpleNamespace
 from typing import Any
+from unittest.mock import Mock
 
 import pytest
 
+from etcdmaint.cli import console
 from etcdmaint.cli.commands import storage_scan
-from etcdmaint.cli.source.scanning import ClusterReading
+from etcdmaint.cli.source.scanning import ClusterReading, watched
+from etcdmaint.compression import frame
 from etcdmaint.errors import ConnectionLost
 from etcdmaint.etcd.types import Header, Member, MemberStatus
-from etcdmaint.storage.scan import Scanner
+from etcdmaint.storage.scan import Scanner, ScanProgress
 from tests.unit.cli.commandline import CommandLine, one_sentence
 from tests.unit.compression import objects
 from tests.unit.storage.memory import Alone, MemoryEtcd
@@ -169,3 +172,23 @@ def test_what_an_api_server_cannot_tell_is_refused_and_not_ignored(
     assert said.code == 2
     name = flag.partition("=")[0]
     assert f"{name}: cannot be used with --from-apiserver" in one_sentence(said)
+
+
+def test_a_compressed_value_is_near_the_limit_by_its_uncompressed_size(etcd, etcdmaint):
+    bare = objects.protobuf(size=1_400_000)
+    etcd.put(b"/registry/pods/shop/large", stored := frame.encode(bare))
+    etcd.put(b"/registry/pods/shop/smaller", frame.encode(objects.protobuf(size=1_000_000)))
+    (found,) = json.loads(etcdmaint("storage", "scan", "-o", "json").out)["nearLimit"]
+    assert (found["size"], found["uncompressedSize"]) == (len(stored), len(bare))
+    assert re.search(r"UNCOMPRESSED SIZE\n\S+/large .* 1\.3Mi", etcdmaint("storage", "scan").out)
+
+
+@pytest.mark.parametrize("keys", [0, 2, 1000])
+def test_the_progress_gives_the_work_and_no_time(monkeypatch, keys):
+    """The keys that were read say nothing of the sizes of the others."""
+    lines = []
+    monkeypatch.setattr(
+        console, "ProgressLine", lambda line: Mock(shown=lambda: lines.append(line()))
+    )
+    watched(ScanProgress(keys=keys, bytes=2 << 20, expected=2000))
+    assert re.fullmatch(rf"{keys} of about 2000 keys, 2Mi, \S+/s", lines[0])
