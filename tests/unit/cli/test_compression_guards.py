@@ -231,4 +231,36 @@ def test_without_an_object_status_says_nothing_of_what_a_loaded_file_compresses(
     operator.objects.clear()
     operator.plane.fleet = servers(file)
     said = operator.run("compression", "status")
-    assert ("compresses: nothing" in said.out, said.code) == (not file, bool(file))
+    assert ("compresses" in said.out, "current" in said.out) == (False, False)
+    assert "refers to the EtcdConnection kube-system/kube-etcd" in said.out
+    assert said.code == bool(file)
+
+
+def configure_another_connection(operator, reason, status):
+    operator.objects.clear()
+    other = operator.configure(deflate("pods"), name="other", clusterRef=CLUSTER | {"name": "main"})
+    other["status"] = {"conditions": [{"type": "Converged", "status": status, "reason": reason}]}
+
+
+@pytest.mark.parametrize(
+    "command",
+    [ENABLE, DISABLE, DISABLE[:2], MIGRATE, ("compression", "status")],
+    ids=" ".join,
+)
+@pytest.mark.parametrize(("reason", "status"), [("Converged", "True"), ("NotLoaded", "False")])
+def test_the_object_of_another_connection_is_named(operator, command, reason, status):
+    configure_another_connection(operator, reason, status)
+    said = refusal(operator, *command)
+    assert "refers to the EtcdConnection kube-system/kube-etcd" in said
+    assert "kube-system/other: name etcd by --connection=kube-system/main" in said
+
+
+def test_the_object_of_another_cluster_is_no_obstacle(operator):
+    configure_another_connection(operator, "NotThisCluster", "Unknown")
+    assert (operator.run(*ENABLE).code, operator.spec["clusterRef"]) == (0, CLUSTER)
+
+
+def test_the_status_needs_no_right_in_other_namespaces(operator):
+    operator.objects.clear()
+    operator.forbidden = {""}
+    assert operator.run("compression", "status").code == 0

@@ -145,3 +145,33 @@ def test_status_says_what_is_compressed_and_who_watches_it(cluster, has_crd, con
 def test_status_names_the_cause_of_a_pause(cluster):
     cluster.etcd.write(POLICY, gateway_policy(paused=("configmaps",)).render())
     assert "An API server has bypassed the gateways" in cluster.run("gateway", "status").out
+
+
+def configure_another_connection(cluster):
+    reference = {"kind": "EtcdConnection", "name": "main"}
+    other = cluster.configure(name="other", clusterRef=reference, gateway={"compress": ["pods"]})
+    other["status"] = {"observedGeneration": 1, "gateways": {"compressed": ["pods"]}}
+
+
+@pytest.mark.parametrize("has_own", [False, True])
+def test_status_names_the_object_of_another_connection_and_advises_no_restart(cluster, has_own):
+    configure_another_connection(cluster)
+    if has_own:
+        cluster.configure()
+    said = cluster.run("gateway", "status")
+    assert "kube-system/other: name etcd by --connection=kube-system/main" in said.out
+    assert "1 of configmaps, 1 of pods" in said.out
+    assert (said.code, "restart" in said.out, "No resource" in said.out) == (1, False, False)
+
+
+@pytest.mark.parametrize("verb", ["enable", "disable"])
+def test_nothing_is_changed_beside_the_object_of_another_connection(cluster, verb):
+    configure_another_connection(cluster)
+    said = cluster.run("gateway", verb, "configmaps")
+    assert "--connection=kube-system/main" in said.err
+    assert (said.code, cluster.writes, cluster.etcd.value(KEY)) == (1, [], FRAME)
+
+
+def test_status_says_which_object_it_has_looked_for(etcdmaint, monkeypatch):
+    said = Cluster(etcdmaint, monkeypatch).run("gateway", "status")
+    assert "refers to the EtcdConnection kube-system/kube-etcd" in said.out

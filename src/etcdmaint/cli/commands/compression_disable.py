@@ -67,7 +67,8 @@ def disable(
             # This raises unless all API servers are up, can compress, and store their objects in this etcd.
             fleet = await plane.proven_fleet()
             # Without an object, it is not known what else the API servers compress.
-            existing = await (plane.objects.require() if resources else plane.objects.find())
+            objects = plane.objects
+            existing = await (objects.require() if resources else objects.find_unless_elsewhere())
             spec = {**(existing or {}).get("spec", {}), "migration": {"enabled": True}}
             # A manifest may keep spec.gateway after API servers have taken over. So refuse only if none of
             # them has loaded a policy file.

@@ -51,7 +51,7 @@ class CompressionResult(console.CommandResult):
                 each.address,
                 each.version or "-",
                 "-" if each.hash is None else each.hash[: None if wide else 19] or "none",
-                _POLICY[each.current],
+                _POLICY[each.current] if self.knows_policy else "-",
             )
             for each in self.api_servers
         ]
@@ -97,7 +97,8 @@ async def _read(connection: ConnectionOptions) -> CompressionResult:
     from etcdmaint.rollout.kubeadm import survives_upgrade
 
     async with connection.kubernetes.api() as api:
-        obj = await CompressionObject(api, connection.object_name).find() or {}
+        objects = CompressionObject(api, connection.object_name)
+        obj = await objects.find_unless_elsewhere() or {}
         fleet = await read_fleet(api)
         spec = obj.get("spec", {})
         reported = StorageCompressionStatus.of(obj)
@@ -124,6 +125,10 @@ async def _read(connection: ConnectionOptions) -> CompressionResult:
         if each.get("status") != "True"
         and (each.get("type") in ("Fits", "Migrated") or each.get("reason") == BEHIND_GATEWAY)
     ]
+    warnings = [upgrade.message] if upgrade and not upgrade.status else []
+    if not obj:
+        # Gateways go on compressing after their object was deleted.
+        warnings.append(f"{objects.not_found}. For gateways, see `etcdmaint gateway status`")
     return CompressionResult(
         [written(each) for each, rule in policy.selected.items() if rule.compresses],
         [written(each) for each, rule in policy.selected.items() if not rule.compresses],
@@ -132,6 +137,6 @@ async def _read(connection: ConnectionOptions) -> CompressionResult:
         server_rows(fleet, policy),
         reported.migration if is_report_current else None,
         list(dict.fromkeys(problems)),
-        [upgrade.message] if upgrade and not upgrade.status else [],
-        knows_policy=bool(obj or convergence.status),
+        warnings,
+        knows_policy=bool(obj),
     )

@@ -19,7 +19,7 @@ from etcdmaint.cli import console
 from etcdmaint.cli.compression._consent import ProposedRewrite
 from etcdmaint.cli.compression._gateway_api import REQUEST_TIMEOUT, refuse_after_the_move
 from etcdmaint.cli.compression.gateway_object import GatewayObject, condition_of
-from etcdmaint.cli.compression.object import RESOURCE
+from etcdmaint.cli.compression.object import RESOURCE, describe_other
 from etcdmaint.cli.compression.rewriting import (
     BARE,
     count_frames,
@@ -138,7 +138,7 @@ async def _stop_gateways(connection: ConnectionOptions, names: list[str], scope:
         keys = await read_keys(cluster, prefix)
     async with connection.kubernetes.api(REQUEST_TIMEOUT) as api:
         gateway_object = GatewayObject(api, connection.object_name, keys.policy)
-        if await gateway_object.find_if_installed() is not None:
+        if (own := await gateway_object.find_if_installed()) is not None:
             await gateway_object.wait(
                 await gateway_object.deselect(names),
                 partial(_are_disabled, names),
@@ -149,10 +149,9 @@ async def _stop_gateways(connection: ConnectionOptions, names: list[str], scope:
             policy, _ = await gateway_policy(scope, cluster)
             if not (active := format_list(name for name in names if name in policy.begun)):
                 return
-            if other := await gateway_object.other_in_control():
+            if other := await gateway_object.other_in_control(own):
                 raise click.ClickException(
-                    f"the policy in etcd still compresses {active}, and the StorageCompressionConfiguration "
-                    f"{other} controls it: name that object's EtcdConnection with --connection"
+                    f"the policy in etcd still compresses {active}, and {describe_other(other)}"
                 )
             chosen = set(map(keys.prefix_of, names))
             await stop_compressing(cluster, prefix, lambda each: each in chosen)

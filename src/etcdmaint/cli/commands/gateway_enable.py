@@ -114,7 +114,7 @@ async def _enable(
         await refuse_after_the_move(connection.kubernetes, f"enable {' '.join(names)}")
         keys = await _read_keys(connection)
         gateway_object = GatewayObject(api, connection.object_name, keys.policy)
-        before = await gateway_object.find()
+        before = await gateway_object.find_unless_elsewhere()
         for name in names:
             if not compress and name in (*compressed(before), *keys.policy.compress):
                 console.print_note(

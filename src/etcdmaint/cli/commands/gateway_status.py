@@ -27,7 +27,7 @@ from etcdmaint.cli.compression.gateway_object import (
     is_converged,
     selected,
 )
-from etcdmaint.cli.compression.object import CONNECTION
+from etcdmaint.cli.compression.object import CONNECTION, describe_other
 from etcdmaint.cli.compression.rewriting import count_frames
 from etcdmaint.cli.exits import ExitCode
 from etcdmaint.cli.options import ObjectName, output_option
@@ -244,7 +244,8 @@ def _compared(result: GatewaysResult) -> GatewaysResult:
 async def _read_report(connection: ConnectionOptions) -> tuple[GatewaysResult, str]:
     """Read the operator's report. One that is outdated does not count as converged.
 
-    If no object controls the gateways, also return what the operator does for their policy, and else "".
+    If no object controls the gateways, also return what the operator does for their policy, and else "". Raises
+    ClickException if the object of another connection controls them.
     """
     from etcdmaint.api.compression import GatewaysStatus, StorageCompressionStatus
     from etcdmaint.kube._refused_probe import with_grant
@@ -253,12 +254,16 @@ async def _read_report(connection: ConnectionOptions) -> tuple[GatewaysResult, s
     async with connection.kubernetes.api() as api:
         gateway_object = GatewayObject(api, connection.object_name)
         obj = await gateway_object.find_if_installed()
-        if not (obj and "gateway" in obj["spec"]) and not await gateway_object.other_in_control():
+        if not (obj and "gateway" in obj["spec"]):
+            if other := await gateway_object.other_in_control(obj):
+                raise click.ClickException(describe_other(other))
             without_object = await _operators_part(api, connection.object_name or CONNECTION)
         now = api.server_now()
     status = StorageCompressionStatus.of(obj or {})
     message = "No resource is selected for gateways: run `etcdmaint gateway enable RESOURCE`."
-    if obj and obj["spec"].get("gateway"):
+    if obj is None:
+        message = f"{message}\nWarning: {gateway_object.not_found}."
+    elif obj["spec"].get("gateway"):
         message = str(condition_of(status).get("message", "The operator has not seen it yet."))
     gateways = status.gateways or GatewaysStatus()
     converged = is_converged(status)

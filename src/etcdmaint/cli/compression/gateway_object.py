@@ -55,29 +55,19 @@ class GatewayObject(CompressionObject):
         self._in_etcd = in_etcd
 
     async def find_if_installed(self) -> Json | None:
-        """As `find`, but return None also if the CRD was deleted."""
+        """As `find_unless_elsewhere`, but return None also if the CRD was deleted."""
         try:
-            return await self.find()
+            return await self.find_unless_elsewhere()
         except KindMissing:
             return None
 
-    async def other_in_control(self) -> str:
-        """Return NAMESPACE/NAME of another object that controls the gateways, or ""."""
-        from etcdmaint.api.compression import COMPRESSIONS
-        from etcdmaint.kube.client import NotFound
+    async def other_in_control(self, own: Json | None) -> Json | None:
+        """Return the object that controls the gateways, unless that is `own`."""
         from etcdmaint.rollout.gateway_control import controls_gateways
 
-        try:
-            objects = await self._api.list(COMPRESSIONS, "")
-        except NotFound:
-            return ""
-        own = await self.find()
-        others = (
-            _name_of(each)
-            for each in objects
-            if controls_gateways(each) and not (own and _name_of(own) == _name_of(each))
+        return await self._find_anywhere(
+            lambda each: controls_gateways(each) and not (own and _name_of(own) == _name_of(each))
         )
-        return next(others, "")
 
     async def select(
         self, resource: str | Sequence[str], min_size: str | None, *, compress: bool

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import AsyncIterator, Callable
+from contextlib import suppress
 from typing import TYPE_CHECKING, Final
 
 import click
@@ -76,13 +77,43 @@ class CompressionObject:
             and (await resolver.resolve(each))[-1] == self._cluster["kind"]
         ]
 
-    async def require(self) -> Json:
-        """Return the object that `find` finds. Raises ClickException if there is none."""
+    @property
+    def not_found(self) -> str:
+        """Says which object `find` has looked for."""
+        return f"no StorageCompressionConfiguration refers to the EtcdConnection {self._connection}"
+
+    async def find_unless_elsewhere(self) -> Json | None:
+        """As `find`, but raise ClickException if this cluster follows the object of another connection.
+
+        The caller would otherwise report on a policy that does not exist, or create a second one.
+        """
+        from etcdmaint.kube.client import Forbidden
+
         if found := await self.find():
             return found
+        # A user may have rights in one namespace only.
+        with suppress(Forbidden):
+            if other := await self._find_anywhere(_is_in_effect):
+                raise click.ClickException(f"{self.not_found}, but {describe_other(other)}")
+        return None
+
+    async def _find_anywhere(self, is_wanted: Callable[[Json], bool]) -> Json | None:
+        """Return the first wanted object of any namespace, or None."""
+        from etcdmaint.api.compression import COMPRESSIONS
+        from etcdmaint.kube.client import NotFound
+
+        try:
+            return next(filter(is_wanted, await self._api.list(COMPRESSIONS, "")), None)
+        except NotFound:
+            return None
+
+    async def require(self) -> Json:
+        """Return the object that `find` finds. Raises ClickException if there is none."""
+        if found := await self.find_unless_elsewhere():
+            return found
         raise click.ClickException(
-            f"no StorageCompressionConfiguration refers to the EtcdConnection {self._connection}: run "
-            "`etcdmaint compression enable RESOURCE` first, or name another one by --connection"
+            f"{self.not_found}: run `etcdmaint compression enable RESOURCE` first, or name another one by "
+            "--connection"
         )
 
     async def replace_spec(self, found: Json | None, spec: Json) -> Json:
@@ -177,6 +208,29 @@ class CompressionObject:
             except Unavailable:
                 yield None
             await asyncio.sleep(_POLL_SECONDS)
+
+
+def _is_in_effect(obj: Json) -> bool:
+    """Whether the operator applies this object to the gateways or the API servers of this cluster."""
+    from etcdmaint.api.compression import CompressionCondition, StorageCompressionStatus
+    from etcdmaint.api.conditions import find_condition
+    from etcdmaint.rollout.gateway_control import controls_gateways
+
+    conditions = StorageCompressionStatus.of(obj).conditions
+    # For another cluster's etcd, this condition is Unknown or absent.
+    converged = find_condition(conditions, CompressionCondition.CONVERGED) or {}
+    return controls_gateways(obj) or converged.get("status") in ("True", "False")
+
+
+def describe_other(obj: Json) -> str:
+    """Name the object that this cluster follows, and say how a command reaches it."""
+    from etcdmaint.api.objects import part_of
+
+    namespace = obj["metadata"]["namespace"]
+    text = f"this cluster follows the StorageCompressionConfiguration {namespace}/{obj['metadata']['name']}"
+    if name := part_of(obj, "spec", "clusterRef").get("name"):
+        return f"{text}: name etcd by --connection={namespace}/{name}"
+    return text
 
 
 async def file_size(connection: ConnectionOptions) -> int:
