@@ -15,7 +15,7 @@ from dataclasses import dataclass, replace
 from typing import Final
 
 from etcdmaint.health.room import QuotaUsage, file_room
-from etcdmaint.quantities import format_count, format_duration
+from etcdmaint.quantities import format_duration
 from etcdmaint.rollout._worklist import Worklist
 
 # Any further batches are assumed to be like the simulated ones.
@@ -58,8 +58,8 @@ class BatchForecast:
 
         They give no total time. That is mostly writes and compactions, whose pace only the rewrite shows.
         """
-        batches = format_count(self.batches, "batch", "batches")
-        return f"about {batches}, each after a compaction that keeps {format_duration(history)} of history"
+        batches = "1 batch," if self.batches == 1 else f"about {self.batches} batches, each"
+        return f"{batches} after a compaction that keeps {format_duration(history)} of history"
 
 
 @dataclass(slots=True)

@@ -248,6 +248,8 @@ class FileForecast:
                 "does not fit: compacted and defragmented it is still nearly full; "
                 "raise the quota first"
             )
+        if self.effort and self.batches == 1:
+            return "needs a compaction first, and perhaps a defragmentation"
         if self.effort:
             return (
                 f"does not fit at once, with the copies and the reserve. It takes {self.effort}. "

@@ -144,7 +144,7 @@ def test_the_estimate_counts_earlier_history_as_the_command_does(operator):
         operator.etcd.write(b"/other" + key, BARE)
     operator.etcd.write(KEY, BARE)
     operator.etcd.fill(0.35, file=0.8)
-    assert "about 1 batch" in operator.run("storage", "estimate", "--gateway").out
+    assert "needs a compaction first" in operator.run("storage", "estimate", "--gateway").out
     operator.etcd.compacted = operator.etcd.revision
     assert "resources: fits" in operator.run("storage", "estimate", "--gateway").out
 

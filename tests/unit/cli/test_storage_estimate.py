@@ -31,6 +31,7 @@ class Cluster(FakeEtcd):
         super().__init__()
         self.quota = 64 * MIB
         self.in_use = 6 * MIB
+        self.memory = MemoryEtcd(chunk=50)
 
     async def statuses(self, _timeout: float) -> dict[int, MemberStatus]:
         sizes = {n: figures(n, 8 * MIB, self.in_use, 0)[:2] for n in (1, 2, 3)}
@@ -45,7 +46,8 @@ class Cluster(FakeEtcd):
 @pytest.fixture
 def cluster(monkeypatch: pytest.MonkeyPatch) -> Cluster:
     """100 Pods of 700 bytes and 100 of 5,000, and a Secret."""
-    memory, cluster = MemoryEtcd(chunk=50), Cluster()
+    cluster = Cluster()
+    memory = cluster.memory
     for number in range(100):
         memory.put(b"/registry/pods/small/%03d" % number, objects.protobuf(size=700))
         memory.put(b"/registry/pods/large/%03d" % number, objects.protobuf(size=5000))
@@ -53,9 +55,9 @@ def cluster(monkeypatch: pytest.MonkeyPatch) -> Cluster:
 
     @asynccontextmanager
     async def opened(*_: object) -> AsyncIterator[Any]:
-        source: Any = memory
+        source: Any = cluster.memory
         among: Any = cluster
-        yield ClusterReading(among, Scanner(source, clock=memory.clock, lock=Alone()), 5.0)
+        yield ClusterReading(among, Scanner(source, clock=source.clock, lock=Alone()), 5.0)
 
     monkeypatch.setattr(storage_estimate, "reading", opened)
     return cluster
@@ -106,7 +108,10 @@ def test_without_a_quota_that_is_known_nothing_is_said_to_fit(
 
 def test_the_advice_names_the_command_that_compresses(cluster, etcdmaint):
     cluster.in_use = MIB
-    assert "`etcdmaint compression enable pods`" in etcdmaint("storage", "estimate").err
+    notes = etcdmaint("storage", "estimate").err
+    assert "`etcdmaint compression enable pods` on Kubernetes 1.38 or later" in notes
+    assert "An earlier release needs a gateway" in notes
+    assert "compression lifts no limit" in notes
     assert "`etcdmaint gateway enable pods`" in etcdmaint("storage", "estimate", "--gateway").err
     assert "enable" not in etcdmaint("storage", "estimate", "--min-size=6000").err
 
@@ -138,3 +143,21 @@ def test_compression_is_advised_only_if_all_resources_together_save_a_tenth(
 def test_a_saving_is_not_claimed_for_values_that_were_left_out(cluster, etcdmaint, flags, subject):
     notes = etcdmaint("storage", "estimate", "--min-size=6000", *flags).err
     assert notes.endswith(f"{subject} would save 0B, which is 0.0% of the 6Mi in use\n")
+
+
+@pytest.mark.parametrize(
+    ("keys", "note"),
+    [([], "NO KEYS FOUND"), ([b"/app/a"], "no Kubernetes objects found below /registry")],
+)
+def test_nothing_is_said_to_fit_without_objects(cluster, etcdmaint, keys, note):
+    cluster.memory = MemoryEtcd()
+    for key in keys:
+        cluster.memory.put(key, objects.protobuf(size=5000))
+    said = etcdmaint("storage", "estimate")
+    assert (said.out, note in said.err) == ("", True)
+    assert estimated(etcdmaint)["fits"] is None
+
+
+def test_values_that_cannot_be_read_are_not_said_to_fit(cluster, etcdmaint):
+    cluster.memory.put(b"/registry/configmaps/a/b", b"k8s:enc:aesgcm:v1:key:" + bytes(5000))
+    assert estimated(etcdmaint)["conclusion"] == "fits, without the values that could not be read"

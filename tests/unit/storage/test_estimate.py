@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import random
 from array import array
+from dataclasses import replace
 
 import pytest
 from hypothesis import given
@@ -17,6 +18,7 @@ from etcdmaint.compression.resources import Keyspace
 from etcdmaint.compression.stored_value import Decrypted
 from etcdmaint.compression.transformer import Identity, Transformer
 from etcdmaint.etcd.types import KeyValue
+from etcdmaint.rollout._batch_plan import BatchForecast
 from etcdmaint.storage.estimate import (
     MIN_SIZES,
     Estimator,
@@ -163,3 +165,9 @@ def test_the_conclusion_follows_from_the_peak(
     assert conclusion in found.conclusion
     assert found.peak == max(fill.used, fill.in_use + written)
     assert found.then == live - written // 2
+
+
+def test_a_single_batch_is_not_called_too_large_to_fit_at_once():
+    found = forecast_file(Fill(7 * GIB, GIB, 8 * GIB), live=GIB, written=GIB, then=GIB, values=1000)
+    in_one_batch = replace(found, batches=1, effort=BatchForecast(1).effort(300))
+    assert in_one_batch.conclusion.startswith("needs a compaction first")

@@ -29,6 +29,7 @@ from etcdmaint.cli.source.scanning import (
     ClusterReading,
     Reading,
     Scope,
+    print_nothing_found,
     reading,
     watched,
     with_scope,
@@ -95,7 +96,7 @@ class ResourceSaving:
 class Estimate(console.CommandResult):
     """What turning compression on at `min_size` would save, and what becomes of etcd's file.
 
-    `file`: null where only a part of etcd was read.
+    `file`: null where only a part of etcd was read, or no object was found. `fits` is null too without one.
     """
 
     revisions: list[int]
@@ -109,6 +110,8 @@ class Estimate(console.CommandResult):
 
     def tell(self, *, wide: bool) -> None:
         """Print the tables. `wide` adds the sizes of objects, and the values that are left out."""
+        if not self.resources and self.file is None:
+            return
         console.print_rows(
             self.resources,
             *("resource", "values", "bytes"),
@@ -234,6 +237,13 @@ def estimate(
             for row in sorted(estimator.rows.values(), key=lambda row: (-row.bytes, row.name))
         ]
         whole = sum(row.bytes for row in resources)
+        unread = sum(row.not_read for row in resources)
+        has_objects = bool(resources or estimator.secrets_left_out)
+        conclusion = file.conclusion
+        if not has_objects:
+            conclusion = "no Kubernetes objects were found"
+        elif file.fits and unread:
+            conclusion += ", without the values that could not be read"
         report = Estimate(
             revisions=progress.revisions,
             consistent=progress.consistent,
@@ -242,24 +252,24 @@ def estimate(
             min_sizes=[
                 MinSize(size, *_saved(saving, whole)) for size, saving in estimator.savings.items()
             ],
-            file=None if scope.resources else file,
-            fits=file.fits,
-            conclusion=file.conclusion,
+            file=file if has_objects and not scope.resources else None,
+            fits=file.fits if has_objects else None,
+            conclusion=conclusion,
         )
         if style in (console.JSON, console.YAML):
             document = with_old_fields(report.document(), estimator, report.file)
             console.print_document(document, style)
         else:
             console.show(report, style)
-        if progress.keys == 0:
-            console.print_note("NO KEYS FOUND: check --resource and --storage-prefix")
+        if not has_objects:
+            print_nothing_found(scope, progress.keys)
         if include_secrets:
             console.print_note(f"warning: {SIDE_CHANNEL}")
         elif number := estimator.secrets_left_out:
             console.print_note(
                 f"{format_count(number, 'Secret is', 'Secrets are')} left out; --include-secrets includes them"
             )
-        if unread := sum(row.not_read for row in resources):
+        if unread:
             hint = "" if scope.chain or gateway else "; --encryption-config decrypts them"
             console.print_note(
                 f"{format_count(unread, 'value is', 'values are')} encrypted or damaged, and left out{hint}"
@@ -290,9 +300,19 @@ def _print_saving(
     )
     if percent >= _MIN_PERCENT_TO_ADVISE:
         best = max(resources, key=lambda row: row.saved_bytes)
-        group = "gateway" if gateway else "compression"
-        command = f"etcdmaint {group} enable {shlex.quote(best.resource)}"
-        console.print_note(f"to compress the resource that saves the most, run `{command}`")
+        console.print_note(
+            "compression lifts no limit on the size of an object: etcd's 1.5Mi, and 1Mi for the data of a "
+            "Secret or ConfigMap"
+        )
+        name = shlex.quote(best.resource)
+        how = f"run `etcdmaint gateway enable {name}`"
+        if not gateway:
+            # This command does not ask an API server for its release.
+            how = (
+                f"run `etcdmaint compression enable {name}` on Kubernetes 1.38 or later. An earlier release "
+                "needs a gateway: run this estimate with --gateway"
+            )
+        console.print_note(f"to compress the resource that saves the most, {how}")
 
 
 def _in_batches(file: FileForecast, work: Worklist, history: int) -> FileForecast:
