@@ -20,14 +20,13 @@ _SLOW_SECONDS: Final = 300.0
 
 @dataclass(frozen=True, slots=True)
 class SlowSteps:
-    """A compaction may take so many `steps` and `seconds`, because a backup of `member` is not ruled out.
+    """A compaction may take so many `steps`, because a backup of `member` is not ruled out.
 
     With `shows_read`, that member shows an open read. Otherwise it has no /metrics. With `fits_at_once`, one
     step would suffice without a backup.
     """
 
     steps: int
-    seconds: float
     member: Member | None = None
     shows_read: bool = False
     fits_at_once: bool = False
@@ -41,4 +40,4 @@ def slow_steps(room: CompactionRoom, backlog: Backlog) -> SlowSteps | None:
     steps = math.ceil(backlog.wanted / size)
     # Every step walks the live values, however few revisions it takes.
     seconds = steps * (PLANNING_SECONDS + room.values.count * BUSY_SECONDS_PER_REVISION)
-    return SlowSteps(steps, seconds) if seconds > _SLOW_SECONDS else None
+    return SlowSteps(steps) if seconds > _SLOW_SECONDS else None

@@ -5,7 +5,11 @@ import math
 
 import pytest
 
-from etcdmaint._purge.duration import CompactionTime, DeletionsNeedingRoom, compaction_time
+from etcdmaint._purge.compaction_count import (
+    CompactionCount,
+    DeletionsNeedingRoom,
+    count_compactions,
+)
 from etcdmaint._purge.neighbors import Neighbors
 from etcdmaint._purge.portions import PendingDeletion, PortionedPurge, PurgeEnd
 from etcdmaint.health.room import QuotaUsage, ValueSizes, tombstones_need_portions
@@ -140,67 +144,55 @@ def test_the_estimate_is_near_the_compactions_that_the_purge_makes(mib, share, a
     store = Among(mib << 20, share, are_between=are_between)
     number = len(store.objects)
     held = DeletionsNeedingRoom(number, number * SIZE, number * SIZE)
-    time = compaction_time(asyncio.run(store.usage()), held, history=DAY)
+    count = count_compactions(asyncio.run(store.usage()), held, history=DAY)
     store.purge()
-    estimate = (time.most if are_between else time.least) / DAY
+    estimate = count.most if are_between else count.least
     assert estimate == pytest.approx(len(store.rounds) - 1, rel=0.3)
 
 
-def test_the_longest_time_is_near_what_the_steps_of_a_real_etcd_took():
-    """etcd 3.7 had 477 of 512 MiB, with a TaskRun beside each Pod. Its 18 compactions added 746 s."""
+def test_the_most_compactions_are_near_those_of_a_real_etcd():
+    """etcd 3.7 had 477 of 512 MiB, with a TaskRun beside each Pod. It was compacted 18 times."""
     pods, pod, run = 14_904, 18_434, 14_336
     values = ValueSizes.of([(pod, pods), (run, pods)])
     usage = QuotaUsage(468 << 20, 512 << 20, 35 << 20, values)
-    time = compaction_time(usage, DeletionsNeedingRoom(pods, pods * pod, pods * pod), history=10)
-    assert time.least < 746
-    assert time.most == pytest.approx(746, rel=0.15)
-
-
-def test_a_few_large_values_add_no_steps_to_the_estimate():
-    def time(large):
-        values = ValueSizes.of([(18_000, 60_000), (4000, 245_000), (1 << 20, large)])
-        usage = QuotaUsage(1966 << 20, 2048 << 20, 82 << 20, values)
-        return compaction_time(
-            usage, DeletionsNeedingRoom(60_000, 60_000 * 18_000, 60_000 * 18_000), 10
-        )
-
-    assert time(20).most == pytest.approx(time(0).most, rel=0.1)
+    count = count_compactions(usage, DeletionsNeedingRoom(pods, pods * pod, pods * pod), history=10)
+    assert count.least < 18
+    assert count.most == pytest.approx(18, rel=0.3)
 
 
 def test_history_costs_one_compaction_and_lies_beside_no_object():
     usage = QuotaUsage(930 * SIZE, 1000 * SIZE, 70 * SIZE, ValueSizes.of([(SIZE, 200)]))
-    time = compaction_time(usage, DeletionsNeedingRoom(200, 200 * SIZE, 200 * SIZE), history=DAY)
-    assert round(time.most / DAY) == 1
+    count = count_compactions(usage, DeletionsNeedingRoom(200, 200 * SIZE, 200 * SIZE), history=DAY)
+    assert count.most == 1
 
 
-def test_the_longest_time_does_not_count_on_the_free_pages_of_the_beginning():
+def test_the_most_compactions_do_not_count_on_the_free_pages_of_the_beginning():
     def most(in_use):
         usage = QuotaUsage(in_use * SIZE, 4000 * SIZE, 560 * SIZE, ValueSizes.of([(SIZE, in_use)]))
-        return (
-            compaction_time(usage, DeletionsNeedingRoom(1700, 1700 * SIZE, 1700 * SIZE), DAY).most
-            / DAY
-        )
+        return count_compactions(
+            usage, DeletionsNeedingRoom(1700, 1700 * SIZE, 1700 * SIZE), DAY
+        ).most
 
     assert most(3200) >= 0.8 * most(3440)
 
 
 def test_no_end_is_announced_where_nothing_fits():
     usage = QuotaUsage(995, 1000, 5, ValueSizes.of([(100, 9.95)]))
-    time = compaction_time(usage, DeletionsNeedingRoom(9, 900, 900, are_owners=True), history=10)
-    assert time.in_words(120) == "at least 2m"
+    count = count_compactions(usage, DeletionsNeedingRoom(9, 900, 900, are_owners=True), history=10)
+    assert count.in_words(120) == "at least 2m"
 
 
 @pytest.mark.parametrize(
     ("least", "most", "words"),
     [
-        (0, 0, "about 20s"),
-        (100, 110, "about 2m"),
-        (400, 3000, "about 7m to 50m"),
-        (400, math.inf, "at least 7m"),
+        (0, 0, "at least 20s"),
+        (1, 1, "at least 20s, plus about 1 compaction, after a wait of 5m"),
+        (3, 18, "at least 20s, plus about 3 to 18 compactions, each after a wait of 5m"),
+        (3, math.inf, "at least 20s, plus 3 or more compactions, each after a wait of 5m"),
     ],
 )
-def test_the_time_is_told_in_minutes(least, most, words):
-    assert CompactionTime(least, most).in_words(20) == words
+def test_compactions_are_told_by_their_number(least, most, words):
+    assert CompactionCount(least, most, 300).in_words(20) == words
 
 
 @pytest.mark.parametrize(

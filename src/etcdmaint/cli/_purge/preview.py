@@ -14,16 +14,16 @@ from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from typing import Final
 
+from etcdmaint._purge.compaction_count import CompactionCount
 from etcdmaint._purge.count import UNKNOWN, Count, ObjectsToDelete, count_labels
 from etcdmaint._purge.disposable import ROWS, SECRETS, Reason, Resource
-from etcdmaint._purge.duration import CompactionTime
 from etcdmaint._purge.label_counts import LabelBreakdown
 from etcdmaint._purge.last_write import CREATED_LATELY, NOT_DATED, UPDATED_LATELY, WRITTEN_EARLIER
 from etcdmaint.cli import console
 from etcdmaint.cli._purge.request import PurgeRequest
 from etcdmaint.cli._purge.result import NAME_FORMAT, name_of
 from etcdmaint.compression.resources import Location, named
-from etcdmaint.quantities import format_count, format_duration, format_list
+from etcdmaint.quantities import format_count, format_list
 
 # The keys are the age groups in the objects' descriptions. `AGES` in `etcdmaint._purge.count` has their bounds.
 _AGES: Final = {
@@ -286,17 +286,14 @@ class Preview:
             yield from group.locations(self._request.scope.keyspace)
 
 
-def question(deleting: float, compacting: CompactionTime) -> str:
+def question(deleting: float, compacting: CompactionCount) -> str:
     """Return the question before the deletion, with how long that takes.
 
     `deleting` is the minimum seconds of the deletions, without compactions.
     """
-    if compacting.most:
-        return f"Delete them? With its compactions, it takes {compacting.in_words(deleting)}"
-    seconds = round(deleting)
-    return (
-        f"Delete them? It takes at least {format_duration(seconds)}" if seconds else "Delete them?"
-    )
+    if deleting < 1 and not compacting.most:
+        return "Delete them?"
+    return f"Delete them? It takes {compacting.in_words(deleting)}"
 
 
 def _describe_namespaces(namespaces: Counter[str]) -> str:

@@ -184,7 +184,6 @@ async def _warn_of_slow_steps(compaction: SteppedCompaction, revision: int) -> N
     """Warn if the steps will take long because a backup may be running, and say what is quicker."""
     if await compaction.is_full() or (slow := await compaction.predict_slow_steps()) is None:
         return
-    duration = format_duration(60 * round(slow.seconds / 60))
     cause = (
         f"member {slow.member} shows an open read, which may be a backup"
         if slow.shows_read
@@ -197,7 +196,7 @@ async def _warn_of_slow_steps(compaction: SteppedCompaction, revision: int) -> N
         else "With more room, it takes fewer steps."
     )
     print_note(
-        f"warning: this may take {duration}, in {format_count(slow.steps, 'step', 'steps')}. "
+        f"warning: this may take {format_count(slow.steps, 'step')}, and each walks all keys. "
         f"They are small because {cause}. {quicker}"
     )
 

@@ -8,8 +8,12 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import Final
 
+from etcdmaint._purge.compaction_count import (
+    CompactionCount,
+    DeletionsNeedingRoom,
+    count_compactions,
+)
 from etcdmaint._purge.deletable import skipped_in_etcd
-from etcdmaint._purge.duration import CompactionTime, DeletionsNeedingRoom, compaction_time
 from etcdmaint.api.protection import MIN_HISTORY_WHEN_CRITICAL
 from etcdmaint.diagnosis._groups import group_bytes, plural_of, resource_of, selection_of
 from etcdmaint.diagnosis.findings import Evidence, Facts
@@ -18,6 +22,8 @@ from etcdmaint.health.room import QuotaUsage, ValueSizes
 
 _PURGED_A_SECOND: Final = 100
 _SLOW_SECONDS: Final = 300
+# This only decides whether a purge is slow, and is never printed. On etcd 3.7, 18 compactions took 746 s.
+_COMPACTION_SECONDS: Final = 40
 
 
 def describe_slow_purge(facts: Facts, group: Evidence) -> str:
@@ -25,7 +31,8 @@ def describe_slow_purge(facts: Facts, group: Evidence) -> str:
     number = group.objects * (group.kin.percent if group.kin else 100) // 100
     deleting = number / _PURGED_A_SECOND
     compacting = _compacting(facts, group, number)
-    if deleting + compacting.most <= _SLOW_SECONDS:
+    compacting_seconds = compacting.most * _COMPACTION_SECONDS
+    if deleting + compacting_seconds <= _SLOW_SECONDS:
         return ""
     text = f" Deleting them takes {compacting.in_words(deleting)}."
     finished = selection_of(group).finished
@@ -34,15 +41,15 @@ def describe_slow_purge(facts: Facts, group: Evidence) -> str:
     is_ruled_out = AlarmKind.NOSPACE in facts.alarms or facts.api_servers_down
     if not (skipped or is_ruled_out or group.may_have_finalizers):
         return f"{text} --in-etcd is quicker, but skips authorization, audit and admission."
-    if compacting.most > deleting:
+    if compacting_seconds > deleting:
         return f"{text} It is quicker after a raise of the quota, which restarts etcd."
     return f"{text} --rate=1000 is quicker, but loads the API server more."
 
 
-def _compacting(facts: Facts, group: Evidence, number: int) -> CompactionTime:
-    """Estimate the time that the purge waits for compactions, if each deletion first writes the object again.
+def _compacting(facts: Facts, group: Evidence, number: int) -> CompactionCount:
+    """Estimate the compactions that the purge needs, if each deletion first writes the object again.
 
-    The plan may free history and free pages first. So the least time is for a file of only live data.
+    The plan may free history and free pages first. So the least number is for a file of only live data.
     """
     # Without `kin`, it may only be that no sample could be read.
     have_finalizers = group.may_have_finalizers and group.kin is not None
@@ -52,19 +59,19 @@ def _compacting(facts: Facts, group: Evidence, number: int) -> CompactionTime:
     if AlarmKind.NOSPACE in facts.alarms or not (
         deletion_writes and number and size and facts.live
     ):
-        return CompactionTime()
+        return CompactionCount()
     if member is None or member.quota is None or member.quota <= 0:
-        return CompactionTime()
+        return CompactionCount()
     # All other values count as being of the same size.
     value_size = max(1, size // number)
     values = ValueSizes.of([(value_size, facts.live / value_size)])
     deletions = DeletionsNeedingRoom(number, size, size)
     shrunk = QuotaUsage(facts.live, member.quota, member.quota - facts.live, values)
-    time = compaction_time(shrunk, deletions, MIN_HISTORY_WHEN_CRITICAL)
+    count = count_compactions(shrunk, deletions, MIN_HISTORY_WHEN_CRITICAL)
     file = max(member.db_size or 0, facts.live)
     # A full file is made smaller first.
     if file >= member.quota or any(each.alarms for each in facts.members):
-        return time
+        return count
     present = replace(shrunk, spare=member.quota - file)
-    longest = compaction_time(present, deletions, MIN_HISTORY_WHEN_CRITICAL).most
-    return CompactionTime(time.least, max(time.most, longest))
+    most = count_compactions(present, deletions, MIN_HISTORY_WHEN_CRITICAL).most
+    return replace(count, most=max(count.most, most), history=MIN_HISTORY_WHEN_CRITICAL)

@@ -1,8 +1,8 @@
-"""Estimates how much time compactions add to a purge, by simulating it with the purge's own rules. Pure.
+"""Estimates how many compactions a purge needs, by simulating it with the purge's own rules. Pure.
 
 To delete a Pod, or an object with finalizers, the API server writes it once more. If etcd has no room for all
 of that, the purge deletes in *batches*, and compacts between them. `storage purge` and `diagnose` print the
-estimate.
+estimate. They give no time for the compactions, because nothing has measured their pace yet.
 
 All objects count as alike. Batches are largest if no other value lies between the objects in etcd's file. They
 are smallest if all other values do, and the file has no usable free page. Only the purge finds out which it is,
@@ -16,29 +16,18 @@ from __future__ import annotations
 
 import math
 from bisect import bisect_left
-from dataclasses import dataclass, field, replace
+from dataclasses import dataclass, replace
 from functools import partial
-from typing import Final
 
-from etcdmaint.compaction._step_size import (
-    IDLE_SECONDS_PER_REVISION,
-    PLANNING_SECONDS,
-    STEP_SHARE,
-    first_reserve,
-)
 from etcdmaint.health.room import (
     PurgeRound,
     QuotaUsage,
     ValueSizes,
-    deletable,
     has_room,
     purge_reserve,
     smaller_purge_reserve,
 )
-from etcdmaint.quantities import format_duration
-
-# With little room, a compaction first reads the store for the size of its steps, at a scan's default rate.
-_SCAN_BYTES_PER_SECOND: Final = 20 << 20
+from etcdmaint.quantities import format_count, format_duration
 
 
 @dataclass(frozen=True, slots=True)
@@ -56,101 +45,68 @@ class DeletionsNeedingRoom:
 
 
 @dataclass(frozen=True, slots=True)
-class CompactionTime:
-    """The `least` and `most` seconds that compactions add to a purge. Infinite if it runs out of room."""
+class CompactionCount:
+    """The `least` and `most` compactions of a purge. Infinite if it runs out of room.
 
-    least: float = 0.0
-    most: float = 0.0
-
-    def in_words(self, deleting: float) -> str:
-        """Describe the purge's whole time, if the deletions alone take `deleting` seconds."""
-        if math.isinf(self.least):
-            return f"at least {_rounded_duration(deleting)}"
-        least = _rounded_duration(deleting + self.least)
-        if math.isinf(self.most):
-            return f"at least {least}"
-        most = _rounded_duration(deleting + self.most)
-        return f"about {least}" if least == most else f"about {least} to {most}"
-
-
-def _rounded_duration(seconds: float) -> str:
-    return format_duration(60 * round(seconds / 60) or max(1, round(seconds)))
-
-
-@dataclass(frozen=True, slots=True)
-class _Compactions:
-    """A model of the compactions between batches. Each first waits for `history` seconds.
-
-    A compaction is divided into steps so that its copies of `values` fit. Without `values`, one step suffices.
+    Each of them first waits for `history` seconds.
     """
 
-    history: float
-    values: ValueSizes = field(default_factory=ValueSizes)
+    least: float = 0
+    most: float = 0
+    history: float = 0.0
 
-    def seconds(self, usage: QuotaUsage, deleted: int) -> float:
-        """Return the seconds of one compaction after so many deletions, which leave two old revisions each."""
-        waiting = self.history + max(usage.in_use, 1) / _SCAN_BYTES_PER_SECOND
-        wanted = 2 * deleted
-        # `step` is how many old revisions one compaction step can remove, if its copies may take a share of the
-        # room.
-        free = usage.spare - first_reserve(usage)
-        step = deletable(self.values, STEP_SHARE * free, wanted)
-        # Either one step removes all, or none fits, so that there is no number of steps to estimate.
-        if step in (0, wanted):
-            return waiting
-        # Each step walks all values that are still in the file.
-        remaining_values = (
-            self.values.count * usage.in_use / max(self.values.bytes, usage.in_use, 1)
-        )
-        return waiting + wanted / step * (
-            PLANNING_SECONDS + remaining_values * IDLE_SECONDS_PER_REVISION
-        )
+    def in_words(self, deleting: float) -> str:
+        """Return the words after "it takes", if the rate limit allows the deletions in so many seconds."""
+        seconds = 60 * (deleting // 60) if deleting >= 300 else max(1, int(deleting))
+        text = f"at least {format_duration(seconds)}"
+        if not self.most or math.isinf(self.least):
+            return text
+        least = int(self.least)
+        number = f"about {format_count(least, 'compaction')}"
+        if math.isinf(self.most):
+            number = f"{least} or more compactions"
+        elif self.most > least:
+            number = f"about {least} to {int(self.most)} compactions"
+        each = "" if self.most == 1 else "each "
+        return f"{text}, plus {number}, {each}after a wait of {format_duration(self.history)}"
 
 
-def compaction_time(
+def count_compactions(
     usage: QuotaUsage, objects: DeletionsNeedingRoom, history: float
-) -> CompactionTime:
-    """Estimate the time of a purge's compactions, if each waits for `history` seconds.
+) -> CompactionCount:
+    """Estimate a purge's compactions, of which each waits for `history` seconds.
 
     `usage` must have its `values`.
     """
     if not objects.number or has_room(usage, objects.written, objects.number):
-        return CompactionTime()
+        return CompactionCount()
     # The first compaction frees all earlier history.
     usage = replace(usage, in_use=max(min(usage.in_use, usage.values.bytes), objects.freed, 1))
     if objects.are_owners:
         # Their dependents may lie beside any value, so a batch is sized for a compaction in one step.
-        seconds = _simulate(usage, objects, _Compactions(history), math.inf)
-        return CompactionTime(seconds, seconds)
+        number = _simulate(usage, objects, math.inf)
+        return CompactionCount(number, number, history)
     # The best case: no other value lies between the objects.
-    least = _simulate(usage, objects, _Compactions(history), 0.0)
+    least = _simulate(usage, objects, 0.0)
     # The worst case: all other values lie between them. A few large values, which a sample can miss, make all
     # copies count.
     usage = replace(usage, values=ValueSizes.of([(usage.in_use, 1)]))
     other_bytes_per_object = (usage.in_use - objects.freed) / objects.number
-    # A compaction reads what lies beside the deleted objects, so large values elsewhere add few steps.
-    object_bytes = max(1, objects.freed // objects.number)
-    in_steps = _Compactions(history, ValueSizes.of([(object_bytes, usage.in_use / object_bytes)]))
-    most = _simulate(usage, objects, in_steps, other_bytes_per_object, is_scattered=True)
-    return CompactionTime(least, max(least, most))
+    most = _simulate(usage, objects, other_bytes_per_object, is_scattered=True)
+    return CompactionCount(least, max(least, most), history)
 
 
 def _simulate(
-    usage: QuotaUsage,
-    objects: DeletionsNeedingRoom,
-    compactions: _Compactions,
-    beside: float,
-    *,
-    is_scattered: bool = False,
+    usage: QuotaUsage, objects: DeletionsNeedingRoom, beside: float, *, is_scattered: bool = False
 ) -> float:
-    """Play the purge batch by batch, and return the seconds of its compactions.
+    """Play the purge batch by batch, and return the number of its compactions.
 
     `beside` is the bytes of other values that a compaction copies for each object. If the free space
     `is_scattered`, the first batch and its compaction grow the file up to the reserve for other clients.
     """
     reserve = purge_reserve(usage)
     spare = reserve if is_scattered else usage.spare
-    seconds = compactions.seconds(usage, 0)
+    compactions = 1
     remaining = objects.number
     previous_batch = 0
     while True:
@@ -159,7 +115,7 @@ def _simulate(
         deleted = bisect_left(range(1, remaining + 1), True, key=overflows)
         remaining -= deleted
         if not remaining:
-            return seconds
+            return compactions
         usage = _after_writing(usage, objects, deleted)
         freed_bytes = (objects.written + objects.freed) * deleted // objects.number
         usage = replace(
@@ -169,15 +125,11 @@ def _simulate(
         if deleted <= previous_batch:
             smaller = smaller_purge_reserve(usage, reserve)
             if smaller == reserve:
-                # All further batches are alike. Halfway through them, half of the rest is gone.
-                batches = math.ceil(remaining / deleted) if deleted else math.inf
-                halfway = usage.in_use - objects.freed * remaining // objects.number // 2
-                return seconds + batches * compactions.seconds(
-                    replace(usage, in_use=halfway), deleted
-                )
+                # All further batches are alike.
+                return compactions + (math.ceil(remaining / deleted) if deleted else math.inf)
             reserve = smaller
         if deleted:
-            seconds += compactions.seconds(usage, deleted)
+            compactions += 1
         previous_batch = deleted
 
 
