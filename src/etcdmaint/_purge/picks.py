@@ -12,7 +12,7 @@ key.
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Awaitable, Callable, Iterable, Sequence
 from dataclasses import replace
 from functools import partial
 from statistics import harmonic_mean
@@ -25,7 +25,7 @@ from etcdmaint._purge.selection import Selection
 from etcdmaint._purge.submitters import WorkflowRuns, runs_behind
 from etcdmaint.compression.resources import Keyspace, Location
 from etcdmaint.compression.stored_value import Decrypt, examine
-from etcdmaint.etcd.types import KeyValue, prefix_end
+from etcdmaint.etcd.types import KeyValue
 from etcdmaint.storage.groups import By, Grouper
 
 if TYPE_CHECKING:
@@ -137,9 +137,9 @@ class ValueSample:
             self._with_running_controller |= await custom_resources.at_work(finished)
 
     async def counted(
-        self, member: MemberClient, kin: Kin, resource: str, namespace: str
+        self, count_keys: Callable[[bytes], Awaitable[int]], kin: Kin, resource: str, namespace: str
     ) -> Kin | None:
-        """Correct a subgroup's share by etcd's count of the keys with its name prefix.
+        """Correct a subgroup's share by the number of keys with its name prefix, which `count_keys` gives.
 
         Picks from a few ranges of keys can share a prefix by chance. If the subgroup has no prefix, or does not
         keep over half, return the subgroup of the finished objects, or None. Raises EtcdError and
@@ -158,28 +158,32 @@ class ValueSample:
             # Example: the subgroup has 72 % of the picks, and its prefix 90 %. So 80 % of the keys with that
             # prefix belong to it. If those are 70 % of all keys, the subgroup has 56 %.
             percent_of_prefix = min(kin.percent * total_weight / prefix_weight, 100)
-            prefix_share = await self._share_of_keys(member, kin, with_prefix, total_weight)
+            prefix_share = await self._share_of_keys(count_keys, kin, with_prefix, total_weight)
             if (percent := int(percent_of_prefix * prefix_share)) > 50:
                 return replace(kin, percent=percent)
         finished = kin_of(self._traits(resource, namespace), by_name=False)
         return finished and replace(finished, namespace="")
 
     async def _share_of_keys(
-        self, member: MemberClient, kin: Kin, with_prefix: Sequence[Pick], total_weight: int
+        self,
+        count_keys: Callable[[bytes], Awaitable[int]],
+        kin: Kin,
+        with_prefix: Sequence[Pick],
+        total_weight: int,
     ) -> float:
         """Return the share of a resource that has the subgroup's name prefix, by counts of keys."""
         # A count needs one range of keys, so the namespace with most picks represents the others.
         namespace = Counter(pick.location.namespace for pick in with_prefix).most_common(1)[0][0]
         entries = [pick.entry for pick in with_prefix if pick.location.namespace == namespace]
         folder = entries[0].key.rpartition(b"/")[0] + b"/"
-        prefix_keys = await _count_keys(member, folder + kin.prefix.encode())
+        prefix_keys = await count_keys(folder + kin.prefix.encode())
         if kin.namespace:
             # Compare with the bytes of all picks, in values of the subgroup's size. Picks favor large values,
             # which the harmonic mean undoes.
             mean_size = harmonic_mean([len(entry.value) for entry in entries])
             all_keys = self._step_bytes * total_weight / mean_size
         else:
-            all_keys = await _count_keys(member, folder)
+            all_keys = await count_keys(folder)
         return min(prefix_keys / max(all_keys, 1), 1)
 
     def _traits(self, resource: str, namespace: str) -> list[SampledObject]:
@@ -193,8 +197,3 @@ class ValueSample:
             )
             for pick in self.of_resource(resource, namespace)
         ]
-
-
-async def _count_keys(member: MemberClient, prefix: bytes) -> int:
-    answer = await member.range(prefix, prefix_end(prefix), count_only=True, serializable=True)
-    return answer.count

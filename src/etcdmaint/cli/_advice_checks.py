@@ -14,6 +14,7 @@ import copy
 from collections.abc import Awaitable, Callable
 from contextlib import suppress
 from dataclasses import replace
+from functools import partial
 from typing import Any
 
 import click
@@ -48,7 +49,13 @@ from etcdmaint.errors import (
 )
 from etcdmaint.etcd._absences import Absences
 from etcdmaint.etcd._link import Link
+from etcdmaint.etcd.client import MemberClient
 from etcdmaint.etcd.cluster import ask_any
+from etcdmaint.etcd.metrics import MemberMetrics
+from etcdmaint.etcd.types import MemberStatus
+from etcdmaint.health.room import CopySize
+from etcdmaint.storage._sampling.live_sample import LiveSample
+from etcdmaint.storage.copy_size import copy_by_sample
 
 # The reasons of a member's row in a dry run that only follow from the command's own selection.
 _NO_OBSTACLE = frozenset({"WouldDefragment", "BelowThreshold", "NotSelected", "Learner"})
@@ -86,6 +93,7 @@ async def _check_new_calls(connection: ConnectionOptions, facts: Facts) -> Facts
     # Another client holds the lock that a rescue takes under NOSPACE. The plan already says to wait for it.
     if facts.ticket_held:
         calls = {call: None for call in calls if call.verb is not Verb.RESCUE}
+    checks = _checks(facts.live_sample)
     obstacles = dict(facts.obstacles)
     too_large: set[AdvisedCall] = set()
     unknown: set[str] = set()
@@ -106,7 +114,7 @@ async def _check_new_calls(connection: ConnectionOptions, facts: Facts) -> Facts
             async with asyncio.timeout(
                 Link(facts.round_trip).allow(2 * connection.command_timeout)
             ):
-                obstacles[call] = await _CHECKS[call.verb](call_connection, checked_call)
+                obstacles[call] = await checks[call.verb](call_connection, checked_call)
         except _CopyTooLarge as error:
             obstacles[call] = str(error)
             too_large.add(call)
@@ -162,7 +170,9 @@ def _request(call: AdvisedCall, **more: Any) -> RunRequest:
     )
 
 
-async def _check_defrag(connection: ConnectionOptions, call: AdvisedCall) -> str:
+async def _check_defrag(
+    connection: ConnectionOptions, call: AdvisedCall, live: LiveSample | None = None
+) -> str:
     """Return the obstacle that a dry run of `defrag` finds, or "".
 
     Raises _CopyTooLarge if a member lacks disk space or time, and the run's error if it is refused.
@@ -172,6 +182,14 @@ async def _check_defrag(connection: ConnectionOptions, call: AdvisedCall) -> str
     if call.after_compaction and not (call.rule and call.rule.members):
         call = replace(call, rule=Rule(all=True))
     deps = TerminalRun(connection, {}, quiet=True).dependencies(_request(call, dry_run=True))
+    if live is not None:
+
+        async def copy_size(
+            _member: MemberClient, _prefix: str, status: MemberStatus, metrics: MemberMetrics | None
+        ) -> CopySize:
+            return copy_by_sample(live, status, metrics)
+
+        deps = replace(deps, sample_copy=copy_size)
     dry_run = await Sweep(deps, connect=connection.connect).run()
     if dry_run.ending is not Ending.DONE:
         raise dry_run.as_error()
@@ -215,7 +233,9 @@ async def _check_rescue(connection: ConnectionOptions, call: AdvisedCall) -> str
     return await _check_brake(connection, call)
 
 
-async def _check_compact(connection: ConnectionOptions, _: AdvisedCall) -> str:
+async def _check_compact(
+    connection: ConnectionOptions, _: AdvisedCall, live: LiveSample | None = None
+) -> str:
     """Return why `compact` may be refused for the quota, or "". Raises if it is refused."""
     from etcdmaint.cli.runs._stepping import obstacle_to_compact
 
@@ -224,7 +244,7 @@ async def _check_compact(connection: ConnectionOptions, _: AdvisedCall) -> str:
         state = await state_before_round(cluster, connection.command_timeout)
         # The command measures again, and says itself what to do if that fails.
         with suppress(EtcdError):
-            return await obstacle_to_compact(connection, cluster, state, _ADVISED_INTERVAL)
+            return await obstacle_to_compact(connection, cluster, state, _ADVISED_INTERVAL, live)
     return ""
 
 
@@ -254,11 +274,15 @@ async def _check_lock(connection: ConnectionOptions, _: AdvisedCall) -> str:
     return f"The next command waits while the cluster is held by {holder}." if holder else ""
 
 
-_CHECKS: dict[Verb, Callable[[ConnectionOptions, AdvisedCall], Awaitable[str]]] = {
-    Verb.DEFRAG: _check_defrag,
-    Verb.RESCUE: _check_rescue,
-    Verb.COMPACT: _check_compact,
-    Verb.BRAKE: _check_brake,
-    Verb.PURGE: _check_purge,
-    Verb.REWRITE: _check_lock,
-}
+def _checks(
+    live: LiveSample | None,
+) -> dict[Verb, Callable[[ConnectionOptions, AdvisedCall], Awaitable[str]]]:
+    """Return the check of each command. Without the diagnosis's sample of `live` data, they take their own."""
+    return {
+        Verb.DEFRAG: partial(_check_defrag, live=live),
+        Verb.RESCUE: _check_rescue,
+        Verb.COMPACT: partial(_check_compact, live=live),
+        Verb.BRAKE: _check_brake,
+        Verb.PURGE: _check_purge,
+        Verb.REWRITE: _check_lock,
+    }

@@ -77,6 +77,8 @@ class Inventory:
         self.live = Usage(keyspace, decrypt_for)
         self.live_size = Footprint().estimate()
         self.samples: list[ResourceSample] = []
+        self.live_sample: LiveSample | None = None
+        """The sample of the live data, once it is finished."""
         self.picks = ValueSample(in_use, keyspace, decrypt_for)
         self.old: Sample = []
         self.old_bytes = 0
@@ -88,6 +90,8 @@ class Inventory:
         """Whether a recount was cut short, so that a folder may have more keys than `live` gives it."""
         self.has_unread_history = False
         """Whether the sample of old revisions may have missed a writer."""
+        self.has_skipped_keys = False
+        """Whether that sample has left out deleted keys, because their search would hold up writes."""
         self.has_clear_leader = True
         """Whether that sample is precise enough to tell who wrote most."""
         self.was_compacted = False
@@ -115,6 +119,7 @@ class Inventory:
                 return
         await self._sampling.count(self._decoding[0])
         await self._sampling.refine(largest_first=True)
+        self.live_sample = LiveSample(self._sampling.resources)
         self._use_sample()
         await self._link.each(self._count_namespace, range(len(self.samples)))
         least, likely, most = self.live_size
@@ -188,6 +193,7 @@ class Inventory:
         """Replace samples, which can miss a few large values, by what can be read in a few seconds.
 
         The resources that look smallest come first: they are quickly read unless they hide such values.
+        A crowded one keeps its sample: it cannot be read in that time.
         """
         live = Usage(*self._decoding)
         footprint = Footprint()
@@ -197,8 +203,8 @@ class Inventory:
         deadline = clock() + _READ_SECONDS
         timed_out = False
         unread: list[tuple[ResourceSample, Weighted]] = []
-        while remaining and not timed_out:
-            sample = remaining.pop()
+        while not timed_out and (readable := [each for each in remaining if not each.is_crowded]):
+            remaining.remove(sample := readable[-1])
             values_read = 0
             last_key = b""
             chunks = reader.read(*sample.span, 0)
@@ -225,7 +231,8 @@ class Inventory:
                 live.add(entry, number, _unread_span(sample))
         self.live = live
         self.samples = remaining
-        self.estimated = self.half_recounted = timed_out
+        self.estimated = bool(unread)
+        self.half_recounted = timed_out
         self._set_live_size(footprint, (sample for sample, _ in unread))
 
     def _add(self, entries: Iterable[tuple[KeyValue, int]], among: Span | None = None) -> None:
@@ -235,8 +242,12 @@ class Inventory:
             self.deletions.count_live(entry, number)
             self._live_keys.add(entry, number)
 
-    async def count_old(self, compacted: int, revision: int) -> None:
-        """Estimate the old revisions from `compacted` up to `revision`. Call `count_live` first."""
+    async def count_old(self, compacted: int, revision: int, max_stall: float) -> None:
+        """Estimate the old revisions from `compacted` up to `revision`. Call `count_live` first.
+
+        The search for deleted keys ends once it has held up writes for `max_stall` seconds. With 0 there is
+        none.
+        """
         non_live_bytes = self._in_use - self.live_size.likely
         # Less than a tenth is no cause, and is within the error of a sample.
         negligible = self._in_use // 10 if self.samples else 0
@@ -247,7 +258,7 @@ class Inventory:
         if kept.length <= 0:
             return
         keyspace, decrypt_for = self._decoding
-        reader = await probed_reader(self._client, self._link)
+        reader = await probed_reader(self._client, self._link, max_stall)
         random = Random(kept.head)  # noqa: S311  # an unchanged etcd gets the same draws
         history = KeyHistory(reader, kept, self.deletions, random)
         grouper = Grouper(keyspace, By.WRITER, decrypt_for)
@@ -263,22 +274,29 @@ class Inventory:
             self.stand_ins = history.stand_ins(self.old)
             self.old_sampled = not estimate.is_exact
             self.has_unread_history = estimate.may_have_missed_keys
+            self.has_skipped_keys = estimate.has_skipped_keys
             self.has_clear_leader = estimate.has_clear_leader
             self.deletions.count_deleted(self.old)
-        with suppress(RevisionCompacted):
+        with suppress(RevisionCompacted, TimeoutError):
             # Exact counts show whether new keys have replaced the deleted ones.
             for prefix in self.deletions.prefixes():
-                lost = await self._count_keys(prefix, compacted) - await self._count_keys(
-                    prefix, kept.head
-                )
-                self.deletions.compare(prefix, lost)
+                if not any(each.span[0].startswith(prefix) for each in self._crowded):
+                    span = (prefix, prefix_end(prefix)) if prefix else EVERYTHING
+                    before, _ = await reader.count(span, compacted)
+                    after, _ = await reader.count(span, kept.head)
+                    self.deletions.compare(prefix, before - after)
 
-    async def _count_keys(self, prefix: bytes, revision: int) -> int:
-        span = (prefix, prefix_end(prefix)) if prefix else EVERYTHING
-        answer = await self._client.range(
-            *span, revision=revision, count_only=True, serializable=True
-        )
-        return answer.count
+    @property
+    def _crowded(self) -> list[ResourceSample]:
+        return [each for each in self.samples if each.is_crowded]
+
+    async def count_keys(self, prefix: bytes) -> int:
+        """Count the live keys with a prefix, which lies within one resource."""
+        span = prefix, prefix_end(prefix)
+        for each in self._crowded:
+            if each.span[0] <= prefix < each.span[1]:
+                return await each.count_keys(self._client, span)
+        return (await self._client.range(*span, count_only=True, serializable=True)).count
 
 
 def _add_to_footprint(resource: ResourceSample, footprint: Footprint) -> Weighted:

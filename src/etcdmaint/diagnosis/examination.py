@@ -61,8 +61,8 @@ from etcdmaint.health.quota import NEARLY_FULL
 from etcdmaint.health.readings import readings
 from etcdmaint.health.result import Check, CheckName
 from etcdmaint.health.survey import Scrape, Survey, scrape
-from etcdmaint.health.symptoms import SLOW_SECONDS
-from etcdmaint.health.timed_reads import time_reads
+from etcdmaint.health.symptoms import ENOUGH_READS, SLOW_SECONDS
+from etcdmaint.health.timed_reads import EVERY, time_member, time_reads
 from etcdmaint.quantities import format_size
 from etcdmaint.storage.activity import Activity, follow
 from etcdmaint.storage.source import ClusterSource, choose
@@ -71,6 +71,11 @@ from etcdmaint.task_group import TaskGroup
 
 # An overloaded member is slow to give the metrics that show it.
 _METRICS_SECONDS = 4.0
+# Under NOSPACE nobody writes, and the watch only has to time enough reads.
+_WATCH_WHEN_FULL = 1.25
+# So many reads, so many seconds apart, show whether the member struggles.
+_FIRST_READS = 3
+_FIRST_READS_EVERY = 0.02
 _TICKET_HELD = "Another client holds the lock that a rescue takes."
 _CONNECTION_CRD = Location(
     "apiextensions.k8s.io", "customresourcedefinitions", "", f"etcdconnections.{ETCDMAINT_GROUP}"
@@ -95,7 +100,8 @@ class Examination:
     """Measures what a surveyed cluster stores and who writes, within the given seconds.
 
     `counting_seconds` limits each count on a member near by. For a distant one, the network's time is added.
-    `watching_seconds` is how long the writes are watched. `survey` is updated with the later readings.
+    `watching_seconds` is how long the writes are watched, unless etcd is full. `survey` is updated with the
+    later readings.
     """
 
     cluster: ClusterClient
@@ -110,6 +116,8 @@ class Examination:
     """Whether quota protection is on; None if that is not known."""
     target: Target = field(default_factory=lambda: Target(seeds=()))
     """What is known of the members' hosts."""
+    exits_when_full: bool = False
+    """Whether the members' processes exit on a full etcd. Only a whole watch may show that."""
 
     async def facts(
         self,
@@ -180,21 +188,6 @@ class Examination:
                     return not (await read_tickets(client, timeout=_METRICS_SECONDS)).held
         return False
 
-    async def _link_to(self, member_id: int) -> Link:
-        """Return the link to a member, whose round trip decides how many requests are sent at once.
-
-        A member whose reads were slow counts as near by: it must not get more requests at once.
-        """
-        client = self.cluster.client(member_id)
-        timed = self.survey.reads.get(member_id)
-        if timed is None or not timed.seconds:
-            return await Link.to(client)
-        # Without the network's part (`on_the_way`), this is the time that the member itself took.
-        if median_low(timed.seconds) - timed.on_the_way > SLOW_SECONDS:
-            return Link()
-        # Also on loopback, which may be a forwarded port.
-        return await Link.measured(client, timed.round_trip)
-
     async def _measure_member(self, facts: Facts, member_id: int) -> Facts:
         """Add all that is read from one member: its contents, the writes, and the state of etcdmaint there."""
         client = self.cluster.client(member_id)
@@ -202,7 +195,7 @@ class Examination:
         assert status is not None
         # Before anything slow: a rescue may end meanwhile.
         facts = await self._with_rescue_signs(facts, client)
-        link = await self._link_to(member_id)
+        link = await _link_to(client) if facts.majority else await Link.to(client)
         self.counting_seconds = link.allow(self.counting_seconds)
         facts = replace(facts, round_trip=link.round_trip)
         # The read needs a majority. A plan under NOSPACE leaves the prediction to the rescue.
@@ -358,6 +351,10 @@ class Examination:
         The writes are watched, and some reads timed, between two readings of the metrics. The first reading is
         taken anew, so that our own counting is not taken for the clients' load.
         """
+        every = EVERY
+        if AlarmKind.NOSPACE in facts.alarms and not self.exits_when_full:
+            self.watching_seconds = min(self.watching_seconds, _WATCH_WHEN_FULL)
+            every = _WATCH_WHEN_FULL / ENOUGH_READS
         survey_scrape = self.survey.latest
         surveyed = {
             each: metrics for each, metrics in self.survey.latest.members.items() if metrics
@@ -366,7 +363,7 @@ class Examination:
         earlier = await self._scrape([*{*surveyed, *answering}])
         async with TaskGroup() as group:
             timing = self.watching_seconds if facts.majority else 0.0
-            reads = group.create_task(time_reads(self.cluster, timing))
+            reads = group.create_task(time_reads(self.cluster, timing, every))
             activity = await self._watch_writes(facts, member_id)
         facts = evidence.with_writers(facts, activity)
         latest = await self._scrape([each for each, metrics in earlier.members.items() if metrics])
@@ -420,6 +417,22 @@ class Examination:
             )
         full_in = full_in and max(full_in - elapsed, 0)
         return replace(facts, full_in=full_in, full_by=full_by)
+
+
+async def _link_to(client: MemberClient) -> Link:
+    """Return the link to a member, whose round trip decides how many requests are sent at once.
+
+    A member whose reads are slow counts as near by: it must not get more requests at once. The reads need a
+    majority.
+    """
+    timed = await time_member(client, _FIRST_READS, _FIRST_READS_EVERY)
+    if not timed.seconds:
+        return await Link.to(client)
+    # Without the network's part (`on_the_way`), this is the time that the member itself took.
+    if median_low(timed.seconds) - timed.on_the_way > SLOW_SECONDS:
+        return Link()
+    # Also on loopback, which may be a forwarded port.
+    return Link(timed.round_trip)
 
 
 def _in_use_growth(before: MemberMetrics | None, after: MemberMetrics | None) -> int:

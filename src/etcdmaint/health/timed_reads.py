@@ -16,7 +16,7 @@ from etcdmaint.etcd.cluster import ClusterClient, voters_of
 from etcdmaint.task_group import TaskGroup
 
 # Seconds. Reads that are far apart do not meet the same stall.
-_EVERY = 0.5
+EVERY = 0.5
 _TIMEOUT = 2.0
 # The queues of a link may make a round trip so many times as long.
 _QUEUED = 3
@@ -44,18 +44,22 @@ class TimedReads:
         return max(self.round_trip, min(self.usual_trip, _QUEUED * self.round_trip))
 
 
-async def time_reads(cluster: ClusterClient, seconds: float) -> dict[int, TimedReads]:
-    """Read one key twice a second at each voter, for so many seconds. Raises no EtcdError."""
+async def time_reads(
+    cluster: ClusterClient, seconds: float, every: float = EVERY
+) -> dict[int, TimedReads]:
+    """Read one key at each voter, `every` so many seconds, for so many `seconds`. Raises no EtcdError."""
     tasks = {}
     async with TaskGroup() as group:
         with suppress(EtcdError):
             for member_id, client in voters_of(cluster).items():
-                tasks[member_id] = group.create_task(_at_member(client, seconds))
+                tasks[member_id] = group.create_task(
+                    time_member(client, int(seconds / every), every)
+                )
     return {member_id: task.result() for member_id, task in tasks.items()}
 
 
-async def _at_member(client: MemberClient, seconds: float) -> TimedReads:
-    """Time reads and plain round trips at one member. No request waits for an earlier one."""
+async def time_member(client: MemberClient, count: int, every: float) -> TimedReads:
+    """Time `count` reads and plain round trips at one member. No request waits for an earlier one."""
     reads: list[float] = []
     trips: list[float] = []
 
@@ -70,8 +74,8 @@ async def _at_member(client: MemberClient, seconds: float) -> TimedReads:
             durations.append(loop.time() - began)
 
     async with TaskGroup() as group:
-        for number in range(int(seconds / _EVERY)):
-            await asyncio.sleep(_EVERY if number else 0)
+        for number in range(count):
+            await asyncio.sleep(every if number else 0)
             group.create_task(timed(partial(client.range, LOCK_KEY, count_only=True), reads))
             # The member list needs neither raft nor the database.
             group.create_task(timed(partial(client.member_list, linearizable=False), trips))

@@ -31,6 +31,13 @@ async def sample_copy(
             live = await sample_live(member, Keyspace(prefix.encode()))
     except (EtcdError, TimeoutError):
         return None
+    return copy_by_sample(live, status, metrics)
+
+
+def copy_by_sample(
+    live: LiveSample, status: MemberStatus, metrics: MemberMetrics | None
+) -> CopySize:
+    """Estimate the copy of a member with these live values."""
     old, mean = _history(live, status.header.revision, metrics)
     # History is only a guess. So limit the sum to what the copy takes if the file is packed most tightly.
     growth = sum(max(0, file_bytes(size) - tightest_bytes(size)) * count for size, count in live)

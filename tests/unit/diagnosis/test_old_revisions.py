@@ -10,19 +10,25 @@ from types import SimpleNamespace
 import pytest
 
 from etcdmaint.compression.resources import Keyspace
+from etcdmaint.diagnosis import evidence
 from etcdmaint.diagnosis._measuring.contents import ContentsReader
 from etcdmaint.diagnosis._old_revisions.draws import KeptHistory, WeightedRows
 from etcdmaint.diagnosis._old_revisions.past_reader import PastReader
+from etcdmaint.diagnosis._old_revisions.rounds import Rounds
 from etcdmaint.diagnosis._remedies.writers import stop_writer_step
 from etcdmaint.diagnosis.findings import Facts, Role
 from etcdmaint.etcd._link import Link
+from etcdmaint.etcd.types import KeyValue
+from etcdmaint.storage.groups import By, Grouper
 from tests.sampling import soak
 from tests.unit.compression import objects
 from tests.unit.defrag.pretended import now, timeless
+from tests.unit.diagnosis import diagnosing
 from tests.unit.storage.versioned_etcd import VersionedEtcd
 from tests.workloads import MIB, SHAPES, Workload, Writer, drawn
 
 LARGE = bytes(3 * MIB // 2 - 1000)
+NOTHING = Facts(members=())
 
 
 def member_with(workload):
@@ -36,7 +42,7 @@ def member_with(workload):
     return member
 
 
-def examine(member, *, seconds=0.004, round_trip=0.001, hidden_bytes=0):
+def examine(member, *, seconds=0.004, round_trip=0.001, hidden_bytes=0, known=NOTHING):
     """Return the rows, what is not known, and the time. Each request takes so many `seconds`."""
     member.seconds = seconds
     history = SimpleNamespace(compacted_revision=member.compacted, revision=member.revision)
@@ -48,7 +54,7 @@ def examine(member, *, seconds=0.004, round_trip=0.001, hidden_bytes=0):
         reader = ContentsReader(
             member, in_use, Keyspace(), lambda *_: None, link.allow(10), [], link
         )
-        facts = await reader.add_to(Facts(members=()), history, None)
+        facts = await reader.add_to(known, history, None)
         return SimpleNamespace(
             rows=facts.rewritten, unknown=" ".join(reader.unknown), seconds=now() - began
         )
@@ -363,7 +369,7 @@ def test_counts_that_hold_up_writes_do_not_overlap(count_seconds, most_at_once):
         return SimpleNamespace(count=0, kvs=())
 
     async def count_often():
-        reader = PastReader(SimpleNamespace(range=answer), Link(0.001))
+        reader = PastReader(SimpleNamespace(range=answer), Link(0.001), 6)
         await reader.link.each(partial(reader.count, (b"a", b"b")), range(1, 20))
 
     timeless(count_often())
@@ -402,20 +408,98 @@ def test_many_small_writers_of_a_resource_are_added_up_and_no_smaller_client_is_
     assert step.text.startswith("Reduce the writes to leases.coordination.k8s.io/kube-node-lease")
 
 
-def test_the_sample_ends_if_its_counts_hold_up_writes_for_long():
-    member = member_with(two_writers())
+def past_counts(member, delays=()):
+    """Return the list of the spans that will be counted at past revisions. The counts take these `delays`."""
     read = member.range
     counts = []
+    delays = iter(delays)
 
     async def count_slowly(*span, **options):
         if options.get("count_only") and options.get("revision"):
             counts.append(span)
-            await asyncio.sleep(1)
+            await asyncio.sleep(next(delays, 0))
         return await read(*span, **options)
 
     member.range = count_slowly
-    assert examine(member).rows == ()
-    assert len(counts) <= 7
+    return counts
+
+
+@pytest.mark.parametrize(
+    ("alarms", "seconds", "counted"),
+    [(frozenset(), 1, 1), (frozenset(), 0.06, 5), (diagnosing.FULL, 1.1, 6)],
+    ids=["one long count", "short counts", "nobody can write"],
+)
+def test_the_sample_ends_if_its_counts_hold_up_writes(alarms, seconds, counted):
+    member = member_with(two_writers())
+    counts = past_counts(member, cycle([seconds]))
+    assert examine(member, known=Facts(members=(), alarms=alarms)).rows == ()
+    assert len(counts) == counted
+
+
+def test_delays_that_are_not_due_to_the_keys_do_not_end_the_sample():
+    workload = two_writers()
+    member = member_with(workload)
+    past_counts(member, [0.2, 0.01, *[0.2] * 10])
+    assert workload.verdict(examine(member).rows) == "right"
+
+
+@pytest.mark.parametrize(
+    ("quota", "known", "is_searched"),
+    [(64, {}, False), (30, {}, True), (64, {"never_compacted": 400}, True), (0, {}, True)],
+    ids=["half full", "nearly full", "never compacted", "no quota"],
+)
+def test_deleted_keys_are_searched_for_only_if_a_finding_may_depend_on_them(
+    quota, known, is_searched
+):
+    member = VersionedEtcd()
+    for number in range(200):
+        member.write(b"/shop/stock/%d" % number, bytes(110_000))
+    write_and_delete(member, b"/shop/results", 50, bytes(100_000))
+    counts = past_counts(member)
+    report = diagnosing.member(size=27, in_use=27, quota=quota)
+    result = examine(member, known=Facts(members=(report,), **known))
+    assert (bool(counts), bool(result.rows), result.unknown) == (is_searched, is_searched, "")
+
+
+@pytest.mark.parametrize("namespaces", [1, 40])
+def test_a_resource_of_very_many_replaced_keys_is_passed_only_for_its_live_data(
+    namespaces, monkeypatch
+):
+    """A tenth of the keys of a real case, and of each limit."""
+    monkeypatch.setattr("etcdmaint.diagnosis._inventory.READ_WHOLE_BYTES", 0)
+    monkeypatch.setattr("etcdmaint.diagnosis._old_revisions.live_keys._LISTED_KEYS", 4000)
+    for module in ("storage.sample", "diagnosis._old_revisions.deleted_keys"):
+        monkeypatch.setattr(f"etcdmaint.{module}.CROWDED_KEYS", 10_000)
+    for module in ("storage.sample", "storage._sampling.parts"):
+        monkeypatch.setattr(f"etcdmaint.{module}.MAX_COUNTED_KEYS", 30_000)
+    keys = [
+        b"/registry/configmaps/team-%d/run-%08x" % (n % namespaces, n * 2654435761 % 2**32)
+        for n in range(70_000)
+    ]
+    value = objects.protobuf(size=300, more=objects.managed("runner"))
+    member = VersionedEtcd()
+    member.apply((key, value) for key in keys[:35_000])
+    member.compact()
+    for old, new in zip(keys[:35_000], keys[35_000:], strict=True):
+        member.apply([(new, value), (old, None)])
+    size = member.in_use // MIB
+    known = Facts(members=(diagnosing.member(size=size, in_use=size, quota=size + 1),))
+    result = examine(member, known=known)
+    assert "a sample explains too little" in result.unknown
+    assert sum(member.passed_keys) < 2.1 * len(keys)
+    assert len(member.passed_keys) < 700
+
+
+def test_a_deletion_counts_for_the_writer_of_the_deleted_value():
+    key = b"/registry/configmaps/web/flag"
+    value = KeyValue(key, objects.protobuf(size=20, more=objects.managed("amber")), 1, 2, 2)
+    deletion = KeyValue(key, b"", 0, 0, 3)
+    reading = Keyspace(), lambda *_: None
+    rounds = Rounds(Grouper(reading[0], By.WRITER, reading[1]))
+    rounds.add([(value, 10), (deletion, 10)])
+    rows = evidence.of_old(rounds.sample, rounds.bytes, *reading)
+    assert [(each.writer, each.percent) for each in rows] == [("amber", 100)]
+    assert rounds._bytes_by_writer[0].keys() == {"amber"}
 
 
 def test_a_burst_among_many_live_keys_is_not_blamed_on_a_smaller_writer():

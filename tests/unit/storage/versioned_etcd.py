@@ -30,6 +30,8 @@ class VersionedEtcd:
         self.compacted = 0
         self.changes = []
         self.loads = []
+        self.passed_keys = []
+        """The keys that each request has passed in the index, also deleted ones. Writes wait meanwhile."""
         self.before_request = lambda: None
         self._by_key = {}
         self._keys = []
@@ -110,6 +112,7 @@ class VersionedEtcd:
             self._keys = sorted(self._by_key)
         first = bisect_left(self._keys, key)
         stop = len(self._keys) if end == b"\0" else bisect_left(self._keys, end or key + b"\0")
+        self.passed_keys.append(stop - first)
         total = self._count(first, stop, revision)
         entries = self._entries(first, stop, revision)
         entries = list(islice(entries, 0 if count_only else min(limit or total, total)))

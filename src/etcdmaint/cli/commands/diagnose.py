@@ -308,7 +308,7 @@ async def examine_cluster(
     from etcdmaint.cli.source._failed_copies import read_failed_copies
     from etcdmaint.cli.source._frame_readers import with_readers
     from etcdmaint.cli.source._identity import pinning_flags, with_identity
-    from etcdmaint.cli.source._member_file import database_of, noting_exits
+    from etcdmaint.cli.source._member_file import database_of, exits_when_full, noting_exits
     from etcdmaint.cli.source.api_server_cache import compare_cache_at
     from etcdmaint.diagnosis._measuring.policies import policy_report
     from etcdmaint.diagnosis._measuring.reported import with_reported
@@ -351,6 +351,7 @@ async def examine_cluster(
                 WATCHING_SECONDS,
                 protected=protected,
                 target=target,
+                exits_when_full=exits_when_full(connection),
             )
             facts = await examination.facts(
                 partial(compare_hashes_at, connection) if deep else None,

@@ -45,6 +45,7 @@ from etcdmaint.health.room import QuotaUsage, ValueSizes, copied_by_compaction
 from etcdmaint.quantities import format_count, format_duration
 from etcdmaint.storage._adjacent_values import AdjacentValues
 from etcdmaint.storage._read_rate import DEFAULT_BYTES_PER_SECOND
+from etcdmaint.storage._sampling.live_sample import LiveSample
 from etcdmaint.storage.quota_usage import quota_usage
 from etcdmaint.storage.scan import MOST_FAILURES, PASSING, ScanProgress
 from etcdmaint.storage.value_sizes import ValueSizeSampler
@@ -202,14 +203,21 @@ async def _warn_of_slow_steps(compaction: SteppedCompaction, revision: int) -> N
 
 
 async def obstacle_to_compact(
-    connection: ConnectionOptions, cluster: ClusterClient, state: State, interval: float
+    connection: ConnectionOptions,
+    cluster: ClusterClient,
+    state: State,
+    interval: float,
+    live: LiveSample | None = None,
 ) -> str:
     """Return why `compact` may be refused for room, and what to do then, or "". It is for `diagnose`.
 
-    It goes by a sample, where `compact` would scan etcd. Raises CompactionRefused under NOSPACE, and EtcdError.
+    It goes by the sample `live`, or by a new one, where `compact` would scan etcd. Raises CompactionRefused
+    under NOSPACE, and EtcdError.
     """
     await _DiskGuard(connection, cluster, state.revision).require_room()
     store = _Store(connection, cluster, state.revision, tell=lambda _: None)
+    if live is not None:
+        store.sampler.use(live, SystemClock().monotonic())
     compaction = SteppedCompaction(cluster, state.revision, store, connection.command_timeout)
     verdict = await compaction.preview()
     # `revisions` is how many the first step could compact now.
@@ -387,7 +395,7 @@ class _Store:
         self._connection = connection
         self._cluster = cluster
         self._keyspace = Keyspace(connection.target.kubernetes_prefix.encode())
-        self._sampler = ValueSizeSampler(SystemClock())
+        self.sampler = ValueSizeSampler(SystemClock())
         self._disks = DiskCheck(connection.target, connection.command_timeout, revision)
         self._quota = connection.target.quota_bytes
         self.last = QuotaUsage()
@@ -413,7 +421,7 @@ class _Store:
     async def _values(self) -> ValueSizes:
         """Return the live values. They are counted if a disk is at stake: a sample can miss large ones."""
         counted = await self._disks.live_values(self._cluster) if self.last.disk else None
-        return counted or await self._sampler.read(self._cluster, self._keyspace)
+        return counted or await self.sampler.read(self._cluster, self._keyspace)
 
     async def wait_for_snapshot(self) -> None:
         """Wait a moment while a snapshot is read, and say so once."""

@@ -79,6 +79,11 @@ async def noting_exits(cluster: ClusterClient, exited: set[int]) -> AsyncIterato
         await asyncio.wait([polling])
 
 
+def exits_when_full(connection: ConnectionOptions) -> bool:
+    """Return whether this host's etcd exits together with the controllers, which a full etcd makes exit."""
+    return connection.place is not None and INSTALLERS[connection.place.profile].one_process
+
+
 def does_not_stay_up(connection: ConnectionOptions, facts: Facts, *, has_exited: bool) -> bool:
     """Return whether the members are down so much that this host's file may show more than they did.
 
@@ -89,9 +94,8 @@ def does_not_stay_up(connection: ConnectionOptions, facts: Facts, *, has_exited:
     # Only a host profile leads to the file.
     if connection.place is None:
         return False
-    if INSTALLERS[connection.place.profile].one_process:
-        # etcd exits together with the controllers. Even if it was measured, a plan that needs a running etcd
-        # would not get to its end.
+    if exits_when_full(connection):
+        # Even if etcd was measured, a plan that needs a running etcd would not get to its end.
         return has_exited or not facts.majority or not facts.measured
     # Elsewhere an exit counts only if the majority or the size of the live data is missing too.
     return not facts.measured or (has_exited and (not facts.majority or facts.live is None))

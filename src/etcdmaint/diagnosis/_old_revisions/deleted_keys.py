@@ -30,7 +30,7 @@ from etcdmaint.diagnosis._old_revisions.key_range import KeyRange
 from etcdmaint.diagnosis._old_revisions.key_search import Found, KeyIndex, KeySearch
 from etcdmaint.diagnosis._old_revisions.live_keys import LiveKeys
 from etcdmaint.etcd.types import KeyValue, prefix_end
-from etcdmaint.storage.sample import ResourceSample
+from etcdmaint.storage.sample import CROWDED_KEYS, ResourceSample
 from etcdmaint.storage.scan import EVERYTHING, Span
 from etcdmaint.storage.usage import size_of
 
@@ -78,6 +78,8 @@ class DeletionSampler:
         self._link = history.reader.link
         self._ranges: list[KeyRange] = []
         self._folders = 0
+        self.has_skipped_keys = False
+        """Whether a resource with new or deleted keys has too many keys to be searched."""
 
     @property
     def has_covered_history(self) -> bool:
@@ -98,7 +100,7 @@ class DeletionSampler:
         # etcd counts a range by walking through its keys. So cut the largest resources out first, or each count
         # of a range that contains one would be slow.
         by_keys = sorted(self._index.live.sampled, key=lambda each: -each.values)
-        resources = by_keys[:_LARGE_RESOURCES]
+        resources = by_keys[: max(_LARGE_RESOURCES, sum(each.is_crowded for each in by_keys))]
         await self._link.each(self._add_resource, resources)
         large = sorted(each.span for each in resources)
         edges = [EVERYTHING[0], *(edge for span in large for edge in span), EVERYTHING[1]]
@@ -115,6 +117,9 @@ class DeletionSampler:
         So the part that has just lost keys is a range of its own. The rest is left out if the resource shows no
         new keys, and has no fewer than at the oldest revision. A search there would find nothing, and its
         counts would be the slowest, since etcd walks through every key of a span to count it.
+
+        A crowded resource is not counted at all. Only the part that has just lost keys is searched, if that is
+        much smaller.
         """
         start, end = resource.span
         oldest = self._kept.oldest
@@ -122,6 +127,11 @@ class DeletionSampler:
         turnover = self._index.live.turnover_in(resource.span)
         spans = [turnover] if turnover else []
         has_changed = any(entry.create_revision > oldest for entry in resource.entries)
+        if resource.is_crowded:
+            self.has_skipped_keys |= has_changed or bool(turnover)
+            small = (span for span in spans if self._live_keys_in(span) <= CROWDED_KEYS // 2)
+            self._ranges += map(self._new_folder, small)
+            return
         if not has_changed:
             keys_then, _ = await self._history.reader.count(resource.span, oldest)
             has_changed = keys_then > resource.values
@@ -135,6 +145,11 @@ class DeletionSampler:
         if resource.values > _WIDE_KEYS:
             for folder in folders:
                 folder.blocks = await self._blocks(folder.span)
+
+    def _live_keys_in(self, span: Span) -> int:
+        """Estimate the number of live keys in a span."""
+        known = self._index.live.known
+        return sum(known[self._index.keys[at]].number for at in self._index.places(span))
 
     async def _blocks(self, span: Span) -> WeightedRows[Span] | None:
         """Divide a span at known keys, and weigh the blocks by their keys in the middle of the history.

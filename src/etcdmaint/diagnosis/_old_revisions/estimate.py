@@ -52,7 +52,8 @@ _NEGLIGIBLE_IF_COSTLY = 0.15
 class OldRevisionEstimate:
     """Estimates who wrote the `expected_bytes` that live data does not explain.
 
-    Its `rounds` can be used wherever `run` is cut short.
+    Its `rounds` can be used wherever `run` is cut short. If the history's reader may not hold up writes at all,
+    deleted keys are not searched for.
     """
 
     def __init__(
@@ -63,6 +64,8 @@ class OldRevisionEstimate:
         """Whether the rounds have every key with old revisions."""
         self.may_have_missed_keys = True
         """Whether a writer can be missing from the rounds."""
+        self.has_skipped_keys = False
+        """Whether deleted keys were not searched for where some may be."""
         self._live = live
         self._history = history
         self._grouper = grouper
@@ -91,11 +94,15 @@ class OldRevisionEstimate:
         is_costly = self._live.sampled or not self._link.is_known_near
         negligible = _NEGLIGIBLE_IF_COSTLY if is_costly else _NEGLIGIBLE_SHARE
         enough_bytes = (1 - negligible) * self._expected_bytes
-        if updates.guessed_bytes > enough_bytes:
+        may_search = self._history.reader.max_stall > 0
+        if updates.guessed_bytes > enough_bytes or not may_search:
             await self._add_rounds(MIN_ROUNDS, updates, None)
             if self._is_settled() and self.rounds.bytes > enough_bytes:
                 self.is_exact = updates.is_exact
                 self.may_have_missed_keys = False
+                return
+            if not may_search:
+                self.has_skipped_keys = True
                 return
             self.rounds = Rounds(self._grouper)
         if self._live.sampled:
@@ -108,12 +115,16 @@ class OldRevisionEstimate:
         deletions = DeletionSampler(self._live, self._history)
         listed = clock()
         await deletions.find_folders()
+        self.has_skipped_keys = deletions.has_skipped_keys
         # If finding the folders took 1.6 s instead of up to 0.8 s, each round gets half the effort.
         self._effort = max(_SLOW_SECONDS / max(clock() - listed, _SLOW_SECONDS), _MIN_EFFORT)
         await self._add_rounds(MIN_ROUNDS, updates, deletions)
         while not self._is_settled() and self._may_go_on(clock() - began):
             # Each revision has probably been visited, so more rounds would hardly find other keys.
             if deletions.has_covered_history and self.has_clear_leader:
+                break
+            # Most old revisions are probably those of the skipped keys, which no further round finds.
+            if self.has_skipped_keys and 2 * self.rounds.bytes < self._expected_bytes:
                 break
             await self._add_rounds(2, updates, deletions)
         self.may_have_missed_keys = bool(self._live.sampled) or not deletions.has_covered_history

@@ -20,10 +20,8 @@ from etcdmaint.storage.scan import EVERYTHING, Span
 _NARROW_SECONDS = 0.003
 # From afar, one more request for a wide span may be open for each of these seconds of round trip.
 _WIDE_SPACING = 0.03
-# A request that takes this much longer than the quickest has held up writes. The sample ends when such
-# requests have taken so long in all.
-_STALL_SECONDS = 0.1
-_MAX_STALLED_SECONDS = 6.0
+# A client notices a write that waits this long.
+_STALL_SECONDS = 0.05
 _QUICK_SECONDS = 0.03
 _PROBES = 4
 _STEADY_FACTOR = 1.3
@@ -31,13 +29,13 @@ _STEADY_FACTOR = 1.3
 _FORWARDED_SECONDS = 0.055
 
 
-async def probed_reader(member: MemberClient, link: Link) -> PastReader:
+async def probed_reader(member: MemberClient, link: Link, max_stall: float) -> PastReader:
     """Return a reader that has timed a few reads of a missing key. Raises EtcdError.
 
     A link to this host is not measured, but may be a forwarded port. Its answers are then all late by the same
     time, which those of a starved or struggling member are not. It gets a few requests at once.
     """
-    reader = PastReader(member, link)
+    reader = PastReader(member, link, max_stall)
     clock = asyncio.get_running_loop().time
     times: list[float] = []
     while len(times) < _PROBES and not reader.answers_quickly:
@@ -46,7 +44,7 @@ async def probed_reader(member: MemberClient, link: Link) -> PastReader:
         times.append(clock() - began)
     if link.round_trip or reader.answers_quickly or max(times) > _STEADY_FACTOR * min(times):
         return reader
-    return PastReader(member, Link(min(*times, _FORWARDED_SECONDS)))
+    return PastReader(member, Link(min(*times, _FORWARDED_SECONDS)), max_stall)
 
 
 class PastReader:
@@ -54,11 +52,13 @@ class PastReader:
 
     To count or list a span, etcd passes all its keys, also the deleted ones, and writes nothing meanwhile.
     If such requests overlap, only one write gets through between two of them. So they wait for each other,
-    unless the span has proved to be narrow.
+    unless the span has proved to be narrow. Once they have held up writes for `max_stall` seconds in all, no
+    wide span is passed.
     """
 
-    def __init__(self, member: MemberClient, link: Link) -> None:
+    def __init__(self, member: MemberClient, link: Link, max_stall: float) -> None:
         self.member = member
+        self.max_stall = max_stall
         self.link = link.for_small_requests()
         self.quickest_seconds = math.inf
         """The least time that a request has taken. A count that takes far longer keeps etcd busy."""
@@ -66,8 +66,10 @@ class PastReader:
         # Before 3.7, etcd loads the value of each key that it lists. So near by, one list is open at a time.
         self._list_slots = link.slots
         self._wide_slots = asyncio.Semaphore(1 + int(link.round_trip / _WIDE_SPACING))
-        self._stalled_seconds = 0.0
         self._narrow_spans: list[Span] = []
+        # The least time in which etcd has passed each wide span, and the span of each slow request.
+        self._wide_spans: dict[Span, float] = {}
+        self._stalls: list[Span] = []
         # Each round halves the same spans at the oldest revision.
         self._counts: dict[tuple[Span, int], tuple[RangeResult, float]] = {}
 
@@ -102,17 +104,31 @@ class PastReader:
             async with self._wide_slots:
                 # The request before this one may have shown it.
                 if not self._is_narrow(span):
-                    if self._stalled_seconds > _MAX_STALLED_SECONDS:
+                    if self._stalled_seconds() >= self.max_stall:
                         raise TimeoutError
-                    sent = self.requests
+                    # A remembered count is not sent again.
+                    is_sent = "count_only" not in options or (span, revision) not in self._counts
                     answer, seconds = await self._range(slots, span, revision, **options)
-                    # A remembered count was not sent again.
-                    if self.requests > sent and seconds > self.quickest_seconds + _STALL_SECONDS:
-                        self._stalled_seconds += seconds
-                    if seconds < self.quickest_seconds + _NARROW_SECONDS:
-                        self._narrow_spans.append(span)
+                    if is_sent:
+                        self._note(span, seconds - self.quickest_seconds)
                     return answer, seconds
         return await self._range(slots, span, revision, **options)
+
+    def _note(self, span: Span, seconds: float) -> None:
+        """Record that etcd has passed a wide span in so many `seconds` more than its quickest answer."""
+        if seconds < _NARROW_SECONDS:
+            self._narrow_spans.append(span)
+        self._wide_spans[span] = min(seconds, self._wide_spans.get(span, math.inf))
+        if seconds > _STALL_SECONDS and self._walk_seconds(span) > _STALL_SECONDS:
+            self._stalls.append(span)
+
+    def _walk_seconds(self, span: Span) -> float:
+        """Return the least time that a span, or one around it, has taken. More is due to other load."""
+        return min(time for wide, time in self._wide_spans.items() if _is_within(span, wide))
+
+    def _stalled_seconds(self) -> float:
+        """Return for how long the requests have held up writes so that a client notices it."""
+        return sum(time for time in map(self._walk_seconds, self._stalls) if time > _STALL_SECONDS)
 
     def _is_narrow(self, span: Span) -> bool:
         return any(_is_within(span, narrow) for narrow in self._narrow_spans)

@@ -41,9 +41,13 @@ class Rounds:
     def add(self, sample: Sample) -> None:
         """Add one round's estimate. Raises KmsUnavailable."""
         sizes = Counter[str]()
+        writers: dict[bytes, str] = {}
         for entry, number in sample:
-            group = self._grouper.group(entry)
-            sizes[group.by or group.resource] += round(size_of(entry) * number)
+            # The record of a deletion names no manager. It counts for the writer of the value before it.
+            if entry.version or entry.key not in writers:
+                group = self._grouper.group(entry)
+                writers[entry.key] = group.by or group.resource
+            sizes[writers[entry.key]] += round(size_of(entry) * number)
         for entry, number in sample:
             self.value_bytes += len(entry.value) * (entry not in self._numbers)
             self._numbers[entry] += number
