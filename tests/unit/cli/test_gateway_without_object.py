@@ -175,3 +175,12 @@ def test_nothing_is_changed_beside_the_object_of_another_connection(cluster, ver
 def test_status_says_which_object_it_has_looked_for(etcdmaint, monkeypatch):
     said = Cluster(etcdmaint, monkeypatch).run("gateway", "status")
     assert "refers to the EtcdConnection kube-system/kube-etcd" in said.out
+
+
+def test_disable_writes_nothing_back_while_a_second_object_controls_the_gateways(cluster):
+    configure_another_connection(cluster)
+    cluster.configure()
+    cluster.reports = [report("Converged")]
+    said = cluster.run(*DISABLE)
+    assert "still compresses configmaps, and this cluster follows" in said.err
+    assert (said.code, cluster.etcd.value(KEY)) == (1, FRAME)

@@ -269,7 +269,7 @@ COMMANDS = {
             "damaged": DAMAGED,
             "another cluster": Guard("another API server's etcd", another_cluster),
             "API servers compress": MOVED,
-            "gateways go on": Guard("still compresses", controlled_by_another_object),
+            "gateways go on": Guard("other/etcd", controlled_by_another_object),
         },
     ),
     "gateway enable": (
