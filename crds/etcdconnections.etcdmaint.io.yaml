@@ -15,6 +15,7 @@ spec:
     plural: etcdconnections
     singular: etcdconnection
     shortNames: [ec]
+    categories: [etcdmaint]
   versions:
     - name: v1alpha1
       served: true
@@ -46,6 +47,21 @@ spec:
           type: date
           description: When that incident was last seen.
           jsonPath: .status.incidents[-1:].lastSeenAt
+        - name: Protected
+          type: string
+          description: Whether quota protection can act, or Off.
+          jsonPath: .status.protected
+        - name: Compacting
+          type: string
+          description: Whether old revisions are compacted.
+          jsonPath: .status.conditions[?(@.type=="Compacting")].status
+        - name: Measured
+          type: date
+          description: The age of the other columns. Above 15 minutes, no operator updates them.
+          jsonPath: .status.measuredAt
+        - name: Age
+          type: date
+          jsonPath: .metadata.creationTimestamp
         - name: Forecast
           type: string
           description: When the size in use reaches the quota.
@@ -56,26 +72,11 @@ spec:
           description: When etcd stops accepting the client certificate.
           priority: 1
           jsonPath: .status.clientCertificateExpires
-        - name: Age
-          type: date
-          jsonPath: .metadata.creationTimestamp
-        - name: Protected
-          type: string
-          description: Whether quota protection can act, or Off.
-          jsonPath: .status.protected
         - name: Message
           type: string
           description: What is wrong.
           priority: 1
           jsonPath: .status.message
-        - name: Measured
-          type: date
-          description: The age of the other columns. Above 15 minutes, no operator updates them.
-          jsonPath: .status.measuredAt
-        - name: Compacting
-          type: string
-          description: Whether old revisions are compacted.
-          jsonPath: .status.conditions[?(@.type=="Compacting")].status
       schema:
         openAPIV3Schema:
           description: >-
@@ -650,6 +651,43 @@ spec:
                         description: The newest revision.
                         type: integer
                         format: int64
+                absences:
+                  description: The last ten times that a member did not answer the operator, the oldest first.
+                  type: array
+                  x-kubernetes-list-type: atomic
+                  items:
+                    type: object
+                    required: [memberID, lostAt]
+                    properties:
+                      memberID:
+                        description: The member ID, as 16 hexadecimal digits.
+                        type: string
+                        pattern: ^[0-9a-f]{16}$
+                      member:
+                        description: The member's name.
+                        type: string
+                      lostAt:
+                        description: When a measurement first missed it. Measurements are 30 s apart.
+                        type: string
+                        format: date-time
+                      reason:
+                        description: Why it did not answer then, in CamelCase.
+                        type: string
+                      returnedAt:
+                        description: When it answered again. Absent while it is lost.
+                        type: string
+                        format: date-time
+                      removedAt:
+                        description: When it was found to be no member any more, without having returned.
+                        type: string
+                        format: date-time
+                      duration:
+                        description: The time from lostAt to returnedAt or removedAt.
+                        type: string
+                      losses:
+                        description: How often it was lost. A loss within ten minutes of a return joins that entry.
+                        type: integer
+                        format: int64
                 incidents:
                   description: The last five times that quota protection had to act, the oldest first.
                   type: array
@@ -679,6 +717,9 @@ spec:
                       action:
                         description: What was done, or why nothing was. Absent if another client acted.
                         type: string
+                      blockedSeconds:
+                        description: For how long the rescue's defragmentations blocked members, in all.
+                        type: number
                       historyKeptSeconds:
                         description: The least history that a compaction of this incident kept.
                         type: integer
@@ -747,7 +788,8 @@ spec:
                 conditions:
                   description: >-
                     Ready (Reachable and Healthy, and the compaction interval is accepted), ChecksPassed (no
-                    check of data, space, disks, raft or configuration failed), Reachable (every member
+                    check of data, space, disks, raft or configuration failed; its message also names what runs
+                    cannot check), Reachable (every member
                     answers), Healthy (a run could start now), Compacting, Protected (quota protection can act,
                     and no flood of objects fills etcd), ClientCertificateExpiring (True from 30 days before
                     expiry; its message says how to renew the certificate), and EndpointsOutdated (present

@@ -195,6 +195,11 @@ class _Term:
         outages = Outages(protections, (connections, clusters), policies)
         deps.precedence.is_rescuing = outages.is_rescuing
         deps.precedence.is_urgent = outages.is_urgent
+        # A member that is silent because the operator defragments it is not lost.
+        connections.is_in_turn = clusters.is_in_turn = lambda key, since, member_id: (
+            outages.may_rescue(key, since) or self.defrags.is_in_turn(key, since, member_id)
+        )
+        self.defrags.tell_connection = connections.note_probes
         # `connections` writes the condition Protected. It gets it from `floods`, which adds floods and brakes
         # to the condition of quota protection. Both wake `connections` when their part changes.
         floods = ConnectionFloods(deps, protections[0])

@@ -24,6 +24,7 @@ from tests.cluster.admitting import (
     send,
     write_status,
 )
+from tests.cluster.tables import only_row
 from tests.controlplane.apiserver import ControlPlane
 from tests.controlplane.kubeapi import ApiError
 from tests.controlplane.processes import wait_until
@@ -163,11 +164,24 @@ def test_a_status_that_cannot_be_is_refused(
 def test_a_run_is_listed_as_promised(plane: ControlPlane, namespace: str) -> None:
     send(plane, DEFRAG, namespace, {"clusterRef": REF})
     write_status(plane, DEFRAG, namespace, {**FULL.to_wire(), "conditions": [CONDITION]})
-    plain = plane.kubectl("get", "edf", "--namespace", namespace).stdout
-    assert plain.split()[:6] == ["NAME", "CLUSTER", "PHASE", "DEFRAGMENTED", "RECLAIMED", "AGE"]
-    assert plain.split()[6:9] == ["DRY-RUN", "PLAN", "REASON"]
-    assert plain.split()[9:14] == ["case", "etcd", "Running", "2", "5Mi"]
-    assert plain.split()[-1] == "Queued"
+    row = only_row(plane.kubectl("get", "edf", "--namespace", namespace).stdout)
+    assert list(row.items())[:-1] == [
+        *(("NAME", "case"), ("CLUSTER", "etcd"), ("PHASE", "Running"), ("DEFRAGMENTED", "2")),
+        *(("RECLAIMED", "5Mi"), ("BLOCKED", "250ms"), ("SUMMARY", "Queued")),
+    ]
+    wide = only_row(plane.kubectl("get", "edf", "--namespace", namespace, "-owide").stdout)
+    assert list(wide)[-4:] == ["AGE", "DRY-RUN", "PLAN", "REASON"]
+    assert wide["REASON"] == "Queued"
+
+
+def test_a_dry_run_without_a_summary_is_listed_with_its_plan(
+    plane: ControlPlane, namespace: str
+) -> None:
+    """0.12.0 writes no summary."""
+    send(plane, DEFRAG, namespace, {"clusterRef": REF})
+    write_status(plane, DEFRAG, namespace, {"phase": "Complete", "plan": "would defragment"})
+    row = only_row(plane.kubectl("get", "edf", "--namespace", namespace).stdout)
+    assert row["SUMMARY"] == "would defragment"
 
 
 def test_a_connection_is_listed_with_its_state(plane: ControlPlane, namespace: str) -> None:
@@ -187,10 +201,10 @@ def test_a_connection_is_listed_with_its_state(plane: ControlPlane, namespace: s
     titles, row = plane.kubectl("get", "ec", "--namespace", namespace).stdout.splitlines()
     assert titles.split() == [
         *("NAME", "REACHABLE", "HEALTHY", "SIZE", "QUOTA-USED"),
-        *("LAST-INCIDENT", "INCIDENT-AGE", "AGE", "PROTECTED", "MEASURED", "COMPACTING"),
+        *("LAST-INCIDENT", "INCIDENT-AGE", "PROTECTED", "COMPACTING", "MEASURED", "AGE"),
     ]
     assert row.split()[:7] == ["case", "True", "False", "1Gi", "50%", "NoSpace", "10d"]
-    assert row.split()[-1] == "Unknown"
+    assert only_row(f"{titles}\n{row}")["COMPACTING"] == "Unknown"
 
 
 @pytest.mark.parametrize(

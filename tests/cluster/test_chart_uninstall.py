@@ -10,6 +10,7 @@ import pytest
 import yaml
 
 from tests.cluster.objects import condition, connect, path_of
+from tests.cluster.tables import only_row
 from tests.cluster.uninstalling import FINALIZER, HOOK, JOB, NOW, USER, Release
 from tests.controlplane.apiserver import ControlPlane
 from tests.sampling import soak
@@ -70,7 +71,8 @@ def test_an_uninstall_leaves_no_finalizer_no_right_and_no_claim_to_protect(plane
 
     assert release.get(run)["metadata"]["finalizers"] == ["example.com/other"]
     plane.api.request("PATCH", run, {"metadata": {"finalizers": None}})
-    assert plane.kubectl("get", "ec", "--namespace=team-a").stdout.split()[-1] == "Unknown"
+    listed = only_row(plane.kubectl("get", "ec", "--namespace=team-a").stdout)
+    assert listed["COMPACTING"] == "Unknown"
     own = release.get(path_of("etcdconnections", "team-a", "etcd"))
     assert condition(own, "Protected")["reason"] == "OperatorStopped"
     assert own["status"]["message"] == condition(own, "Protected")["message"]

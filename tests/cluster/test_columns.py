@@ -6,7 +6,7 @@ from itertools import pairwise
 import pytest
 import yaml
 
-from etcdmaint.quantities import parse_bytes
+from etcdmaint.quantities import parse_bytes, rough_duration
 from tests.cluster.objects import CRDS, ask, condition, connect, path_of, phase_of, status_of
 from tests.cluster.operator_proxy import ApiProxy
 from tests.cluster.operators import ROOT, OperatorProcess, grant_everywhere, until
@@ -68,6 +68,13 @@ def test_a_connection_looks_different_when_it_fills_and_after_an_outage(
     assert re.fullmatch(r"(\d+m)?(\d+s)?", row["INCIDENT-AGE"])[0]
     assert re.fullmatch(r"(\d+m)?(\d+s)?", row["MEASURED"])[0]
 
+    def rescued():
+        stored = plane.api.request("GET", path_of("etcdconnections", namespace, "etcd"))
+        return next((each for each in stored["status"]["incidents"] if "action" in each), None)
+
+    counted = member.metrics()["etcd_disk_backend_defrag_duration_seconds_sum"]
+    assert until(rescued, "the rescue is recorded")["blockedSeconds"] >= round(counted, 3) > 0
+
     shown(lambda row: row["HEALTHY"] == "True")
     plane.kubectl("annotate", "-n", namespace, "ec", "etcd", "etcdmaint.io/paused=true")
     row = shown(lambda row: row["MESSAGE"].startswith("Protected=False (Paused): "), "-owide")
@@ -85,10 +92,15 @@ def test_a_dry_run_is_listed_with_what_the_real_run_then_reclaims(
         ask(plane, namespace, name=name, dryRun=name == "dry")
         until(lambda name=name: phase_of(plane, namespace, name) == "Complete", "the run ends")
     dry, real = (listed(plane, namespace, "edf", name) for name in ("dry", "real"))
-    plan, _, size = dry["PLAN"].rpartition(" ")
-    assert plan == "would defragment 1 of 1 member, to reclaim about"
+    plan, _, size = dry["SUMMARY"].rpartition(" ")
+    assert plan == "dry run: would defragment 1 of 1 member, to reclaim about"
     assert parse_bytes(size) == pytest.approx(parse_bytes(real["RECLAIMED"]), rel=0.1)
-    assert real["PLAN"] == ""
+    assert (dry["BLOCKED"], real["SUMMARY"]) == ("0s", "defragmented 1 of 1 member")
+    # The member counts the same defragmentation, without the time of the request.
+    ran = status_of(plane, namespace, "real")
+    counted = etcd.members[0].metrics()["etcd_disk_backend_defrag_duration_seconds_sum"]
+    assert ran["blockedSeconds"] == ran["members"][0]["blockedSeconds"] >= round(counted, 3)
+    assert real["BLOCKED"] == rough_duration(max(ran["blockedSeconds"], 0.01))
     stored = status_of(plane, namespace, "dry")
     assert (stored["defragmented"], stored["reclaimedBytes"]) == (0, 0)
     assert [row["outcome"] for row in stored["members"]] == ["Skipped"]
@@ -109,7 +121,7 @@ def test_an_older_crd_that_prunes_the_columns_gets_no_further_write(tmp_path, et
     etcd = etcd_cluster_factory(size=1)
     (member,) = etcd.members
     with ControlPlane(tmp_path / "plane") as plane, ApiProxy(plane, tmp_path) as proxy:
-        plane.apply(crds_without("size", "quotaUsed", "message", "plan"))
+        plane.apply(crds_without("size", "quotaUsed", "message", "plan", "summary", "absences"))
         for crd in CRDS:
             plane.wait_established(crd)
         grant_everywhere(plane, "operator", "default")

@@ -75,8 +75,8 @@ def test_a_policy_has_its_cluster_defragmented_and_takes_its_runs_along_when_it_
     until(lambda: operator.metric('etcdmaint_policies{reason="Suspended"}'), "the metric")
     listed = plane.kubectl("get", "edfp", "--namespace", namespace).stdout.split("\n")[0]
     assert listed.split() == [
-        *("NAME", "CLUSTER", "SCHEDULE", "TIMEZONE", "SUSPEND", "LAST", "SCHEDULE", "NEXT", "AGE"),
-        "DRY-RUN",
+        *("NAME", "CLUSTER", "SCHEDULE", "ACTIVE", "HEALTH", "DRY-RUN"),
+        *("LAST", "SCHEDULE", "NEXT", "AGE"),
     ]
     plane.api.request("DELETE", path_of("etcddefragpolicies", namespace, "often"))
     until(lambda: not runs(plane, namespace), "its runs are gone", 300)

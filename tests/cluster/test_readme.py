@@ -64,7 +64,7 @@ def test_its_manifest_defragments_three_members_and_its_metrics_are_served(
     row = only_row(kubectl("get"))
     shown = only_row(README[README.index("NAME  ") :].partition("```")[0])
     assert list(row) == list(shown)
-    varying = {"RECLAIMED": "", "AGE": ""}
+    varying = {"RECLAIMED": "", "BLOCKED": "", "AGE": ""}
     assert row | varying == shown | varying
     assert defragmentations(etcd) == [1, 1, 1]
     metrics = re.findall(r"`(etcdmaint_\w+)`", README)

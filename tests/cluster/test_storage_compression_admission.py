@@ -59,11 +59,9 @@ def test_every_field_that_is_found_out_is_kept(plane: ControlPlane, namespace: s
     status = {**FULL_COMPRESSION.to_wire(), "conditions": [CONDITION]}
     assert write_status(plane, KIND, namespace, status)["status"] == status
     plain = eventually(plane, "get", "scconf", "--namespace", namespace)
-    assert plain.split()[:10] == [
+    assert plain.split()[:8] == [
         "NAME",
-        "VALID",
-        "PUBLISHED",
-        "CONVERGED",
+        "STATUS",
         "PHASE",
         "PROGRESS",
         "SAVED",

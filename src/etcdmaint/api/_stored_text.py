@@ -9,6 +9,7 @@ from __future__ import annotations
 import re
 
 _PREDICTION = re.compile(r"; a defragmentation of [^;]+ is expected[^;]*")
+_TURN_SECONDS = re.compile(r"; done in (\d{1,9}\.\d) s")
 CONTROLLERS_FORECAST = "Controllers may lose their leader election and exit"
 _FORECASTS = (
     "Every client stops during the defragmentation",
@@ -50,6 +51,12 @@ def cause_of_refusal(message: str) -> str:
 def without_prediction(message: str) -> str:
     """Return the message of a member's row without the expected duration."""
     return _PREDICTION.sub("", message)
+
+
+def seconds_of_turn(message: str) -> float | None:
+    """Return how long the member was blocked, if the message of its row says so."""
+    found = _TURN_SECONDS.search(message)
+    return float(found[1]) if found else None
 
 
 def is_rescue(action: str) -> bool:

@@ -148,6 +148,24 @@ class ConnectionHost(Status):
     age: str | None = None
 
 
+class Absence(Status):
+    """A period in which a member did not answer. That of a flapping member spans several `losses`."""
+
+    member_id: MemberId
+    member: str | None = None
+    lost_at: Time
+    reason: str | None = None
+    returned_at: Time | None = None
+    removed_at: Time | None = None
+    duration: str | None = None
+    losses: Count = 1
+
+    @property
+    def is_open(self) -> bool:
+        """Whether the member is still lost."""
+        return not (self.returned_at or self.removed_at)
+
+
 class Peer(Status):
     """A member's name, and one of its peer URLs."""
 
@@ -231,6 +249,7 @@ class EtcdConnectionStatus(ResourceStatus):
     forecast: ForecastStatus | None = None
     sizes: Annotated[tuple[SizeSample, ...], readable(SizeSample, "hour")] = ()
     incidents: Annotated[tuple[Incident, ...], readable(Incident, "type", "first_seen_at")] = ()
+    absences: Annotated[tuple[Absence, ...], readable(Absence, "member_id", "lost_at")] = ()
     brakes: Annotated[tuple[BrakeRecord, ...], readable(BrakeRecord, "scope")] = ()
     size: str | None = None
     quota_used: str | None = None
@@ -248,8 +267,8 @@ class EtcdConnectionStatus(ResourceStatus):
         return self.observed_generation == generation and (measured or generation == 1)
 
     def to_wire(self) -> dict[str, Any]:
-        """Return the status as JSON, without empty lists of hosts, incidents and brakes."""
-        optional = ("hosts", "incidents", "brakes")
+        """Return the status as JSON, without empty lists of hosts, incidents, absences and brakes."""
+        optional = ("hosts", "incidents", "absences", "brakes")
         return {k: value for k, value in super().to_wire().items() if value or k not in optional}
 
 

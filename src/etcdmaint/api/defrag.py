@@ -12,12 +12,14 @@ from typing import Annotated, Final
 
 from pydantic import Field, model_validator
 
+from etcdmaint.api import _stored_text as stored_text
 from etcdmaint.api.fields import (
     Count,
     Int64,
     MaxTurn,
     MemberId,
     ObjectName,
+    Seconds,
     Share,
     Size,
     Time,
@@ -124,6 +126,14 @@ class StatusRow(Status):
     started_at: Time | None = None
     finished_at: Time | None = None
     keys_expire_at: Time | None = None
+    blocked_seconds: Seconds | None = None
+
+    @property
+    def measured_seconds(self) -> float | None:
+        """`blocked_seconds`, or the time in the message if an earlier release or CRD has left it out."""
+        if self.blocked_seconds is None:
+            return stored_text.seconds_of_turn(self.message or "")
+        return self.blocked_seconds
 
 
 class DefragCondition(StrEnum):
@@ -149,6 +159,9 @@ class EtcdDefragStatus(ResourceStatus):
     reclaimed: str | None = None
     members: Annotated[tuple[StatusRow, ...], readable(StatusRow, "name")] = ()
     plan: str | None = None
+    blocked_seconds: Seconds | None = None
+    blocked: str | None = None
+    summary: str | None = None
 
 
 class EtcdDefrag(CustomResource):

@@ -148,6 +148,8 @@ Word = Annotated[WordT, Field(strict=False)]
 
 Int64 = Annotated[int, Field(ge=-(2**63), le=2**63 - 1)]
 Count = Annotated[int, Field(ge=0, le=2**63 - 1)]
+Seconds = Annotated[float, Field(ge=0, le=2**31 - 1)]
+"""A measured time, with its fraction."""
 
 Time = Annotated[
     datetime,

@@ -13,7 +13,7 @@ from typing import Annotated, Final
 from pydantic import BeforeValidator
 
 from etcdmaint.api.brake import BrakeScope
-from etcdmaint.api.fields import Count, Time, Word, parse_history
+from etcdmaint.api.fields import Count, Seconds, Time, Word, parse_history
 from etcdmaint.api.names import QUOTA_PROTECTION_ANNOTATION
 from etcdmaint.api.schema import Spec, Status, parse
 from etcdmaint.errors import InvalidInput
@@ -85,6 +85,7 @@ class Incident(Status):
     action: str | None = None
     history_kept_seconds: Count | None = None
     cause: IncidentCause | None = None
+    blocked_seconds: Seconds | None = None
 
 
 class BrakeState(StrEnum):

@@ -296,6 +296,11 @@ class Defragmenter:
     async def _record_outcome(self, row: MemberRow) -> None:
         """Save a member's outcome, add its turn to the history, and report how long it was blocked."""
         was_in_flight = self._record.state.row(row.member_id).in_flight
+        # After an error in `OUTCOME_UNKNOWN`, such as a timeout or a lost connection, the request may never
+        # have reached the member.
+        was_blocked = was_in_flight and row.reason not in OUTCOME_UNKNOWN
+        if was_blocked and self._busy_seconds:
+            row = replace(row, blocked_seconds=round(self._busy_seconds, 3))
         self._record.amend_row(row)
         call = self._sent_call
         self._sent_call = None
@@ -310,9 +315,6 @@ class Defragmenter:
         finished_turn = FinishedTurn(
             row, self._busy_seconds, is_answered=call is not None and call.failure is None
         )
-        # After an error in `OUTCOME_UNKNOWN`, such as a timeout or a lost connection, the request may never
-        # have reached the member.
-        was_blocked = was_in_flight and row.reason not in OUTCOME_UNKNOWN
         if was_blocked:
             self._report.report_at_once(finished_turn)
         self._record.end_forecasts()

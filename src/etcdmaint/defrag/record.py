@@ -44,6 +44,9 @@ class MemberRow:
     """What a run records of one member. Sizes are in bytes, and None while unknown.
 
     `keys_expire_at` is set for a leader that was skipped until its expiring keys are gone.
+
+    `blocked_seconds` is how long the member was seen defragmenting. It is a lower bound if the answer was lost.
+    `started_at` and `finished_at` also span the checks around that.
     """
 
     name: str
@@ -60,6 +63,7 @@ class MemberRow:
     started_at: datetime | None = None
     finished_at: datetime | None = None
     keys_expire_at: datetime | None = None
+    blocked_seconds: float | None = None
 
     @property
     def in_flight(self) -> bool:
@@ -146,6 +150,11 @@ class RunState:
     def reclaimed_bytes(self) -> int:
         """The sum over the members whose size afterwards is known. One that grew counts as zero."""
         return sum(max(0, row.reclaimed_bytes or 0) for row in self.rows)
+
+    @property
+    def blocked_seconds(self) -> float:
+        """The sum over the members whose time was measured."""
+        return round(sum(row.blocked_seconds or 0.0 for row in self.rows), 3)
 
 
 class Ending(StrEnum):

@@ -268,6 +268,9 @@ class RunDependencies:
     """Without it, the copy is always expected to take the bytes in use and a tenth."""
     read_entry: Callable[[MemberClient], Awaitable[float | None]] | None = None
     """Returns the bytes of a recent raft entry. A policy's run on a full etcd asks for them."""
+    tell_connection: Callable[[bool], None] | None = None
+    """Takes whether a member's liveness probes are unknown. It is set if the cluster has an EtcdConnection.
+    That says what cannot be checked, so the run does not."""
 
     @property
     def is_rescue(self) -> bool:

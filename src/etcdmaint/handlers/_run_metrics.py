@@ -38,7 +38,7 @@ class _Summary:
     running_since: datetime | None
     ended_at: datetime | None
     """None while the run is unfinished, and for a dry run."""
-    longest_turn: timedelta | None
+    longest_turn: float | None
     members: tuple[tuple[str, bool], ...]
     """Each member's ID, and whether the run defragmented it or found it below its rule."""
     lacked_cluster: bool
@@ -117,7 +117,7 @@ class RunMetrics:
         for member, seconds in by_member.items():
             metrics.MEMBER_LAST_SUCCESS.show(seconds, *cluster, member)
         if turns := [run.longest_turn for run in runs if run.longest_turn is not None]:
-            metrics.LONGEST_TURN.show(max(turns).total_seconds(), *cluster, DEFRAGMENT)
+            metrics.LONGEST_TURN.show(max(turns), *cluster, DEFRAGMENT)
 
     def _summary(self, tracked: Tracked) -> _Summary:
         """Return the summary of the run's current version, and cache it."""
@@ -132,7 +132,7 @@ def _summarize(obj: Json) -> _Summary:
     status = EtcdDefragStatus.of(obj)
     phase = status.phase or Phase.NEW
     rows = status.members
-    turns = (row.finished_at - row.started_at for row in rows if row.started_at and row.finished_at)
+    turns = (seconds for row in rows if (seconds := row.measured_seconds) is not None)
     members = tuple(
         (row.member_id, row.outcome is Outcome.DEFRAGMENTED or row.reason == "BelowThreshold")
         for row in rows

@@ -29,7 +29,7 @@ from typing import Any
 from etcdmaint.api.defrag import ETCD_DEFRAGS, EtcdDefrag, EtcdDefragStatus
 from etcdmaint.api.metadata import waits_for_writes
 from etcdmaint.api.objects import ClusterKey, part_of
-from etcdmaint.api.vocabulary import Phase, Severity
+from etcdmaint.api.vocabulary import ClusterKind, Phase, Severity
 from etcdmaint.defrag.record import RunGone
 from etcdmaint.defrag.rule import Rule
 from etcdmaint.defrag.run import RunDependencies, RunRequest
@@ -87,6 +87,8 @@ class DefragController(Controller[SharedObject]):
         super().__init__(deps)
         self.holds_burst: Callable[[ClusterKey], bool] = lambda cluster: False
         """Returns whether early compaction is absorbing a burst of writes to a cluster."""
+        self.tell_connection: Callable[[ClusterKey, bool], None] = lambda *_: None
+        """Takes whether a run on an EtcdConnection could not read the liveness probes."""
         self.clusters: Sequence[Controller[Any]] = ()
         """The controllers that know which clusters exist, for the metrics."""
         self._draining = False
@@ -141,6 +143,17 @@ class DefragController(Controller[SharedObject]):
             phase_of(it.obj).terminal and not has_finalizer(it.obj) and _expiry_time(it.obj) is None
         )
         return stays and corrected_status(it.obj, self._deps.clock.now()) is None
+
+    def is_in_turn(self, cluster: ClusterKey, since: datetime, member_id: int) -> bool:
+        """Return whether a run has defragmented this member at any time from `since` on, or may have."""
+        since = since.replace(microsecond=0)  # as in a status
+        return any(
+            row.in_flight or (row.started_at and row.finished_at and row.finished_at >= since)
+            for tracked in self
+            if self._deps.resolver.key(tracked.obj) == cluster
+            for row in read_state(tracked.obj).rows
+            if row.member_id == member_id
+        )
 
     async def drain(self, timeout: float) -> bool:
         """Ask every run to stop after its member in flight. Return whether all did within `timeout` seconds."""
@@ -262,6 +275,7 @@ class DefragController(Controller[SharedObject]):
             waits_for_room=bool(controller_of(tracked.obj)),
         )
         key = (tracked.ref.namespace, cluster.name, cluster.kind)
+        has_connection = cluster.kind is ClusterKind.ETCD_CONNECTION
         start_job = RoutineJob(operator.precedence, operator.clock)
         deps = RunDependencies(
             request=request,
@@ -279,6 +293,7 @@ class DefragController(Controller[SharedObject]):
             waits_for_writes=lambda: waits_for_writes(tracked.obj["metadata"].get("annotations")),
             sample_copy=sample_copy,
             read_entry=read_entry,
+            tell_connection=partial(self.tell_connection, key) if has_connection else None,
         )
         return Sweep(deps, queue=operator.queue, observer=operator.observer)
 

@@ -11,7 +11,7 @@ from datetime import datetime
 
 from etcdmaint.api._flood import FloodSource
 from etcdmaint.api.conditions import Condition
-from etcdmaint.api.connection import CompactionStatus, ConnectionMember
+from etcdmaint.api.connection import Absence, CompactionStatus, ConnectionMember
 from etcdmaint.api.vocabulary import Role
 from etcdmaint.errors import ClusterNotHealthy, EtcdError, EtcdmaintError, SpaceExceeded
 from etcdmaint.etcd.host import Host
@@ -67,6 +67,14 @@ class Measurement:
     """The sizes that count for each member, by member ID."""
     outlook: str = ""
     """A sentence on what quota protection would absorb, or "" if it is turned on."""
+    error: EtcdmaintError | None = None
+    """Why no member could be asked."""
+    faults: Mapping[int, EtcdError] = field(default_factory=dict)
+    """By member ID, why each member gave no status, unless its /metrics show that it defragments."""
+    absences: tuple[Absence, ...] | None = None
+    """The latest periods in which a member did not answer, or None to keep those of the status."""
+    unchecked: str = ""
+    """Sentences on what defragmentation runs cannot check."""
 
     @property
     def checks_passed(self) -> Condition:
@@ -95,6 +103,7 @@ def unreachable(error: EtcdmaintError) -> Measurement:
     return Measurement(
         Condition(False, error.reason, str(error)),
         Condition(None, "NotMeasured", f"No member could be asked: {error}"),
+        error=error,
     )
 
 
@@ -129,6 +138,11 @@ def measurement_of(survey: Survey, *, of_same_metrics: Sequence[Check] = ()) -> 
     defragmenting = [
         each for each, metrics in observation.metrics.items() if metrics and metrics.defrag_inflight
     ]
+    faults = {
+        member_id: fault
+        for member_id, fault in observation.statuses.items()
+        if isinstance(fault, EtcdError) and member_id not in defragmenting
+    }
     answers = [observation.status(member.id) for member in observation.members]
     # The volumes that fill before NOSPACE would stop the writes.
     limiting_disks = {
@@ -136,7 +150,8 @@ def measurement_of(survey: Survey, *, of_same_metrics: Sequence[Check] = ()) -> 
     }
     limits = (disk.limit(survey.quota(i)) for i, disk in limiting_disks.items())
     return Measurement(
-        reachable=_reachable(observation, defragmenting, survey.read_error),
+        reachable=_reachable(observation, faults, survey.read_error),
+        faults=faults,
         healthy=_healthy(survey),
         checks=run_checks(survey, of_same_metrics=of_same_metrics),
         cluster_id=survey.cluster_id,
@@ -153,14 +168,9 @@ def measurement_of(survey: Survey, *, of_same_metrics: Sequence[Check] = ()) -> 
 
 
 def _reachable(
-    observation: Observation, defragmenting: Collection[int], probe_error: EtcdmaintError | None
+    observation: Observation, faults: Mapping[int, EtcdError], probe_error: EtcdmaintError | None
 ) -> Condition:
     """Return the condition Reachable. A member that is being defragmented does not make it false."""
-    faults = {
-        member_id: fault
-        for member_id, fault in observation.statuses.items()
-        if isinstance(fault, EtcdError) and member_id not in defragmenting
-    }
     if faults:
         messages = []
         for member_id, fault in faults.items():

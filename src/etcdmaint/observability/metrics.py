@@ -235,7 +235,7 @@ LAST_FAILURE = StateGauge(
 )
 LONGEST_TURN = StateGauge(
     "etcdmaint_longest_turn_seconds",
-    "The longest time for which a member of that cluster was defragmented, in the runs that still exist.",
+    "The longest time that a defragmentation blocked a member of that cluster, in the runs that still exist.",
     [*_CLUSTER, "operation"],
 )
 

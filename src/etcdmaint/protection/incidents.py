@@ -13,7 +13,7 @@ from datetime import datetime, timedelta
 
 from etcdmaint.api import _stored_text as stored_text
 from etcdmaint.api.protection import Incident, IncidentType
-from etcdmaint.quantities import format_duration
+from etcdmaint.quantities import format_duration, rough_duration
 
 MOST_INCIDENTS = 5
 RESCUED = "Rescued"
@@ -68,6 +68,7 @@ def with_incident(
         action=max(actions, key=stored_text.is_rescue, default=None),
         history_kept_seconds=min(kept_seconds, default=None),
         cause=next((each.cause for each in overlapping if each.cause), None),
+        blocked_seconds=max(each.blocked_seconds or 0.0 for each in overlapping) or None,
     )
     incidents = [each for each in known if each not in overlapping] + [joined]
     incidents.sort(key=lambda each: (not _is_misdated(each, now), each.last_seen_at))
@@ -91,6 +92,8 @@ def describe(incident: Incident) -> str:
         span = f" for at least {format_duration(seconds)}" if seconds else ""
         sentences = [f"etcd refused writes (NOSPACE){span}."]
     sentences += filter(None, [incident.action])
+    if blocked := incident.blocked_seconds:
+        sentences.append(f"Members were blocked for {rough_duration(max(blocked, 0.01))} in all.")
     if cause := incident.cause:
         where = f" in namespace {cause.namespace}" if cause.namespace else ""
         who = f", written by {cause.writer}" if cause.writer else ""

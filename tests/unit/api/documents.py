@@ -45,6 +45,7 @@ ROW = StatusRow(
     reclaimed_bytes=-1,
     started_at=NOON,
     finished_at=NOON,
+    blocked_seconds=0.25,
 )
 FULL = EtcdDefragStatus(
     phase=Phase.RUNNING,
@@ -53,6 +54,9 @@ FULL = EtcdDefragStatus(
     defragmented=2,
     reclaimed_bytes=5 << 20,
     reclaimed="5Mi",
+    blocked_seconds=0.25,
+    blocked="250ms",
+    summary="Queued",
     members=(ROW,),
     conditions=({"type": "Progressing", "status": "True"},),
 )

@@ -247,16 +247,25 @@ def test_a_pending_run_shows_no_start_and_no_result_whatever_times_it_has():
         assert value("member_last_success_timestamp_seconds", **MEMBER | {"namespace": "a"}) is None
 
 
-def test_a_turn_within_one_second_is_shown_as_zero():
-    row = {"name": "m", "startedAt": EARLY, "finishedAt": EARLY}
+@pytest.mark.parametrize(
+    ("fields", "seconds"),
+    [
+        ({"blockedSeconds": 0.214, "message": "7Mi reclaimable; done in 0.2 s, now 1Mi"}, 0.214),
+        # As 0.12.0 writes a row, and as its CRD stores ours.
+        ({"message": "7Mi reclaimable; done in 0.2 s, now 1Mi"}, 0.2),
+        ({"message": "7Mi reclaimable; done while no operator ran, now 1Mi"}, None),
+    ],
+)
+def test_a_turn_is_shown_as_measured_and_not_by_the_times_of_its_row(fields, seconds):
+    row = {"name": "m", "startedAt": EARLY, "finishedAt": LATE, **fields}
     with shown(runs({"phase": "Complete", "members": [row]}).show_metrics) as value:
-        assert value("longest_turn_seconds", **OF_RUNS) == 0
+        assert value("longest_turn_seconds", **OF_RUNS) == seconds
 
 
 def test_the_longest_turn_of_a_cluster_is_told_whatever_became_of_the_run() -> None:
     rows = [
-        {"name": "a", "startedAt": "2026-01-01T00:00:00Z", "finishedAt": "2026-01-01T00:00:07Z"},
-        {"name": "b", "startedAt": "2026-01-01T00:00:10Z", "finishedAt": "2026-01-01T00:01:10Z"},
+        {"name": "a", "blockedSeconds": 7},
+        {"name": "b", "blockedSeconds": 60},
         {"name": "c", "startedAt": "2026-01-01T00:02:00Z"},
     ]
     known_runs = runs(

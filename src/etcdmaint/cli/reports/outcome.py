@@ -87,6 +87,7 @@ class DefragResult(CommandResult):
             "reason": REASONS.get(ending, state.reason),
             "defragmented": state.defragmented,
             "reclaimedBytes": state.reclaimed_bytes,
+            "blockedSeconds": state.blocked_seconds,
         }
         document["members"] = sorted(document.pop("rows"), key=lambda row: row["name"])
         for row in document["members"]:

@@ -222,10 +222,8 @@ class TerminalRun:
 
 
 def took(row: MemberRow) -> str:
-    """Return how long a member's defragmentation took, as text; "" if it had none."""
-    if not row.started_at or not row.finished_at:
-        return ""
-    return rough_duration((row.finished_at - row.started_at).total_seconds())
+    """Return how long a member's defragmentation blocked it, as text; "" if that was not measured."""
+    return "" if row.blocked_seconds is None else rough_duration(max(row.blocked_seconds, 0.01))
 
 
 def _describe_start(turn: MemberTurn) -> str:

@@ -20,10 +20,10 @@ from dataclasses import replace
 from etcdmaint.defrag._checks.context import Candidate
 from etcdmaint.defrag._checks.reading import should_warm_cache
 from etcdmaint.defrag._checks.result import GO, RunCheckResult
-from etcdmaint.defrag._copy_room import unknown_disks
 from etcdmaint.defrag._duration import turn_limit
 from etcdmaint.defrag._duration.turn_limit import Budget, Prediction, Probes, unread
 from etcdmaint.defrag._member.control_plane import GUIDE
+from etcdmaint.defrag._unchecked import unchecked, without_metrics
 from etcdmaint.quantities import rough_duration
 
 
@@ -68,21 +68,18 @@ async def within_time_limit(candidate: Candidate) -> RunCheckResult:
 
 
 def _note_unchecked(candidate: Candidate, budget: Budget) -> None:
-    """Add a note for each check that cannot be made, with the setting that would enable it."""
-    fields = candidate.view.target.fields
-    note = candidate.record.note_once
-    if without_metrics := [
-        candidate.seen.name(m.id)
-        for m in candidate.seen.members
-        if candidate.seen.metrics.get(m.id) is None
-    ]:
-        why = f"/metrics of {', '.join(without_metrics)} cannot be read, see {fields.metrics}"
-        note("Clients that read a snapshot are not noticed", why)
-    if unknown := unknown_disks(candidate.view.target, candidate.seen):
-        whose = f" for {', '.join(unknown)}" if len(unknown) < len(candidate.seen.voters) else ""
-        note("Room on the disk is not checked", f"set {fields.volume_size}{whose}")
-    if budget.seconds is None:
-        note("The time that liveness probes allow is not known", f"set {fields.max_turn}")
+    """Add a note for each check that cannot be made, unless the cluster's EtcdConnection says it."""
+    target = candidate.view.target
+    seen = candidate.seen
+    if tell_connection := candidate.deps.tell_connection:
+        tell_connection(any(each.found is None for each in candidate.turns.last_probes.values()))
+        # /metrics that are only late concern this run alone.
+        notes = without_metrics(target, seen, sorted(candidate.view.late_pages.missed))
+    else:
+        members = [member.id for member in seen.members]
+        notes = unchecked(target, seen, members, lacks_limit=budget.seconds is None)
+    for what, why in notes:
+        candidate.record.note_once(what, why)
 
 
 def _warn_of_blocked_member(candidate: Candidate, probes: Probes, budget: Budget) -> None:

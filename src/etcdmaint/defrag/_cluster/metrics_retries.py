@@ -22,6 +22,8 @@ class MetricsRetries:
 
     def __init__(self, deps: RunDependencies) -> None:
         self.timeouts: dict[int, float] = {}
+        self.missed: set[int] = set()
+        """The members whose /metrics were readable, and have timed out in this run."""
         self._deps = deps
         self._tries = 0
 
@@ -35,6 +37,7 @@ class MetricsRetries:
             for m in observation.members
             if m.id in readable and observation.metrics.get(m.id) is None
         ]
+        self.missed.update(late)
         # A wait would prolong an outage.
         if not late or observation.alarms or self._deps.is_rescue:
             self._tries = 0

@@ -7,8 +7,10 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from dataclasses import dataclass
+from datetime import datetime
 
 from etcdmaint.api.objects import ClusterKey
+from etcdmaint.api.protection import IncidentType
 from etcdmaint.handlers.clusters.cluster_object import ClusterObjectController
 from etcdmaint.handlers.clusters.protection import ProtectionController
 from etcdmaint.handlers.policy import PolicyController
@@ -29,6 +31,16 @@ class Outages:
             for controller in self.protections
             for tracked in controller
         )
+
+    def may_rescue(self, cluster: ClusterKey, since: datetime) -> bool:
+        """Return whether this or another replica may have rescued the cluster at any time from `since` on."""
+        for tracked in filter(None, (controller.find(cluster) for controller in self.protections)):
+            rescued_at = tracked.protector.acted_at.get(IncidentType.NO_SPACE)
+            if rescued_at and rescued_at >= since.replace(microsecond=0):
+                return True
+            if tracked.was_full and tracked.allowed and tracked.allowed.rescue:
+                return True
+        return False
 
     def is_urgent(self, cluster: ClusterKey) -> bool:
         """Return whether the cluster was full when last seen, or only its policy would heal it if it fills."""

@@ -6,8 +6,10 @@ EtcdDefragPolicies, and exports it as metrics.
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from contextlib import suppress
 from dataclasses import dataclass
+from datetime import datetime
 from functools import partial
 
 from etcdmaint.api.conditions import find_condition
@@ -20,6 +22,7 @@ from etcdmaint.compaction.progress import longest_gap
 from etcdmaint.errors import EtcdError, NamespaceNotAllowed, SpaceExceeded
 from etcdmaint.etcd.cluster import voters_of
 from etcdmaint.etcd.types import AlarmKind, format_id
+from etcdmaint.handlers.clusters._absences import AbsenceLog
 from etcdmaint.handlers.clusters._compacting_controller import CompactingController, Contender
 from etcdmaint.handlers.clusters._compaction_interval import wanted_interval
 from etcdmaint.handlers.clusters.compaction import CompactionRequest
@@ -43,11 +46,16 @@ _RECORD_SECONDS = 60.0
 class ClusterObject(Contender):
     """Holds what is remembered of one EtcdConnection or EtcdCluster between two measurements."""
 
+    absences: AbsenceLog
+    measured_generation: int = 0
+    """The generation of the spec through which the members were last found."""
     measurement: Measurement | None = None
     fault: str = ""
     """What is wrong with an EtcdCluster's compaction annotation. An EtcdConnection is validated by its CRD."""
     was_full: bool = False
     """Whether NOSPACE was armed when etcd last answered."""
+    probes_unknown: bool | None = None
+    """Whether the latest run could not read the liveness probes, or None before the status is read."""
 
 
 class ClusterObjectController(CompactingController[ClusterObject]):
@@ -66,6 +74,8 @@ class ClusterObjectController(CompactingController[ClusterObject]):
         intervals: ConnectionIntervals,
     ) -> None:
         super().__init__(deps)
+        self.is_in_turn: Callable[[ClusterKey, datetime, int], bool] = lambda *_: False
+        """Returns whether the operator may have defragmented a cluster's member, by its ID, since a time."""
         self._compactors = compactors
         self._policies = policies
         self._intervals = intervals
@@ -77,16 +87,25 @@ class ClusterObjectController(CompactingController[ClusterObject]):
     def track(self, ref: ObjectRef, obj: Json) -> ClusterObject:
         """Return the state for a new object, without connecting yet.
 
-        An EtcdConnection's condition Compacting shows what an earlier process has already reported in an Event.
+        An EtcdConnection's absences and its condition Compacting show what an earlier process has already
+        reported in an Event.
         """
-        compacting = find_condition(
-            EtcdConnectionStatus.of(obj).conditions, ConnectionCondition.COMPACTING
-        )
+        status = EtcdConnectionStatus.of(obj)
+        absences = AbsenceLog(partial(self._deps.events.post, ref), status.absences)
+        absences.expect(status.members)
+        compacting = find_condition(status.conditions, ConnectionCondition.COMPACTING)
         etcd = EtcdMonitor(self._deps, ref, self._intervals)
         reason = str((compacting or {}).get("reason"))
         is_wanted = partial(self.may_compact, ref.uid)
         compaction = CompactionRequest(self._deps, self._compactors, ref, etcd, reason, is_wanted)
-        return ClusterObject(ref, obj, etcd=etcd, compaction=compaction)
+        return ClusterObject(
+            ref,
+            obj,
+            etcd=etcd,
+            compaction=compaction,
+            absences=absences,
+            measured_generation=status.observed_generation or 0,
+        )
 
     def routine_for(self, it: ClusterObject) -> ClusterKey | None:
         """Return the cluster, because a measurement may wait for a rescue. Compaction has its own task."""
@@ -102,9 +121,17 @@ class ClusterObjectController(CompactingController[ClusterObject]):
             if target and not target.hosts and can_have_record(it.ref.namespace, it.ref.name):
                 # After an upgrade, the chart's Job stores its first measurement, which changes no generation.
                 it.etcd.reread_target(_RECORD_SECONDS)
+            began = self._deps.clock.now()
             measurement = await it.etcd.measure(
                 it.generation, compaction_gap=self._compaction_gap(it)
             )
+        if it.measured_generation != it.generation:
+            # Silence at edited endpoints says nothing about the members that were found before.
+            it.absences.expect(())
+            it.measured_generation = it.generation
+        is_in_turn = partial(self.is_in_turn, it.ref.key, began)
+        it.absences.note(measurement, self._deps.clock.now(), is_in_turn)
+        measurement.absences = it.absences.absences
         if measurement.answered:
             it.was_full = AlarmKind.NOSPACE in measurement.alarms
         return measurement

@@ -26,13 +26,14 @@ from etcdmaint.api.connection import (
 )
 from etcdmaint.api.fields import format_time
 from etcdmaint.api.metadata import generation_of
-from etcdmaint.api.objects import part_of
+from etcdmaint.api.objects import ClusterKey, part_of
 from etcdmaint.api.vocabulary import Severity
 from etcdmaint.diagnosis.forecast import forecast_file, forecast_in_use, with_sample
 from etcdmaint.errors import EtcdError, InvalidInput
 from etcdmaint.etcd._certificates import certificate_expiry as certificate_expiry
 from etcdmaint.handlers.clusters._columns import NO_COLUMNS, columns
 from etcdmaint.handlers.clusters._compaction_interval import interval_of
+from etcdmaint.handlers.clusters._unchecked import describe_unchecked, says_probes_unknown
 from etcdmaint.handlers.clusters.cluster_object import ClusterObject, ClusterObjectController
 from etcdmaint.handlers.clusters.compaction import TOO_SHORT
 from etcdmaint.handlers.clusters.floods import FloodController
@@ -80,6 +81,12 @@ class ConnectionController(ClusterObjectController):
             measurement.protected = self.protection.condition_of(it.ref.uid)
         if it.etcd.target and it.etcd.observation and not asks_for_protection(it.obj):
             measurement.outlook = outlook(it.etcd.target, it.etcd.observation)
+        if it.probes_unknown is None:
+            it.probes_unknown = says_probes_unknown(it.obj)
+        if it.etcd.target and it.etcd.observation and measurement.answered:
+            measurement.unchecked = describe_unchecked(
+                it.etcd.target, it.etcd.observation, probes_unknown=it.probes_unknown
+            )
         if isinstance(self.protection, FloodController):
             measurement.flood = self.protection.flood_of(it.ref.uid)
         is_first = it.measurement is None
@@ -87,7 +94,11 @@ class ConnectionController(ClusterObjectController):
         earlier = it.measurement.fingerprint if it.measurement else None
         is_stored = bool(part_of(it.obj, "status", "fingerprint"))
         has_learned = not is_stored and measurement.fingerprint not in (None, earlier)
-        # The same goes for the hosts.
+        # The same goes for the absences and the hosts.
+        if not part_of(it.obj, "status").get("absences"):
+            has_learned |= measurement.absences != (
+                it.measurement.absences if it.measurement else ()
+            )
         if not part_of(it.obj, "status").get("hosts"):
             hosts = host_status.without_times(_hosts(measurement))
             known = it.measurement and host_status.without_times(_hosts(it.measurement))
@@ -107,6 +118,11 @@ class ConnectionController(ClusterObjectController):
         if (outdated := _stored_outdated_condition(it.obj)) and not was_outdated:
             self._deps.events.post(it.ref, Severity.WARNING, outdated["type"], outdated["message"])
         return self._intervals.interval if measurement.answered else self._intervals.retry
+
+    def note_probes(self, cluster: ClusterKey, unknown: bool) -> None:
+        """Have the next status say whether a run could read the members' liveness probes."""
+        if tracked := self.find(cluster):
+            tracked.probes_unknown = unknown
 
     async def _compact(self, tracked: ClusterObject, measurement: Measurement) -> None:
         """Start, continue or stop compaction as the spec asks, and add its state to the measurement."""
@@ -184,11 +200,13 @@ def wanted_status(
     """Return the whole new status for the measurement `found`, or None if it is not worth a write."""
     # Skip the size samples. They take longer to parse than all the rest, and only a write needs them.
     old = EtcdConnectionStatus.model_validate({**part_of(obj, "status"), "sizes": []})
+    checks = found.checks_passed
+    checks = replace(checks, message=f"{checks.message} {found.unchecked}".rstrip())
     conditions = {
         ConnectionCondition.READY: ready(found.reachable, found.healthy),
         ConnectionCondition.REACHABLE: found.reachable,
         ConnectionCondition.HEALTHY: found.healthy,
-        ConnectionCondition.CHECKS_PASSED: found.checks_passed,
+        ConnectionCondition.CHECKS_PASSED: checks,
     }
     if found.outlook and (is_ready := conditions[ConnectionCondition.READY]).status:
         message = f"{is_ready.message} {found.outlook}"
@@ -251,6 +269,7 @@ def wanted_status(
         conditions=tuple(set_conditions(kept_conditions, conditions, generation_of(obj), now)),
         forecast=old.forecast,
         incidents=old.incidents,
+        absences=old.absences if found.absences is None else found.absences,
         brakes=old.brakes,
         flood=found.flood,
         fingerprint=fingerprint,
@@ -313,6 +332,8 @@ def _worth_writing(old: EtcdConnectionStatus, new: EtcdConnectionStatus, now: da
     ignored |= {"flood": None, "hosts": ()}
     if old.hosts and host_status.without_times(old.hosts) != host_status.without_times(new.hosts):
         return True
+    if not old.absences:
+        ignored["absences"] = ()
     if old.fingerprint is None:
         ignored["fingerprint"] = None
     if old.model_copy(update=ignored) != new.model_copy(update=ignored):

@@ -150,6 +150,8 @@ class ProtectionController(Controller[ProtectedCluster]):
                 is_wanted=partial(allows, rescue=False),
                 instrumentation=RescueCounter(),
                 count_reclaimed=partial(count_reclaimed, ref.key),
+                # The connection says what cannot be checked. Only EtcdDefrags tell it of the probes.
+                tell_connection=(lambda _: None) if ref.resource is ETCD_CONNECTIONS else None,
             ),
             latest_writer,
             partial(ClusterClient.connect, observer=deps.observer),

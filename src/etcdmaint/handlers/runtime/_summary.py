@@ -82,7 +82,7 @@ def with_summary(resource: Resource, obj: Json, status: Json, now: datetime) -> 
         if protected.get("reason") in _NOT_SET_UP:
             unmet = protected
     elif resource == DEFRAG_POLICIES:
-        columns["dryRun"] = asks_for_dry_run(obj) or None
+        columns["dryRun"] = asks_for_dry_run(obj)
         active = by_type[PolicyCondition.ACTIVE]
         healthy = by_type.get(PolicyCondition.HEALTHY, {})
         if active["status"] == "True" and healthy.get("reason") == PolicyResult.CLUSTER_NOT_FOUND:

@@ -20,6 +20,7 @@ from etcdmaint.api.objects import part_of
 from etcdmaint.api.vocabulary import Phase
 from etcdmaint.defrag._dry_run_result import plan_of
 from etcdmaint.defrag.record import MemberRow, RunState
+from etcdmaint.handlers._run_columns import blocked_of, summary_of
 from etcdmaint.kube.client import Json
 from etcdmaint.quantities import format_bytes
 
@@ -69,16 +70,20 @@ def rows_lack_ids(obj: Mapping[str, Any]) -> bool:
 def write_state(obj: Mapping[str, Any], state: RunState, now: datetime) -> Json:
     """Return the object's new status for this state of its run. The caller writes it."""
     before = EtcdDefragStatus.of(obj)
+    is_dry = _is_dry(obj, state)
     return EtcdDefragStatus(
         observed_generation=generation_of(obj),
         phase=state.phase or None,
-        dry_run=_is_dry(obj, state) or None,
+        dry_run=is_dry or None,
         started_at=state.started_at or before.started_at,
         completed_at=state.completed_at,
         defragmented=state.defragmented if state.rows else None,
         reclaimed_bytes=state.reclaimed_bytes if state.rows else None,
         reclaimed=format_bytes(state.reclaimed_bytes) if state.rows else None,
         plan=plan_of(state) if state.dry_run else None,
+        blocked_seconds=state.blocked_seconds if state.rows else None,
+        blocked=blocked_of(state) if state.rows else None,
+        summary=summary_of(state, is_dry=is_dry),
         members=tuple(_write_row(row) for row in state.rows),
         conditions=tuple(
             set_conditions(before.conditions, _conditions(state), generation_of(obj), now)
@@ -123,7 +128,9 @@ def _line(sentence: str) -> str:
 
 def _read_row(row: StatusRow, fallback_id: int) -> MemberRow:
     fields = {name: value for name, value in row if value is not None}
-    return MemberRow(**{"member_id": fallback_id, **fields})
+    return MemberRow(
+        **{"member_id": fallback_id, **fields, "blocked_seconds": row.measured_seconds}
+    )
 
 
 def _write_row(row: MemberRow) -> StatusRow:

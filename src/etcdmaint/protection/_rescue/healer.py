@@ -110,6 +110,8 @@ class Healer:
     ) -> None:
         self.is_overtaken = False
         """Whether the last call of `heal` found that another client has taken a ticket."""
+        self.blocked_seconds = 0.0
+        """For how long rescues have blocked members in all. The protector resets it for each outage."""
         self._deps = deps
         self._connect = connect
         self._on_wait = on_wait
@@ -356,6 +358,7 @@ class Healer:
             # 8 s after the first failure, then doubling up to 15 minutes.
             backoff = min(_LONGEST_BACKOFF, 2.0 ** min(self._failures + 2, 10))
             self._retry_at = deps.clock.monotonic() + backoff
+        self.blocked_seconds += sum(run.state.blocked_seconds for run in rescued.sweeps)
         self._live.defragmented = rescued.ending is Ending.ALARM_LEFT and not rescued.disarmed
         # Another attempt would take a member down again, so none is made in this outage.
         if rescue.harms:

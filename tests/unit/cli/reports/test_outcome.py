@@ -28,7 +28,8 @@ DONE = MemberRow(
     reclaimed_bytes=240 << 20,
     quota_bytes=2 << 30,
     started_at=NOON,
-    finished_at=NOON + timedelta(seconds=2.5),
+    finished_at=NOON + timedelta(seconds=5.4),
+    blocked_seconds=2.5,
 )
 SKIPPED = MemberRow(
     name="etcd-1",

@@ -45,7 +45,8 @@ DONE = replace(
     outcome=Outcome.DEFRAGMENTED,
     db_size_after=240 << 20,
     reclaimed_bytes=240 << 20,
-    finished_at=NOON + timedelta(seconds=2.4),
+    finished_at=NOON + timedelta(seconds=5.3),
+    blocked_seconds=2.4,
 )
 
 

@@ -35,6 +35,7 @@ rows = st.builds(
     reclaimed_bytes=st.none() | st.integers(-(2**40), 2**40),
     started_at=times,
     finished_at=times,
+    blocked_seconds=st.none() | st.integers(0, 10**7).map(lambda ms: ms / 1000),
 )
 
 
@@ -122,6 +123,63 @@ def test_a_member_that_grew_is_recorded_as_it_is_and_an_unknown_size_stays_away(
     assert (status["reclaimedBytes"], status["reclaimed"]) == (0, "0")
     assert "dbSizeAfter" not in status["members"][1]
     assert status["members"][0]["memberID"] == "0000000000000001"
+
+
+def done(name: str, seconds: float | None) -> MemberRow:
+    row = MemberRow(name=name, member_id=1, started_at=NOW, blocked_seconds=seconds)
+    return row.ended(Outcome.DEFRAGMENTED, "", "", LATER)
+
+
+def skipped(name: str, reason: str) -> MemberRow:
+    return MemberRow(name=name, member_id=2).ended(Outcome.SKIPPED, reason, "", NOW)
+
+
+WORKING = MemberRow(name="b", member_id=2, reason=IN_FLIGHT, started_at=NOW)
+
+
+@pytest.mark.parametrize(
+    ("fields", "blocked", "summary"),
+    [
+        ({"rows": (done("a", 0.2), done("b", 1.1))}, "1.3s", "defragmented 2 of 2 members"),
+        (
+            {"rows": (done("a", 0.2), skipped("b", "Learner"))},
+            "200ms",
+            "defragmented 1 of 2 members",
+        ),
+        (
+            {"rows": (done("a", 0.2), skipped("b", "ExpiringKeys"))},
+            "200ms",
+            "skipped b (ExpiringKeys)",
+        ),
+        ({"rows": (skipped("b", "BelowThreshold"),)}, "0s", "no member was due"),
+        ({"rows": (done("a", 2), done("b", None))}, ">2s", "defragmented 2 of 2 members"),
+        (
+            {"rows": (done("a", None),), "notes": ("NOSPACE stays armed: a is too large",)},
+            "unknown",
+            "NOSPACE stays armed",
+        ),
+        (
+            {
+                "rows": (skipped("a", "WouldDefragment"), skipped("b", "ExpiringKeys")),
+                "dry_run": True,
+            },
+            "0s",
+            "dry run: would defragment 1 of 2 members; would skip b (ExpiringKeys)",
+        ),
+        ({"phase": Phase.PENDING, "reason": "Queued"}, None, "Queued"),
+        ({"phase": Phase.FAILED, "reason": "TurnTooLong"}, None, "TurnTooLong"),
+        (
+            {"phase": Phase.RUNNING, "reason": "Running", "rows": (done("a", 2), WORKING)},
+            "2s",
+            "defragmenting b",
+        ),
+    ],
+)
+def test_the_table_says_what_was_done_and_how_long_members_were_blocked(
+    fields: dict[str, Any], blocked: str | None, summary: str
+) -> None:
+    status = write_state(obj(), RunState(**{"phase": Phase.COMPLETE, **fields}), NOW)
+    assert (status.get("blocked"), status["summary"]) == (blocked, summary)
 
 
 def test_rows_of_the_older_crd_get_their_ids_by_name_and_strangers_one_that_nobody_has() -> None:

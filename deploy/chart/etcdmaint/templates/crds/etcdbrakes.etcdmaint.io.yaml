@@ -16,6 +16,7 @@ spec:
     plural: etcdbrakes
     singular: etcdbrake
     shortNames: [edb]
+    categories: [etcdmaint]
   versions:
     - name: v1alpha1
       served: true

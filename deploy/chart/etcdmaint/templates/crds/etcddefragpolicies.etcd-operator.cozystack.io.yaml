@@ -21,6 +21,7 @@ spec:
     plural: etcddefragpolicies
     singular: etcddefragpolicy
     shortNames: [edfp]
+    categories: [etcdmaint]
   versions:
     - name: v1alpha2
       served: true
@@ -36,14 +37,18 @@ spec:
           type: string
           description: When runs are created.
           jsonPath: .spec.schedule.cron
-        - name: Timezone
+        - name: Active
           type: string
-          description: The time zone of the schedule.
-          jsonPath: .spec.schedule.timezone
-        - name: Suspend
+          description: Why runs are created, or not.
+          jsonPath: .status.conditions[?(@.type=="Active")].reason
+        - name: Health
+          type: string
+          description: How the last run has ended, or why there can be none.
+          jsonPath: .status.conditions[?(@.type=="Healthy")].reason
+        - name: Dry-Run
           type: boolean
-          description: Whether the policy is suspended.
-          jsonPath: .spec.suspend
+          description: Whether the runs only report what they would do.
+          jsonPath: .status.dryRun
         - name: Last Schedule
           type: date
           description: The last scheduled time.
@@ -56,15 +61,16 @@ spec:
         - name: Age
           type: date
           jsonPath: .metadata.creationTimestamp
-        - name: Dry-Run
-          type: boolean
-          description: Whether the runs only report what they would do.
-          jsonPath: .status.dryRun
-        - name: Active
+        - name: Timezone
           type: string
-          description: Why runs are created, or not.
+          description: The time zone of the schedule.
           priority: 1
-          jsonPath: .status.conditions[?(@.type=="Active")].reason
+          jsonPath: .spec.schedule.timezone
+        - name: Suspend
+          type: boolean
+          description: Whether the policy is suspended.
+          priority: 1
+          jsonPath: .spec.suspend
       schema:
         openAPIV3Schema:
           description: >-

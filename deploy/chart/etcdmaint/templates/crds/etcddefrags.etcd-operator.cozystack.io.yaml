@@ -22,6 +22,7 @@ spec:
     plural: etcddefrags
     singular: etcddefrag
     shortNames: [edf]
+    categories: [etcdmaint]
   versions:
     - name: v1alpha2
       served: true
@@ -45,20 +46,32 @@ spec:
           type: string
           description: The space reclaimed from all members.
           jsonPath: .status.reclaimed
+        - name: Blocked
+          type: string
+          description: For how long the members were blocked in all.
+          jsonPath: .status.blocked
+        # The first field that exists is shown. A dry run of an earlier release has only a plan.
+        - name: Summary
+          type: string
+          description: What the run waits for, why it has failed, whom it has skipped, or what a dry run has found.
+          jsonPath: .status['summary','plan']
         - name: Age
           type: date
           jsonPath: .metadata.creationTimestamp
         - name: Dry-Run
           type: boolean
           description: Whether the run only reports what it would do.
+          priority: 1
           jsonPath: .status.dryRun
         - name: Plan
           type: string
           description: What a dry run has found that the real run would do.
+          priority: 1
           jsonPath: .status.plan
         - name: Reason
           type: string
           description: Why the run is in this phase, or what it waits for.
+          priority: 1
           jsonPath: .status.conditions[?(@.type=="Progressing")].reason
       schema:
         openAPIV3Schema:
@@ -268,6 +281,19 @@ spec:
                 reclaimed:
                   description: reclaimedBytes as a quantity, such as 1.2Gi.
                   type: string
+                blockedSeconds:
+                  description: The sum of the members' blockedSeconds.
+                  type: number
+                blocked:
+                  description: >-
+                    blockedSeconds as a duration, such as 1.2s. It begins with > if a member's time was not
+                    measured, and is unknown if none was.
+                  type: string
+                summary:
+                  description: >-
+                    In a few words, what the run does or waits for, why it has failed, or which members it has
+                    skipped for safety. That of a dry run begins with "dry run".
+                  type: string
                 plan:
                   description: >-
                     For a complete dry run, how many members the real run would defragment, about how much it
@@ -328,6 +354,11 @@ spec:
                           while unknown.
                         type: integer
                         format: int64
+                      blockedSeconds:
+                        description: >-
+                          For how long its defragmentation blocked it. It is a lower bound if the member's answer
+                          was lost, and absent if the time was not measured.
+                        type: number
                       startedAt:
                         description: When its defragmentation began.
                         type: string

@@ -21,6 +21,7 @@ spec:
     plural: storagecompressionconfigurations
     singular: storagecompressionconfiguration
     shortNames: [scconf]
+    categories: [etcdmaint]
   versions:
     - name: v1alpha1
       served: true
@@ -28,18 +29,10 @@ spec:
       subresources:
         status: {}
       additionalPrinterColumns:
-        - name: Valid
+        - name: Status
           type: string
-          description: Whether an API server would accept the policy.
-          jsonPath: .status.conditions[?(@.type=="Valid")].status
-        - name: Published
-          type: string
-          description: Whether the ConfigMap has it.
-          jsonPath: .status.conditions[?(@.type=="Published")].status
-        - name: Converged
-          type: string
-          description: Whether all API servers, or all gateways, apply the policy.
-          jsonPath: .status.conditions[?(@.type=="Converged")].status
+          description: Ready, or the reason why the object is not.
+          jsonPath: .status.conditions[?(@.type=="Ready")].reason
         - name: Phase
           type: string
           description: The phase of the migration.
@@ -63,6 +56,21 @@ spec:
         - name: Age
           type: date
           jsonPath: .metadata.creationTimestamp
+        - name: Valid
+          type: string
+          description: Whether an API server would accept the policy.
+          priority: 1
+          jsonPath: .status.conditions[?(@.type=="Valid")].status
+        - name: Published
+          type: string
+          description: Whether the ConfigMap has it.
+          priority: 1
+          jsonPath: .status.conditions[?(@.type=="Published")].status
+        - name: Converged
+          type: string
+          description: Whether all API servers, or all gateways, apply the policy.
+          priority: 1
+          jsonPath: .status.conditions[?(@.type=="Converged")].status
         - name: Message
           type: string
           description: The message of the Ready condition.
