@@ -138,6 +138,7 @@ def test_lists_in_a_status_are_keyed(crd: str) -> None:
             "fingerprint.endpoints": None,
             "fingerprint.peers": None,
             "sizes": None,
+            "absences": None,
             "incidents": None,
             "brakes": None,
         },

@@ -31,6 +31,7 @@ def test_a_row_is_written_in_the_words_of_the_api() -> None:
         "reclaimedBytes": -1,
         "startedAt": "2026-11-29T12:00:00Z",
         "finishedAt": "2026-11-29T12:00:00Z",
+        "blockedSeconds": 0.25,
     }
 
 

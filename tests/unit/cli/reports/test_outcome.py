@@ -106,7 +106,7 @@ def test_json_has_the_words_of_an_etcddefrags_status(capsys: pytest.CaptureFixtu
     show(DefragResult(result(started_at=NOON)), "json")
     document = json.loads(capsys.readouterr().out)
     assert document["exitCode"] == 0
-    assert document["defragmented"] == 1
+    assert (document["defragmented"], document["blockedSeconds"]) == (1, 2.5)
     assert document["reclaimedBytes"] == 240 << 20
     assert document["startedAt"] == "2026-05-04T12:00:00Z"
     assert document["members"][0] == {
@@ -122,7 +122,8 @@ def test_json_has_the_words_of_an_etcddefrags_status(capsys: pytest.CaptureFixtu
         "dbSizeAfter": 240 << 20,
         "reclaimedBytes": 240 << 20,
         "startedAt": "2026-05-04T12:00:00Z",
-        "finishedAt": "2026-05-04T12:00:02.500000Z",
+        "finishedAt": "2026-05-04T12:00:05.400000Z",
+        "blockedSeconds": 2.5,
     }
     assert document["members"][1]["dbSizeAfter"] is None
 
