@@ -68,6 +68,9 @@ def test_every_member_shrinks_by_exactly_one_rpc(
     turns = [line.split()[0] for line in said.err.splitlines() if ": defragmenting, " in line]
     assert sorted(turns) == ["etcd-0", "etcd-1", "etcd-2"]
     assert turns[-1] == leader.name
+    # The first member shows the pace for the others.
+    is_foretold = ["about" in line for line in said.err.splitlines() if ": defragmenting, " in line]
+    assert is_foretold == [False, True, True]
 
 
 def test_the_table_ends_with_what_was_reclaimed(

@@ -86,7 +86,14 @@ class Defragmenter:
         self.rpc_seconds = 0.0
         """The total time of this run's Defragment calls."""
 
-    async def defragment(self, observation: Observation, row: MemberRow, expected: float) -> None:
+    async def defragment(
+        self,
+        observation: Observation,
+        row: MemberRow,
+        expected: float,
+        *,
+        is_rate_assumed: bool = False,
+    ) -> None:
         """Save the member as in flight, run the last checks, and send Defragment.
 
         `expected` is the predicted duration in seconds. If nothing is sent, the member is pending again.
@@ -101,6 +108,7 @@ class Defragmenter:
             position=sum(r.outcome is not Outcome.PENDING for r in rows) + 1,
             total=len(rows),
             expected_seconds=expected,
+            is_rate_assumed=is_rate_assumed,
             timeout_seconds=self._view.allow(
                 row.member_id, row.db_size_in_use_before or 0, expected
             ),

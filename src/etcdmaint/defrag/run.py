@@ -97,6 +97,8 @@ class MemberTurn:
     only_member: bool = False
     patience_seconds: float | None = None
     """How long from the turn's beginning the run waits for a member whose outcome is not known."""
+    is_rate_assumed: bool = False
+    """Whether `expected_seconds` is a guess, because no turn on this etcd has shown the rate."""
 
 
 class Environment(Protocol):

@@ -173,7 +173,9 @@ class Steps:
         if sentence := candidate.leadership.outcomes.get(row.member_id, result.message):
             # The row shows the member as the leader that it was, also if leadership has moved since.
             row = replace(row, role=Role.LEADER, message=f"{row.message}; {sentence}")
-        await self._defragmenter.defragment(candidate.seen, row, candidate.expected)
+        await self._defragmenter.defragment(
+            candidate.seen, row, candidate.expected, is_rate_assumed=candidate.is_rate_assumed
+        )
 
     async def _dry_run(self) -> None:
         """Do a whole dry run: record the decision for each member, and what would stop a real run."""

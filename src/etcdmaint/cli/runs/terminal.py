@@ -214,7 +214,11 @@ class TerminalRun:
             limit = f"; waiting up to {format_duration(round(max(turn.patience_seconds - elapsed, 0)))} more"
         if self._is_member_silent:
             return f"{member}: stopped answering{limit}"
-        if elapsed > max(2 * expected, 1):
+        is_late = elapsed > max(2 * expected, 1)
+        if turn.is_rate_assumed:
+            after = limit if is_late else f"; {_next_action(turn)}"
+            return f"{member}: {rough_duration(elapsed)}{after}"
+        if is_late:
             return (
                 f"{member}: {rough_duration(elapsed)}, expected {rough_duration(expected)}{limit}"
             )
@@ -231,9 +235,12 @@ def _describe_start(turn: MemberTurn) -> str:
     size = "" if row.db_size_before is None else f", {format_size(row.db_size_before)}"
     if row.db_size_in_use_before is not None:
         size += f" with {format_size(row.db_size_in_use_before)} in use"
+    duration = f"about {rough_duration(turn.expected_seconds)}"
+    if turn.is_rate_assumed:
+        duration = "at a pace that is not known yet"
     return (
         f"{row.name} ({turn.position} of {turn.total}, {row.role or 'member'}{size}): "
-        f"defragmenting, about {rough_duration(turn.expected_seconds)}"
+        f"defragmenting, {duration}"
         f"{', while every client waits' if turn.only_member else ''}"
     )
 

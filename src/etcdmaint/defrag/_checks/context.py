@@ -67,6 +67,8 @@ class Candidate(CheckContext):
         self.compactions = CompactionWaits(self.deps, self.view)
         self.backups = BackupWaits(lock)
         self.expected = 0.0
+        self.is_rate_assumed = False
+        """Whether no earlier turn has shown the rate from which `expected` follows."""
         self.control_plane = ControlPlaneFinder(lock)
         self._sample: tuple[int, CopySize | None] | None = None
         """The bytes in use when the copy was last sampled, and the result."""

@@ -60,6 +60,7 @@ async def within_time_limit(candidate: Candidate) -> RunCheckResult:
             message += f". Otherwise, a run after {retry_at:%Y-%m-%d %H:%M} UTC tries it again"
         return candidate.skip(reason, message)
     candidate.expected = prediction.seconds
+    candidate.is_rate_assumed = prediction.assumed
     _warn_of_blocked_member(candidate, probes, budget)
     if not turns.full:
         await _warn_of_controllers(candidate, probes, prediction)

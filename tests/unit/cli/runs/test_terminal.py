@@ -118,6 +118,20 @@ async def test_a_run_shows_what_it_waits_for_and_how_long_a_turn_takes(
 
 
 @pytest.mark.parametrize(
+    ("elapsed", "line"), [(2.0, "2s; then 1 more member"), (10.0, "10s; waiting up to 59m50s more")]
+)
+async def test_an_assumed_rate_foretells_no_time(capsys, monkeypatch, elapsed, line):
+    run = run_of()
+    seconds = iter([0.0, elapsed])
+    monkeypatch.setattr(run.clock, "monotonic", lambda: next(seconds), raising=False)
+    run.turn(replace(TURN, is_rate_assumed=True))
+    run._progress.tick()
+    begins, goes_on = capsys.readouterr().err.splitlines()
+    assert "240Mi in use): defragmenting, at a pace that is not known yet;" in begins
+    assert goes_on == f"etcd-1 (2 of 3): {line}"
+
+
+@pytest.mark.parametrize(
     ("why", "line"),
     [
         ("connection refused", "stopped answering; waiting up to 58m20s more"),
