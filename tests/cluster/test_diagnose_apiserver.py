@@ -47,10 +47,14 @@ def deployments_listed_from_etcd(plane):
     return int(count)
 
 
+@pytest.mark.parametrize("program", ["kube-apiserver", "kube-apiserver-1.38"])
 def test_a_restore_under_a_running_api_server(
-    diagnose, control_plane, etcd_cluster_factory, tmp_path, monkeypatch
+    diagnose, control_plane, etcd_cluster_factory, tmp_path, monkeypatch, program
 ):
-    """This API server keeps its Leases in a second etcd, and has no cache of Deployments."""
+    """This API server keeps its Leases in a second etcd, and has no cache of Deployments.
+
+    From 1.38 on, its cache also answers a GET.
+    """
     arguments = (
         f"--etcd-servers-overrides=coordination.k8s.io/leases#{etcd_cluster_factory(size=1).client_urls[0]}",
         "--watch-cache-sizes=deployments.apps#0",
@@ -60,7 +64,7 @@ def test_a_restore_under_a_running_api_server(
         check = checks_of(diagnose(*flags_for(plane, kubeconfig)))["APIServerCache"]
         return f"{check['result']}: {check['message']}"
 
-    with ControlPlane(tmp_path / "plane", extra_arguments=arguments) as plane:
+    with ControlPlane(tmp_path / "plane", extra_arguments=arguments, program=program) as plane:
         snapshot, member = tmp_path / "night.db", plane.etcd.members[0]
         plane.api.request("POST", CONFIG_MAPS, {"metadata": {"name": "prices"}})
         # What a move to another etcd leaves behind.

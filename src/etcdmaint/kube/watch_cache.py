@@ -10,16 +10,17 @@ from contextlib import suppress
 from dataclasses import replace
 from functools import partial
 from typing import Any
+from urllib.parse import quote
 
 from etcdmaint.api.names import Resource
 from etcdmaint.compression.resources import Keyspace, Location
 from etcdmaint.errors import FutureRevision, RevisionCompacted
 from etcdmaint.etcd.client import MemberClient
 from etcdmaint.etcd.cluster import ClusterClient, ask_any
-from etcdmaint.etcd.types import RangeResult, prefix_end
+from etcdmaint.etcd.types import KeyValue, RangeResult, prefix_end
 from etcdmaint.health._identity import ClusterIdentity, identity_of
 from etcdmaint.health.consistency import Comparison, Difference
-from etcdmaint.kube.client import Forbidden, KubeApi, NotFound
+from etcdmaint.kube.client import Forbidden, Json, KubeApi, NotFound
 from etcdmaint.kube.cluster_identity import unproven_reason
 from etcdmaint.kube.resources import CONFIG_MAPS, DEPLOYMENTS, LEASES, NAMESPACES, PODS
 
@@ -32,6 +33,9 @@ _METADATA = "application/json;as=PartialObjectMetadataList;g=meta.k8s.io;v=v1"
 # that read to one key.
 _NO_OBJECT = "&fieldSelector=metadata.name%3Detcdmaint-no-such-object"
 _CANDIDATES = 20
+# The API server hands a list of one name with a limit and a revision to etcd, and takes that revision only as a
+# lower bound (`ShouldDelegateExactRV` and `ValidateListOptions` in k8s.io/apiserver).
+_PRESENT_OBJECT = "limit=1&resourceVersion=1&fieldSelector=metadata.name%3D"
 
 
 async def compare_cache(
@@ -74,7 +78,8 @@ async def _is_stored_here(
 ) -> bool:
     """Whether the API server stores this resource in this etcd.
 
-    It does if a GET, which bypasses the cache, returns an object at the revision that it has here.
+    It does if it returns an object at the revision that it has here. A GET bypasses the cache only before
+    Kubernetes 1.38, so a list of that one object follows.
 
     --etcd-servers-overrides moves a resource to an etcd with other revisions, and leaves its old keys here.
     """
@@ -86,13 +91,24 @@ async def _is_stored_here(
     newest = max(first.kvs, key=lambda each: each.mod_revision, default=None)
     if newest is None or (location := keyspace.locate(newest.key)) is None:
         return False
-    with suppress(NotFound, FutureRevision, RevisionCompacted):
+    with suppress(NotFound, Forbidden):
         served = await api.get(resource, location.namespace, location.name)
-        version = int(served["metadata"]["resourceVersion"])
-        if version <= newest.mod_revision:
-            return version == newest.mod_revision
-        # The object may have been written since our read. Then this etcd must have that write too.
-        rewritten = await _read(cluster, newest.key, revision=version, timeout=timeout)
+        if await _has_version(cluster, newest, served, timeout):
+            return True
+    path = f"{resource.path(location.namespace)}?{_PRESENT_OBJECT}{quote(location.name)}"
+    listed = (await api.document(path, _METADATA)).get("items")
+    return await _has_version(cluster, newest, listed[0], timeout) if listed else False
+
+
+async def _has_version(
+    cluster: ClusterClient, stored: KeyValue, served: Json, timeout: float
+) -> bool:
+    """Whether the served object is the stored one, or a later version that this etcd has too."""
+    version = int(served["metadata"]["resourceVersion"])
+    if version <= stored.mod_revision:
+        return version == stored.mod_revision
+    with suppress(FutureRevision, RevisionCompacted):
+        rewritten = await _read(cluster, stored.key, revision=version, timeout=timeout)
         return any(each.mod_revision == version for each in rewritten.kvs)
     return False
 
