@@ -64,6 +64,7 @@ from etcdmaint.handlers.policy import PolicyController
 from etcdmaint.handlers.runtime._failing import export_failures
 from etcdmaint.handlers.runtime._kopf_loop import keep_kopf_running
 from etcdmaint.handlers.runtime._memory import limit_buffers, release_free_memory
+from etcdmaint.handlers.runtime._served_kinds import ServedKinds
 from etcdmaint.handlers.runtime._watch_guard import WatchGuard
 from etcdmaint.handlers.runtime.authority import Authority
 from etcdmaint.handlers.runtime.controller import Controller, watch_kind
@@ -464,14 +465,17 @@ class Operator:
         options = self._options
         registry = kopf.OperatorRegistry()
         guard = WatchGuard(self._api, self._access.server, self._list_again)
-        register_login(registry, self._access, guard)
-        for kind in {controller.resource for controller in self._term.controllers}:
+        kinds = {controller.resource for controller in self._term.controllers}
+        served = ServedKinds(self._api, self._clock, kinds)
+        # The guard turns a 404 into an error, so `served` must be nearer to the API server.
+        register_login(registry, self._access, guard, served)
+        for kind in kinds:
             watch_kind(registry, kind, self._controllers)
 
         async def spawn() -> Collection[asyncio.Task[Any]]:
             tasks = await kopf.spawn_tasks(
                 registry=registry,
-                settings=make_settings(instance=self._identity, namespaces=options.namespaces),
+                settings=make_settings(instance=self._identity),
                 clusterwide=not options.namespaces,
                 namespaces=options.namespaces,
                 standalone=True,
@@ -483,7 +487,9 @@ class Operator:
             self._handle_signals()
             return tasks
 
-        await keep_kopf_running(spawn, self._stop_kopf, self._clock, self._list_again)
+        await keep_kopf_running(
+            spawn, self._stop_kopf, self._clock, self._list_again, served.wait_for_change
+        )
 
     def _list_again(self, plural: str | None = None) -> None:
         """Have the controllers of one kind, or with None of all kinds, list their objects at once."""

@@ -197,12 +197,10 @@ class TestTheDefaults:
             yield both
 
     def test_with_nothing_but_the_charts_crds_the_first_minute_has_no_warning(
-        self, plane: ControlPlane, replicas: tuple[Replica, Replica]
+        self, replicas: tuple[Replica, Replica]
     ) -> None:
         """A log that warns of what is as it should be is not read when it counts."""
         leader, _ = replicas
-        # Each change of a CRD makes kopf look for its kinds anew.
-        plane.kubectl("annotate", "crd", CRDS[0], "example.com/changed=yes", "--overwrite")
         for replica in replicas:
             began = sample(replica.get("/metrics")[1], "process_start_time_seconds")
             assert began is not None

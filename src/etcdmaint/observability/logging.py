@@ -21,7 +21,7 @@ _STANDARD = frozenset(vars(logging.makeLogRecord({}))) | {"message", "asctime"}
 _KOPF_EXTRAS = frozenset({"settings", "k8s_skip", "k8s_ref"})
 # kopf logs an attempt that it will repeat as an error, at each restart of an API server. We make it a warning.
 _KOPF_WILL_RETRY = ("will retry: ", "will re-authenticate: ")
-# kopf lists the missing kinds at each change of any CRD. That is dropped: each controller logs it once.
+# kopf lists the missing kinds at each of its starts. That is dropped: each controller logs it once.
 _KOPF_MISSING_KINDS = "Unresolved resources cannot be served"
 _MAX_FRAMES = 8
 _MAX_TEXT = 2000

@@ -447,7 +447,7 @@ rules:
 - apiGroups: [admissionregistration.k8s.io]
   resources: [mutatingwebhookconfigurations, mutatingadmissionpolicies]
   verbs: [list]
-# kopf looks out for kinds that come and go.
+# A migration lists the CRD of its resource. A Pod of 0.12.0 also watches CRDs, in an upgrade or a rollback.
 - apiGroups: [apiextensions.k8s.io]
   resources: [customresourcedefinitions]
   verbs: [list, watch]

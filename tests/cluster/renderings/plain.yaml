@@ -194,7 +194,7 @@ rules:
   resources: [leases]
   resourceNames: [aa20b3a9.etcd-operator.cozystack.io]
   verbs: [list]
-# kopf looks out for kinds that come and go.
+# A migration lists the CRD of its resource. A Pod of 0.12.0 also watches CRDs, in an upgrade or a rollback.
 - apiGroups: [apiextensions.k8s.io]
   resources: [customresourcedefinitions]
   verbs: [list, watch]

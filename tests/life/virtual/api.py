@@ -216,17 +216,21 @@ class Api:
             await asyncio.Event().wait()
         pauses = iter(EndlessBackoff())
         while True:
-            query = {} if seen is None else {"watch": "true", "resourceVersion": seen}
+            is_watch = seen is not None
+            query = {"watch": "true", "resourceVersion": seen} if is_watch else {"limit": 100}
             try:
                 answer = await send(SimpleNamespace(url=URL(path).with_query(query)))
             except aiohttp.ClientError:
                 await asyncio.sleep(next(pauses))
                 continue
             pauses = iter(EndlessBackoff())
+            if answer.content and json.loads(await answer.content.read())["object"]["code"] == 410:
+                seen = None
+                continue
             log, seen = self.log, answer.version
             for obj in answer.items:
                 await handle(type=None, body=obj, uid=obj["metadata"]["uid"])
-            while query and seen is not None and self.log is log:
+            while is_watch and seen is not None and self.log is log:
                 news = [each for each in log if each[0] > seen and each[1] == plural]
                 for version, _, kind, text in news:
                     seen, obj = version, json.loads(text)
@@ -239,6 +243,9 @@ class Api:
         """The `version` to go on from is None for 410 Gone."""
         await self._answering()
         answer = SimpleNamespace(ok=True, status=200, items=(), version=self.etcd.store.revision)
+        # The guard replaces the content to make a watch expire.
+        answer.content = None
+        answer.release = lambda: None
         if since := request.url.query.get("resourceVersion"):
             answer.version = int(since) if int(since) >= self.etcd.restored_at else None
         else:

@@ -121,7 +121,9 @@ async def watches_end(it):
     async def spawn():
         return [asyncio.create_task(asyncio.sleep(0))]
 
-    running = keep_kopf_running(spawn, asyncio.Event(), FakeClock(stepped=True), Mock())
+    running = keep_kopf_running(
+        spawn, asyncio.Event(), FakeClock(stepped=True), Mock(), asyncio.Event().wait
+    )
     it.task = asyncio.create_task(running)
     await settle()
 

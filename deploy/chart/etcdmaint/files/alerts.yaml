@@ -293,7 +293,7 @@ groups:
           unless on (cluster, job) etcdmaint_kind_objects{kind="StorageCompressionConfiguration"} > 0
         )
       )
-    # A CRD that is installed after the operator is seen within ten minutes.
+    # This leaves time to install a CRD after the operator.
     for: 15m
     keep_firing_for: 10m
     labels:

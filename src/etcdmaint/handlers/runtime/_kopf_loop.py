@@ -1,4 +1,4 @@
-"""Restarts kopf when it fails, and confines a failure to kopf's own tasks. `operator.py` calls it.
+"""Restarts kopf when it fails or the installed kinds change, and ends only kopf's own tasks for that.
 
 `kopf.run_tasks` is not used. When one of kopf's tasks ends, it cancels every task of the process that began
 after kopf, including the rescue of a full etcd. A rescue can cause that itself, by compacting between two pages
@@ -9,7 +9,7 @@ from __future__ import annotations
 
 import asyncio
 import logging
-from collections.abc import Awaitable, Callable, Collection
+from collections.abc import Awaitable, Callable, Collection, Coroutine
 from typing import Any
 
 from etcdmaint.clock import Clock, wait_for_event
@@ -30,25 +30,35 @@ async def keep_kopf_running(
     stop: asyncio.Event,
     clock: Clock,
     on_restart: Callable[[], None],
+    wait_for_change: Callable[[], Coroutine[Any, Any, bool]],
 ) -> None:
     """Start kopf again whenever it ends, until `stop` is set.
 
     `spawn` starts kopf and returns its root tasks. `on_restart` is called before each new start.
+    `wait_for_change` runs beside kopf, and ends it by returning. If it returns True, that is no failure.
     """
     pauses = iter(EndlessBackoff())
     while not stop.is_set():
         began = clock.monotonic()
         roots = await spawn()
+        change = asyncio.create_task(wait_for_change(), name="installed kinds")
+        roots = [*roots, change]
         try:
             ended, _ = await asyncio.wait(roots, return_when=asyncio.FIRST_COMPLETED)
         finally:
             await _stop_kopf(roots)
         if stop.is_set():
             return
+        error = change.exception() if change in ended else None
+        if ended == {change} and not error and change.result():
+            on_restart()
+            continue
         metrics.WATCH_RESTARTS.inc()
-        # kopf has logged the error, with its traceback.
+        # kopf has logged its own errors, with their tracebacks.
         names = ", ".join(sorted(task.get_name() for task in ended))
-        log.warning("the watches have failed, and start again", extra={"part": names})
+        log.warning(
+            "the watches have failed, and start again", exc_info=error, extra={"part": names}
+        )
         if clock.monotonic() - began > _STABLE_SECONDS:
             pauses = iter(EndlessBackoff())
         if not await wait_for_event(clock, next(pauses), stop):

@@ -2,23 +2,28 @@
 
 An API server does not refuse a watch from a revision that it has not reached. It waits for that revision, and
 reports no change until then. So `WatchGuard` makes such a watch expire, and kopf lists all objects again.
+
+The guard writes that answer itself, because no request is sure to get it. An API server without a watch cache
+answers even a watch from revision 1, with all history, until etcd is compacted.
 """
 
 from __future__ import annotations
 
+import asyncio
 import logging
 from collections.abc import Callable
 from http import HTTPStatus
 
 import aiohttp
+from aiohttp.base_protocol import BaseProtocol
 from yarl import URL
 
 from etcdmaint.kube.client import KubeApi, KubeError, Unavailable
 
 log = logging.getLogger(__name__)
 
-_EXPIRED = "1"
-"""The API server answers a watch from this revision with 410 Gone, and kopf then lists anew."""
+_EXPIRED = b'{"type": "ERROR", "object": {"kind": "Status", "reason": "Expired", "code": 410}}\n'
+"""The event with which an API server ends a watch from too old a revision. kopf then lists anew."""
 
 
 class WatchGuard:
@@ -50,7 +55,7 @@ class WatchGuard:
             self._refused ^= {path}
             self._on_gap(path.rpartition("/")[2])
         if is_gone:
-            # A 404 would end kopf. It retries this error until the CRD is back or it sees the deletion.
+            # A 404 would end kopf. It retries this error until the CRD is back, or kopf is restarted.
             response.close()
             self._resumable[path] = False
             raise aiohttp.ClientConnectionError("the CRD of this kind is not installed")
@@ -59,7 +64,7 @@ class WatchGuard:
     async def _send(
         self, request: aiohttp.ClientRequest, handler: aiohttp.ClientHandlerType
     ) -> aiohttp.ClientResponse:
-        """Send the request. A watch that may have missed events is changed so that it expires at once."""
+        """Send the request. A watch that may have missed events expires at once."""
         path = request.url.path
         query = request.url.query
         if query.get("watch") != "true":
@@ -73,8 +78,7 @@ class WatchGuard:
         # pass the watch's revision again, which no comparison would show.
         self._resumable[path] = False
         if resumable is False or (resumable and await self._is_behind(request)):
-            request.url = request.url.update_query(resourceVersion=_EXPIRED)
-            return await handler(request)
+            return await _expire(request, handler)
         response = await handler(request)
         self._resumable[path] = response.status < 500
         return response
@@ -99,3 +103,18 @@ class WatchGuard:
                 "the API server has gone back, as after a restore of etcd", extra=log_fields
             )
         return behind
+
+
+async def _expire(
+    watch: aiohttp.ClientRequest, handler: aiohttp.ClientHandlerType
+) -> aiohttp.ClientResponse:
+    """Send a short list in place of the watch. Pass on its failure, or answer that the watch has expired."""
+    watch.url = watch.url.with_query(limit=1)
+    response = await handler(watch)
+    if response.ok:
+        response.release()
+        protocol = BaseProtocol(asyncio.get_running_loop())
+        response.content = aiohttp.StreamReader(protocol, limit=len(_EXPIRED))
+        response.content.feed_data(_EXPIRED)
+        response.content.feed_eof()
+    return response

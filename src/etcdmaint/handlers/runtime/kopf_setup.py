@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import asyncio
 import random
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator
 from datetime import UTC, datetime, timedelta
 
 import aiohttp
@@ -31,8 +31,8 @@ class EndlessBackoff:
             pause = min(30.0, pause * 2)
 
 
-def make_settings(*, instance: str, namespaces: Sequence[str]) -> kopf.OperatorSettings:
-    """Return kopf's settings. `instance` names this replica, and empty `namespaces` mean all."""
+def make_settings(*, instance: str) -> kopf.OperatorSettings:
+    """Return kopf's settings. `instance` names this replica."""
     settings = kopf.OperatorSettings()
     settings.peering.standalone = True
     # Otherwise kopf kills the process ten minutes after it has failed, also if it runs again by then.
@@ -54,8 +54,8 @@ def make_settings(*, instance: str, namespaces: Sequence[str]) -> kopf.OperatorS
     settings.networking.error_backoffs = EndlessBackoff()
     settings.networking.enforce_retry_after = True
     settings.networking.trust_env = False
-    # An operator for single namespaces has only Roles, and may not list CRDs or namespaces.
-    settings.scanning.disabled = bool(namespaces)
+    # kopf would load every CRD with its schema, and still miss some new ones. `ServedKinds` finds them.
+    settings.scanning.disabled = True
     return settings
 
 

@@ -1,6 +1,7 @@
-"""The real kopf fails, and only kopf starts again. The API server is a fake that can expire a list."""
+"""The real kopf fails or must find other kinds, and only kopf starts again. The API server is a fake."""
 
 import asyncio
+import logging
 from collections import Counter
 from contextlib import asynccontextmanager
 from types import SimpleNamespace
@@ -11,14 +12,20 @@ from aiohttp import web
 from kubernetes.aio.client.configuration import Configuration
 from prometheus_client import REGISTRY
 
+from etcdmaint.api.names import Resource
 from etcdmaint.clock import SystemClock
+from etcdmaint.handlers.runtime import _served_kinds
 from etcdmaint.handlers.runtime._kopf_loop import keep_kopf_running
+from etcdmaint.handlers.runtime._served_kinds import ServedKinds
+from etcdmaint.handlers.runtime._watch_guard import WatchGuard
 from etcdmaint.handlers.runtime.kopf_setup import make_settings, register_login
 from etcdmaint.kube.auth.access import ApiAccess
+from etcdmaint.kube.client import KubeApi
 from tests.unit.clock import FakeClock, settle
 
 CRDS = "customresourcedefinitions"
-GROUPS = {"apiextensions.k8s.io": [CRDS], "example.com": ["cats", "dogs"]}
+BOTH = {"cats": 1, "dogs": 1}
+KINDS = [Resource("example.com", "v1", plural, plural) for plural in BOTH]
 
 
 def restarts():
@@ -26,22 +33,44 @@ def restarts():
 
 
 class Api:
-    """Answers the first list of one kind with 410, once the dogs are watched."""
+    """Answers the first list of the kind `expires` with 410, once the dogs are watched.
 
-    def __init__(self, expires):
-        self.expires, self.watches, self.watched = expires, Counter(), asyncio.Event()
+    `requests` and `failures` count by the last part of the path. A failure is a 503.
+    """
+
+    def __init__(self, expires=None, installed=BOTH):
+        self.expires = expires
+        self.installed = list(installed)
+        self.groups = ["apiextensions.k8s.io", "example.com"]
+        self.watches = Counter()
+        self.requests = Counter()
+        self.failures = Counter()
+        self.watched = asyncio.Event()
+        self._ended = asyncio.Event()
+
+    def end_watches(self):
+        self._ended.set()
+        self._ended = asyncio.Event()
 
     async def answer(self, request):
         _, *path = request.path.strip("/").split("/")
+        name = request.url.name
+        self.requests[name] += 1
+        if self.failures[name]:
+            self.failures[name] -= 1
+            return web.json_response({"kind": "Status", "code": 503}, status=503)
         if not path:
             v1 = {"version": "v1"}
-            groups = [{"name": name, "preferredVersion": v1, "versions": [v1]} for name in GROUPS]
+            groups = [{"name": n, "preferredVersion": v1, "versions": [v1]} for n in self.groups]
             return web.json_response({"versions": ["v1"], "groups": groups})
         if path[-1] == "v1":
-            kinds = GROUPS.get(path[0], ["namespaces"])
+            served = {"apiextensions.k8s.io": [CRDS], "example.com": self.installed}
+            kinds = served.get(path[0], ["namespaces"])
             usual = {"namespaced": False, "verbs": ["list", "watch", "patch"]}
             found = [{"name": n, "kind": n, "singularName": n, **usual} for n in kinds]
             return web.json_response({"resources": found})
+        if name not in self.installed:
+            return web.json_response({"kind": "Status", "code": 404}, status=404)
         if request.query.get("watch"):
             return await self._watch(request, path[-1])
         if path[-1] == self.expires:
@@ -52,14 +81,16 @@ class Api:
         return web.json_response({"metadata": {"resourceVersion": "5"}, "items": items})
 
     async def _watch(self, request, plural):
-        await web.StreamResponse(headers={"Content-Type": "application/json"}).prepare(request)
+        response = web.StreamResponse(headers={"Content-Type": "application/json"})
+        await response.prepare(request)
         self.watches[plural] += 1
         if plural == "dogs":
             self.watched.set()
         try:
-            await asyncio.Event().wait()
+            await self._ended.wait()
         finally:
             self.watches[plural] -= 1
+        return response
 
     @asynccontextmanager
     async def serving(self):
@@ -80,42 +111,110 @@ async def until(condition):
             await asyncio.sleep(0.02)
 
 
-@pytest.mark.slow
-@pytest.mark.parametrize("expires", [CRDS, "cats"])
-async def test_an_expired_list_restarts_all_of_kopf_and_nothing_else(expires, monkeypatch):
-    api, registry, stop = Api(expires), kopf.OperatorRegistry(), asyncio.Event()
-    rescues, listed, before, loop = [], [], restarts(), asyncio.get_running_loop()
+@asynccontextmanager
+async def watching(api, monkeypatch):
+    """Run kopf as the operator does. Each event starts a rescue, which no restart may end."""
+    registry = kopf.OperatorRegistry()
+    stop = asyncio.Event()
+    loop = asyncio.get_running_loop()
+    before = restarts()
+    seen = SimpleNamespace(rescues=[], restarts=[], failures=lambda: restarts() - before)
     monkeypatch.setattr(loop, "add_signal_handler", lambda *_: None)
+    monkeypatch.setattr(_served_kinds, "_POLL_SECONDS", 0.5)
 
     async def start_rescue(**_):
-        rescues.append(asyncio.create_task(stop.wait()))
+        seen.rescues.append(asyncio.create_task(stop.wait()))
 
-    for plural in GROUPS["example.com"]:
-        kopf.on.event("example.com", "v1", plural, registry=registry)(start_rescue)
+    for kind in KINDS:
+        kopf.on.event(kind.group, kind.version, kind.plural, registry=registry)(start_rescue)
 
     def spawn():
-        settings = make_settings(instance="x", namespaces=())
+        settings = make_settings(instance="x")
         return kopf.spawn_tasks(
             registry=registry, settings=settings, clusterwide=True, identity="x", stop_flag=stop
         )
+
+    def on_restart():
+        seen.restarts.append(+api.watches)
 
     others = asyncio.all_tasks()
     async with api.serving() as url:
         configuration = Configuration(host=url)
         configuration.proxy = None
-        register_login(registry, ApiAccess(configuration, "ns"))
+        access = ApiAccess(configuration, "ns")
+        client = KubeApi(access)
+        served = ServedKinds(client, SystemClock(), KINDS)
+        register_login(registry, access, WatchGuard(client, url, lambda _: None), served)
         running = asyncio.create_task(
-            keep_kopf_running(spawn, stop, SystemClock(), lambda: listed.append(+api.watches))
+            keep_kopf_running(spawn, stop, SystemClock(), on_restart, served.wait_for_change)
         )
-        await until(lambda: len(rescues) == 2 and api.watches == {CRDS: 1, "cats": 1, "dogs": 1})
-        assert (restarts() - before, listed) == (1, [{}])
-        assert not any(each.done() for each in rescues)
-        # kopf's timer would send SIGKILL.
-        assert not [each for each in loop._scheduled if "pthread_kill" in repr(each)]
-        stop.set()
-        await running
+        try:
+            yield seen
+            assert not any(each.done() for each in seen.rescues)
+            # kopf's timer would send SIGKILL.
+            assert not [each for each in loop._scheduled if "pthread_kill" in repr(each)]
+        finally:
+            stop.set()
+            await running
+            await client.close()
     await until(lambda: asyncio.all_tasks() <= others)
-    assert restarts() - before == 1
+    assert CRDS not in api.requests
+
+
+@pytest.mark.slow
+async def test_an_expired_list_restarts_all_of_kopf_and_nothing_else(monkeypatch):
+    api = Api(expires="cats")
+    async with watching(api, monkeypatch) as seen:
+        await until(lambda: len(seen.rescues) == 2 and api.watches == BOTH)
+    assert (seen.failures(), seen.restarts) == (1, [{}])
+
+
+@pytest.mark.slow
+async def test_a_kind_that_comes_or_goes_restarts_kopf_and_is_no_failure(monkeypatch, caplog):
+    api = Api(installed=["dogs"])
+    async with watching(api, monkeypatch) as seen:
+        await until(lambda: api.requests["v1"] > 6 and seen.rescues)
+        assert not seen.restarts
+        api.installed.append("cats")
+        await until(lambda: api.watches == BOTH)
+        warnings = [each.getMessage() for each in caplog.records if each.levelno >= logging.WARNING]
+        assert all(each.startswith("Unresolved resources") for each in warnings), warnings
+        api.installed.remove("cats")
+        api.end_watches()
+        await until(lambda: len(seen.restarts) == 2 and +api.watches == {"dogs": 1})
+        api.installed.append("cats")
+        await until(lambda: api.watches == BOTH)
+    assert (seen.failures(), len(seen.restarts)) == (0, 3)
+
+
+@pytest.mark.slow
+async def test_a_kind_that_kopf_does_not_find_after_a_restart_is_a_failure(monkeypatch):
+    api = Api()
+    api.groups.remove("example.com")
+    async with watching(api, monkeypatch) as seen:
+        await until(seen.failures)
+        assert len(seen.restarts) == 1
+
+
+@pytest.mark.slow
+async def test_a_slow_discovery_is_not_begun_again(monkeypatch):
+    api = Api()
+    api.failures["apis"] = 3
+    async with watching(api, monkeypatch) as seen:
+        await until(lambda: api.watches == BOTH)
+    assert not seen.restarts
+
+
+@pytest.mark.slow
+async def test_after_an_outage_kopf_lists_although_no_revision_is_too_old(monkeypatch):
+    api = Api()
+    async with watching(api, monkeypatch) as seen:
+        await until(lambda: seen.rescues and api.watches == BOTH)
+        # The first is the guard's look at the revision, and the second its list in place of the watch.
+        api.failures["dogs"] = 2
+        api.end_watches()
+        await until(lambda: len(seen.rescues) == 2 and api.watches == BOTH)
+    assert not seen.restarts
 
 
 async def test_restarts_slow_down_until_kopf_has_run_for_a_while():
@@ -126,7 +225,9 @@ async def test_restarts_slow_down_until_kopf_has_run_for_a_while():
         starts.append(clock.monotonic())
         return [asyncio.create_task(clock.sleep(kopf_runs.seconds))]
 
-    running = asyncio.create_task(keep_kopf_running(spawn, stop, clock, lambda: None))
+    running = asyncio.create_task(
+        keep_kopf_running(spawn, stop, clock, lambda: None, asyncio.Event().wait)
+    )
 
     async def pass_time(seconds):
         for _ in range(seconds):

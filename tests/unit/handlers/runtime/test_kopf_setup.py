@@ -26,11 +26,6 @@ def test_patience_with_the_api_server_has_no_end_and_begins_anew_each_time() -> 
     assert next(iter(patience)) < 1.0
 
 
-def test_with_namespaces_neither_kinds_nor_namespaces_are_listed() -> None:
-    """Roles give no right to it."""
-    assert kopf_setup.make_settings(instance="x", namespaces=["a"]).scanning.disabled is True
-
-
 async def logged_in(server: str) -> kopf.AiohttpSession:
     configuration = Configuration(host=server, api_key={"BearerToken": "Bearer x.y"})
     configuration.proxy = None

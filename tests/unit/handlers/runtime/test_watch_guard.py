@@ -1,5 +1,6 @@
 """When a watch is resumed, and when it is made to expire. The answers stand in for an API server."""
 
+import json
 from unittest.mock import AsyncMock, Mock
 
 import aiohttp
@@ -10,6 +11,7 @@ from etcdmaint.handlers.runtime._watch_guard import WatchGuard
 
 SERVER, PATH = "https://proxy/clusters/one", "/apis/etcdmaint.io/v1alpha1/etcdconnections"
 WATCH = "watch=true&resourceVersion=500"
+GONE = 410
 
 
 def guarded(revision):
@@ -18,15 +20,19 @@ def guarded(revision):
     guard = WatchGuard(api, SERVER, gaps.append)
 
     async def send(query, status=200):
+        """Return the revision that was sent, or the code of the event that the guard answers with."""
         request = Mock(url=URL(f"{SERVER}{PATH}?{query}"))
-        answer = Mock(status=status, ok=status < 400) if status else aiohttp.ClientConnectionError()
-        await guard(request, AsyncMock(side_effect=[answer]))
+        answer = Mock(status=status, ok=status < 400, content=None)
+        handler = AsyncMock(side_effect=[answer if status else aiohttp.ClientConnectionError()])
+        if content := (await guard(request, handler)).content:
+            assert dict(request.url.query) == {"limit": "1"}
+            return json.loads(await content.read())["object"]["code"]
         return request.url.query.get("resourceVersion")
 
     return send, gaps, api
 
 
-@pytest.mark.parametrize(("revision", "resumed_at"), [(500, "500"), (900, "500"), (499, "1")])
+@pytest.mark.parametrize(("revision", "resumed_at"), [(500, "500"), (900, "500"), (499, GONE)])
 async def test_a_watch_is_resumed_only_at_a_revision_that_the_server_has_reached(
     revision, resumed_at
 ):
@@ -41,7 +47,7 @@ async def test_after_an_outage_all_is_listed_although_etcd_has_passed_the_old_re
     await send(WATCH)
     with pytest.raises(aiohttp.ClientConnectionError):
         await send(WATCH, status=0)
-    assert [await send(WATCH, status=401), await send(WATCH), gaps] == ["1", "1", []]
+    assert [await send(WATCH, status=401), await send(WATCH), gaps] == [None, GONE, []]
     await send("limit=100")
     await send("limit=100&continue=x")
     assert (await send(WATCH), gaps) == ("500", ["etcdconnections"])
@@ -61,7 +67,7 @@ async def test_a_kind_whose_crd_is_gone_is_asked_for_again(query):
         with pytest.raises(aiohttp.ClientConnectionError, match="CRD"):
             await send(query, 404)
     assert gaps == ["etcdconnections"]
-    assert (await send(WATCH), len(gaps)) == ("1", 2)
+    assert (await send(WATCH), len(gaps)) == (GONE, 2)
 
 
 async def test_discovery_is_told_that_a_group_is_gone():
