@@ -108,7 +108,7 @@ class EtcdConnectionSpec(Spec):
     tls: TlsSpec | None = None
     auth: AuthSpec | None = None
     metrics_port: int | None = None
-    volume_size: HostSize | None = None
+    volume_size: Size | None = None
     memory_size: HostSize | None = None
     snapshot_count: int | None = None
     quota_backend_bytes: Size | None = None

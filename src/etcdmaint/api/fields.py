@@ -130,7 +130,7 @@ Size = Annotated[int, BeforeValidator(_size)]
 """Bytes, from 1 to 1Ei, written as a Kubernetes quantity."""
 
 HostSize = Annotated[int, BeforeValidator(_host_size)]
-"""The Size of a member's memory or volume, from 1Mi on."""
+"""A Size from 1Mi on."""
 
 MaxTurn = Annotated[
     float, BeforeValidator(lambda value: _duration(value, (1.0, MAX_TURN), "from 1s to 24h"))
