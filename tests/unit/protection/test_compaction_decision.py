@@ -94,12 +94,12 @@ def test_a_step_that_can_be_divided_does_not_pass_a_bulk_deletion(pace):
 
 
 # Revision 1000 + n is written at second n, and it is second 1000. The regular compactor has lost a round.
-LATE = {"retention": Retention(75, 10, 300), "compacted": 1350, "key_revision": 1900}
+LATE = {"retention": Retention(75, 10, 300), "compacted": 1350, "key_revision": 1650}
 OVERDUE = {
-    "it keeps one interval": (0, FAST, {}, 1700),
-    "a new process estimates the age": (940, FAST, {}, 1700),
+    "the next regular round keeps its work": (0, FAST, {}, 1649),
+    "a new process estimates the age": (940, FAST, {}, 1649),
     "it has seen too little for that": (990, FAST, {}, 0),
-    "the next regular round keeps its work": (0, FAST, {"key_revision": 1650}, 1649),
+    "the compactor has an interval of ten minutes": (0, FAST, {"key_revision": 1950}, 0),
     "the regular compactor is on time": (0, FAST, {"compacted": 1410}, 0),
     "a new process finds it on time": (940, FAST, {"compacted": 1410}, 0),
     "no lost round explains so much history": (0, FAST, {"compacted": 1050}, 0),
@@ -119,6 +119,17 @@ def test_the_overdue_round(since, pace, seen, expected):
     assert overdue_round(growth, CompactionInputs(**LATE | seen)) == expected
 
 
+@pytest.mark.parametrize(("beyond_quota", "is_whole"), [(0, False), (4 * QUOTA, True)])
+def test_the_copies_of_an_overdue_round_fit_the_disks(beyond_quota, is_whole):
+    growth = Growth()
+    for at in range(0, 1001, 10):
+        growth.add(at, status(1000 + at, (0.95 - (1000 - at) * FAST) * QUOTA), QUOTA)
+    values = ValueSizes.of([(1 << 20, QUOTA // 2 >> 20)])
+    seen = CompactionInputs(**LATE, values=values, beyond_quota=beyond_quota)
+    assert 1350 < (revision := overdue_round(growth, seen)) <= 1649
+    assert (revision == 1649) is is_whole
+
+
 @pytest.mark.parametrize("writes", [range(20), range(97, 100)], ids=["pauses", "resumes"])
 def test_a_fast_writers_history_does_not_seem_old_to_a_new_process(writes):
     """It has written the history in 300 seconds or less, at 100 revisions a second."""
@@ -126,6 +137,6 @@ def test_a_fast_writers_history_does_not_seem_old_to_a_new_process(writes):
     for at in range(100):
         revision += 100 if at in writes else 1
         growth.add(at, status(revision, (0.98 + at / 10_000) * QUOTA), QUOTA)
-        late = LATE | {"key_revision": 39_000}
         for compacted in range(10_000, 39_000, 500) if at >= writes[-1] else ():
-            assert not overdue_round(growth, CompactionInputs(**late | {"compacted": compacted}))
+            late = LATE | {"compacted": compacted, "key_revision": compacted + 100}
+            assert not overdue_round(growth, CompactionInputs(**late))

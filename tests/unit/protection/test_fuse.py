@@ -19,7 +19,7 @@ from etcdmaint.protection._rescue.live_data import LiveData
 from etcdmaint.protection.contents import Contents
 from etcdmaint.protection.protector import Protection
 from etcdmaint.target import Fields
-from tests.unit.defrag.pretended import MIB, timeless
+from tests.unit.defrag.pretended import MIB, QUOTA, timeless
 
 from .protected import BOTH, RESCUE, fill, on_volume, runs, with_log, with_tickets
 
@@ -457,6 +457,28 @@ def test_a_hold_makes_up_for_a_regular_round_and_costs_no_other(scene, pause, ne
     timeless(main())
     key = scene.world.keys[KEY]
     assert (scene.compactions, key.version) == ([key.mod_revision - 1] * makes_up, 1)
+
+
+@pytest.mark.parametrize("is_new", [False, True], ids=["the same process", "a new process"])
+def test_a_hold_lasts_while_no_step_has_room(scene, is_new):
+    on_volume(scene, 8192)
+    with_log(scene, 5200)
+
+    async def main():
+        assert await scene.grow(BOTH) == "NoDiskSpace"
+        scene.values = ValueSizes.of([(QUOTA // 4, 2)])
+        if is_new:
+            scene.protector = None
+        reasons = []
+        for percent in range(83, 95):
+            await scene.sleep(10)
+            scene.use(percent / 100)
+            reasons.append(await scene.step(BOTH))
+        return reasons
+
+    # A new process first has to know some history that is old enough.
+    assert set(timeless(main())[2 * is_new :]) == {"NoDiskSpace"}
+    assert not scene.compactions
 
 
 def test_a_full_etcd_is_promised_no_rescue_before_that_is_decided(scene, monkeypatch):
