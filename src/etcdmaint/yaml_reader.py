@@ -6,7 +6,9 @@ built. Every reader of YAML goes through this module. No error quotes the file, 
 
 from __future__ import annotations
 
+import gc
 from collections.abc import Iterator
+from contextlib import contextmanager
 from dataclasses import dataclass
 from typing import Any, Final
 
@@ -22,6 +24,14 @@ _BYTES_PER_VALUE: Final = 8
 
 # libyaml is what Go's parser was ported from. Python's own refuses a tab at the end of a line.
 _LOADER: Final[Any] = getattr(yaml, "CSafeLoader", yaml.SafeLoader)
+
+
+class KubectlLoader(_LOADER):  # type: ignore[misc]  # the base depends on how PyYAML was built
+    """Reads dates and `=` as text, as kubectl does."""
+
+
+for _tag in ("timestamp", "value"):
+    KubectlLoader.add_constructor(f"tag:yaml.org,2002:{_tag}", lambda _, node: node.value)
 
 
 class YamlLimitExceeded(yaml.YAMLError):
@@ -48,18 +58,23 @@ class _Extent:
 
 
 def load_all(data: bytes | str, loader: Any = _LOADER, *, stored: bool = False) -> Iterator[Any]:
-    """Yield the documents, each when it is asked for. Raises YAMLError, ValueError and RecursionError.
+    """Yield the documents, each when it is asked for. Raises YAMLError.
 
     A value that is `stored` in etcd is as large as etcd allows: only its depth and its aliases are limited.
     """
     documents = yaml.load_all(data, loader)
-    for _ in _check_documents(data, loader, stored=stored):
-        yield next(documents)
+    try:
+        for _ in _check_documents(data, loader, stored=stored):
+            yield next(documents)
+    except (ArithmeticError, AttributeError, LookupError, RecursionError, TypeError, ValueError):
+        # PyYAML converts a value without checking it, such as `!!bool perhaps` or the date 2026-13-01.
+        raise yaml.YAMLError("a value does not fit its type") from None
 
 
 def load(data: bytes | str, loader: Any = _LOADER, *, stored: bool = False) -> Any:
     """Return the only document, or None if there is none. Raises as `load_all` does."""
-    first, *others = [*load_all(data, loader, stored=stored)] or [None]
+    with _without_garbage_collection():
+        first, *others = [*load_all(data, loader, stored=stored)] or [None]
     if others:
         raise yaml.YAMLError("there are several documents")
     return first
@@ -70,6 +85,18 @@ def compose_all(data: bytes) -> list[yaml.Node]:
     for _ in _check_documents(data, _LOADER, stored=False):
         pass
     return list(yaml.compose_all(data, Loader=_LOADER))
+
+
+@contextmanager
+def _without_garbage_collection() -> Iterator[None]:
+    """Pause the collector. It would search a large document again and again, for most of the time."""
+    was_enabled = gc.isenabled()
+    gc.disable()
+    try:
+        yield
+    finally:
+        if was_enabled:
+            gc.enable()
 
 
 def _check_documents(data: bytes | str, loader: Any, *, stored: bool) -> Iterator[None]:

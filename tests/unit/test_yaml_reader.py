@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
+import gc
 import re
 from collections.abc import Callable
 from pathlib import Path
 
 import pytest
+import yaml
 
 import etcdmaint
 from etcdmaint import yaml_reader
@@ -62,6 +64,28 @@ def test_each_reader_names_the_limit(tmp_path: Path, reader: str, case: str) -> 
     text, fault = FAULTS[case]
     (path := tmp_path / "config.yaml").write_text(text)
     assert fault in READERS[reader](path)
+
+
+@pytest.mark.parametrize(
+    ("reader", "fault"),
+    [
+        ("installer", "is not a valid YAML mapping"),
+        ("manifest", "is not the manifest of one Pod"),
+        ("kubeconfig", "it is no YAML"),
+    ],
+)
+@pytest.mark.parametrize(
+    "value", ["!!bool perhaps", "!!int ''", "!!float ''", "!!float " + "1:" * 200 + "1", "9" * 5000]
+)
+def test_a_value_that_does_not_fit_its_type_is_refused(tmp_path, reader, fault, value):
+    (path := tmp_path / "config.yaml").write_text(f"a: {value}")
+    assert fault in READERS[reader](path)
+
+
+def test_the_garbage_collector_runs_again_after_an_error():
+    with pytest.raises(yaml.YAMLError):
+        yaml_reader.load("a: !!timestamp soon")
+    assert gc.isenabled()
 
 
 def test_ordinary_aliases_are_followed() -> None:

@@ -44,7 +44,7 @@ def _read_config(process: Path, file: PurePath) -> dict[str, str]:
     path = (
         process / "root" / file.relative_to("/") if file.is_absolute() else process / "cwd" / file
     )
-    with suppress(OSError, yaml.YAMLError, ValueError, RecursionError):
+    with suppress(OSError, yaml.YAMLError, ValueError):
         # A pipe would block.
         if path.is_file() and path.stat().st_size <= MOST_OF_A_FILE:
             content = yaml_reader.load(path.read_bytes())

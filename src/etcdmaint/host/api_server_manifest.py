@@ -9,17 +9,18 @@ from __future__ import annotations
 import copy
 import re
 from collections.abc import Iterator, Mapping
+from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path, PurePosixPath
 from typing import Any, Final
 
 import yaml
 
-from etcdmaint.api.containers import flag_spans, parse_flags, words_of
+from etcdmaint.api.containers import containers_of, flag_spans, parse_flags, words_of
 from etcdmaint.errors import InvalidInput
 from etcdmaint.etcd.endpoint import Endpoint
 from etcdmaint.files import read_whole
-from etcdmaint.host.static_pods import read_pods
+from etcdmaint.host.static_pods import host_mounts, read_pods
 from etcdmaint.yaml_reader import YamlLimitExceeded, load_all
 
 FILE_FLAG: Final = "--storage-compression-config"
@@ -52,15 +53,15 @@ class ApiServerManifest:
         data = read_whole(path, field=str(path))
         try:
             (pod,) = filter(None, load_all(data))
-            # These two lines only check: they raise if the container or the name is missing.
-            _api_server(pod)
+            # These two lines only check: they raise if the container, a mount or the name is malformed.
+            host_mounts(pod, _api_server(pod))
             pod["metadata"]["name"]
         except YamlLimitExceeded as error:
             raise InvalidInput(str(path), error.fault) from None
         except yaml.MarkedYAMLError as error:
             line = error.problem_mark.line + 1 if error.problem_mark else 1
             raise InvalidInput(str(path), f"is not valid YAML at line {line}") from None
-        except (yaml.YAMLError, RecursionError, LookupError, TypeError, AttributeError, ValueError):
+        except (yaml.YAMLError, LookupError, TypeError, AttributeError, ValueError):
             fault = "is not the manifest of one Pod whose command is kube-apiserver"
             raise InvalidInput(str(path), fault) from None
         return cls(path, data, pod)
@@ -83,12 +84,10 @@ class ApiServerManifest:
     def host_path(self, flag: str) -> Path | None:
         """Return where on the host the file of a flag is; None without the flag, or without such a volume."""
         inside = PurePosixPath(self.flags.get(flag, ""))
-        volumes = {v["name"]: v.get("hostPath") for v in self.pod["spec"].get("volumes") or ()}
-        mounts = _api_server(self.pod).get("volumeMounts") or ()
-        for mount in sorted(mounts, key=lambda each: -len(each["mountPath"])):
-            if inside.is_relative_to(mount["mountPath"]) and (host := volumes.get(mount["name"])):
-                below = inside.relative_to(mount["mountPath"])
-                return Path(host["path"], mount.get("subPath", ""), below)
+        mounts = host_mounts(self.pod, _api_server(self.pod))
+        for mount in sorted(mounts, key=len, reverse=True):
+            if inside.is_relative_to(mount):
+                return Path(mounts[mount], inside.relative_to(mount))
         return None
 
     def copies(self) -> Iterator[Path]:
@@ -133,11 +132,13 @@ class ApiServerManifest:
         """Return the etcd flags with each gateway of this host replaced by its member of etcd."""
         members: dict[str, str] = {}
         for pod in read_pods(self.path.parent):
-            for container in (pod.get("spec") or {}).get("containers") or ():
-                if {"gateway", "run"} <= set(words_of(container)):
-                    flags = _flags(container)
-                    urls = (flags.get(flag, "").split(",") for flag in ("--listen", "--endpoints"))
-                    members.update(zip(*urls, strict=False))
+            # No kubelet would start a malformed Pod.
+            with suppress(AttributeError, TypeError):
+                for container in containers_of(pod):
+                    if {"gateway", "run"} <= set(words_of(container)):
+                        flags = _flags(container)
+                        urls = (flags.get(f, "").split(",") for f in ("--listen", "--endpoints"))
+                        members.update(zip(*urls, strict=False))
 
         def direct(urls: str, separator: str) -> list[str]:
             return [members.get(url) or url for url in urls.split(separator)]

@@ -165,7 +165,7 @@ def _probes(host: HostConfiguration, member: Settings, endpoints: Sequence[Endpo
         return Probes(found=(), api_server=True, renew_deadline=host.renew_deadline)
     try:
         probes = host_probes(host.pods, [each.url for each in member.client_urls])
-    except (AttributeError, TypeError, ValueError):
+    except (AttributeError, OverflowError, TypeError, ValueError):
         host.root.problems.append("a static Pod has a liveness probe that is not valid")
         return Probes()
     # No Pod runs it, and an environment file configures it: it is a service of the host.

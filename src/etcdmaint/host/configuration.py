@@ -11,7 +11,7 @@ installers.
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator, Mapping
+from collections.abc import Mapping
 from dataclasses import replace
 from pathlib import Path, PurePath
 from typing import Any
@@ -30,7 +30,7 @@ from etcdmaint.host._server_files import config_files, service_on
 from etcdmaint.host.profiles import Profile
 from etcdmaint.host.root import HostRoot, exists
 from etcdmaint.host.settings import Settings
-from etcdmaint.host.static_pods import SUFFIXES
+from etcdmaint.host.static_pods import SUFFIXES, host_mounts
 from etcdmaint.quantities import size_or_none
 
 _ASSIGNMENT = re.compile(r"""\s*(?:export\s+)?(\w+)\s*=\s*(["']?)(.*?)\2\s*""")
@@ -148,7 +148,7 @@ class HostConfiguration:
             pod = self.root.mapping(file)
             try:
                 for container in containers_of(pod):
-                    mounts = dict(_mounts(pod, container))
+                    mounts = host_mounts(pod, container)
                     limit = _memory_limit(pod, container)
                     self._read_container(
                         Settings(str(file), mounts=mounts, memory_limit=limit), container
@@ -224,14 +224,6 @@ def _variable_flags(variables: Mapping[str, str]) -> dict[str, str]:
         for name, value in variables.items()
         if name.startswith(("ETCD_", "ETCDCTL_")) and value
     }
-
-
-def _mounts(pod: Json, container: Json) -> Iterator[tuple[str, PurePath]]:
-    """Yield the container's path and the host's path of each hostPath mount."""
-    volumes = {v["name"]: v.get("hostPath") for v in pod["spec"].get("volumes") or ()}
-    for mount in container.get("volumeMounts") or ():
-        if host := volumes.get(mount["name"]):
-            yield str(mount["mountPath"]), PurePath(host["path"], mount.get("subPath", ""))
 
 
 def _memory_limit(pod: Json, container: Json) -> int | None:

@@ -87,7 +87,7 @@ class HostRoot:
         except YamlLimitExceeded as error:
             self.problems.append(f"{self.path(on_host)} {error.fault}")
             return {}
-        except (yaml.YAMLError, RecursionError, ValueError):
+        except yaml.YAMLError:
             document = None
         if isinstance(document, dict):
             return document

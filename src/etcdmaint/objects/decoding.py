@@ -47,7 +47,7 @@ class DecodedObject:
 
         try:
             document = load(self.document["yaml"], yaml.SafeLoader, stored=True)
-        except (yaml.YAMLError, ValueError, RecursionError):
+        except yaml.YAMLError:
             document = None
         if isinstance(document, dict):
             return replace(self, document=document)

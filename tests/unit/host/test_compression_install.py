@@ -108,6 +108,32 @@ def test_another_file_is_refused_by_name(path, data):
         ApiServerManifest.read(path)
 
 
+@pytest.mark.parametrize("volume", [{}, "etc", {"name": "etc", "hostPath": {"type": "File"}}])
+def test_a_malformed_volume_is_refused_by_name(path, volume):
+    pod = manifest(path).pod
+    pod["spec"]["volumes"] = [volume]
+    pod["spec"]["containers"][0]["volumeMounts"] = [{"name": "etc", "mountPath": "/etc"}]
+    path.write_text(dump(pod))
+    with pytest.raises(InvalidInput, match=r"kube-apiserver\.yaml: is not the manifest"):
+        ApiServerManifest.read(path)
+
+
+def test_an_empty_sub_path_is_none(path):
+    old = manifest(path, "--token-auth-file=/etc/tokens")
+    old.pod["spec"]["volumes"] = [{"name": "etc", "hostPath": {"path": "/srv"}}]
+    mount = {"name": "etc", "mountPath": "/etc", "subPath": None}
+    old.pod["spec"]["containers"][0]["volumeMounts"] = [mount]
+    assert old.host_path("--token-auth-file") == Path("/srv/tokens")
+
+
+@pytest.mark.parametrize("text", ["spec: 1", "spec: {containers: [a]}", "spec: {containers: 1}"])
+def test_a_malformed_pod_beside_it_changes_nothing(path, text):
+    old = manifest(path)
+    wanted = old.with_compression(Path("/etc/policy.yaml"))
+    path.with_name("other.yaml").write_text(text)
+    assert old.with_compression(Path("/etc/policy.yaml")) == wanted
+
+
 def test_one_installation_runs_on_a_host_at_a_time(path):
     with exclusively(path), pytest.raises(LockHeld), exclusively(path):
         pass

@@ -54,6 +54,13 @@ def test_the_quota_is_read_as_etcd_reads_it(host, flags, quota):
     assert known_place("kubeadm", host.root).cluster.quota == quota
 
 
+def test_an_infinite_probe_is_a_problem_of_its_pod(host):
+    pod = static_pod("etcd", ["etcd", f"--advertise-client-urls={LOCAL}"], failures=math.inf)
+    host.write(f"{MANIFESTS}/etcd.yaml", yaml.dump(pod))
+    problems = known_place("kubeadm", host.root).problems
+    assert problems == ("a static Pod has a liveness probe that is not valid",)
+
+
 def test_the_hosts_quota_is_not_applied_to_another_etcd(host):
     runs(host, "etcd", f"--listen-client-urls={LOCAL}", "--quota-backend-bytes=1")
     runs(

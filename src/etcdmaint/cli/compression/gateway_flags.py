@@ -89,7 +89,7 @@ def host_flags(names: Iterable[str], gateway: str) -> list[str]:
     from etcdmaint.host.api_server_manifest import flags_of
 
     for pod in read_pods(MANIFESTS):
-        with suppress(KeyError, TypeError, ValueError):
+        with suppress(AttributeError, KeyError, TypeError, ValueError):
             present = flags_of(pod)
             flags = policy_flags(names, gateway, present)
             _warn_of_other_etcds(present, flags)

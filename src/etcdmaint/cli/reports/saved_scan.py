@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 from pathlib import Path
+from typing import Any
 
 from etcdmaint.compression.resources import stem
 from etcdmaint.errors import InvalidInput
@@ -38,6 +39,14 @@ def _top_level(rows: dict[Group, int], foreign: set[str]) -> TopLevelScan:
     return scan
 
 
+def _group_and_size(row: dict[str, Any]) -> tuple[Group, int]:
+    """Read one row. Raises ValueError, TypeError and KeyError if no scan can have written it."""
+    names = (row["resource"], row["namespace"], row["owner"])
+    if not all(isinstance(each, str) for each in names) or not 0 <= row["bytes"] < 1 << 63:
+        raise ValueError("a name or the size is invalid")
+    return Group(*names), int(row["bytes"])
+
+
 def read_earlier(path: Path, by: By) -> dict[Group, int]:
     """Read the bytes of each group from an earlier scan's JSON. Raises InvalidInput."""
     data = read_whole(path, field="--since", most=_MAX_REPORT_BYTES, name=str(path))
@@ -47,10 +56,7 @@ def read_earlier(path: Path, by: By) -> dict[Group, int]:
             # The first release counted by resource only.
             groups = [row | {"namespace": "", "owner": ""} for row in document["resources"]]
             document = {"by": By.RESOURCE, "groups": groups, "resources": groups}
-        rows = {
-            Group(row["resource"], row["namespace"], row["owner"]): int(row["bytes"])
-            for row in document["groups"]
-        }
+        rows = dict(map(_group_and_size, document["groups"]))
         if "member" not in document:
             # Only 0.2.0 and later write both `groups` and `member`.
             resources = document.get("resources", ())

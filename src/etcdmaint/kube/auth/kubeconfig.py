@@ -25,8 +25,8 @@ from pydantic import (
 
 from etcdmaint.errors import InvalidInput
 from etcdmaint.files import read_whole
-from etcdmaint.kube.auth.proxy import PROXY_SCHEMES, parse_url
-from etcdmaint.yaml_reader import YamlLimitExceeded, load
+from etcdmaint.kube.auth.proxy import PROXY_SCHEMES, is_host_name, parse_url
+from etcdmaint.yaml_reader import KubectlLoader, YamlLimitExceeded, load
 
 
 def _resolve_file(path: str, info: ValidationInfo) -> str:
@@ -169,26 +169,16 @@ def read_context(files: Sequence[Path], name: str = "") -> KubeContext:
     return KubeContext(name, cluster, user, context.namespace or "default")
 
 
-class _Loader(yaml.SafeLoader):
-    """Reads dates and `=` as text, as kubectl does."""
-
-
-for _tag in ("timestamp", "value"):
-    _Loader.add_constructor(f"tag:yaml.org,2002:{_tag}", lambda _, node: node.value)
-
-
 def _read(file: Path) -> dict[str, Any]:
     data = read_whole(file, field="", name=str(file))
     try:
-        try:
-            document = load(data, _Loader)
-        except yaml.scanner.ScannerError:
-            # kubectl accepts tabs around a value, and in JSON.
-            document = load(data.expandtabs(), _Loader)
+        document = load(data, KubectlLoader)
     except YamlLimitExceeded as error:
         raise InvalidInput("", f"{file} cannot be read: it {error.fault}") from None
-    except (yaml.YAMLError, RecursionError, ValueError):
-        raise InvalidInput("", f"{file} cannot be read: it is no YAML") from None
+    except yaml.YAMLError as error:
+        mark = getattr(error, "problem_mark", None)
+        where = f" at line {mark.line + 1}" if mark else ""
+        raise InvalidInput("", f"{file} cannot be read: it is no YAML{where}") from None
     if not isinstance(document, dict | None):
         raise InvalidInput("", f"{file} cannot be read: it is no kubeconfig")
     return document or {}
@@ -220,6 +210,8 @@ def _entry(documents: _Documents, kind: str, name: str, model: type[_Entry]) -> 
 def _check(cluster: ClusterEntry, user: UserEntry) -> None:
     """Raise InvalidInput for an invalid URL, or for settings that exclude or need each other."""
     parse_url(cluster.server, "server", ("https", "http"))
+    if cluster.tls_server_name and not is_host_name(cluster.tls_server_name):
+        raise InvalidInput("", "tls-server-name is not the name of a host")
     if cluster.proxy_url:
         parse_url(cluster.proxy_url, "proxy-url", PROXY_SCHEMES)
     fields = cluster.model_dump(by_alias=True) | user.model_dump(by_alias=True)

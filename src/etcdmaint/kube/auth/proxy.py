@@ -16,11 +16,19 @@ from etcdmaint.errors import InvalidInput
 PROXY_SCHEMES = ("http", "https", "socks5", "socks5h")
 
 
+def is_host_name(name: str) -> bool:
+    """Whether the resolver and TLS take this as a name or an address. They refuse an empty or a long label."""
+    try:
+        return bool(name.encode("idna")) and name.isprintable()
+    except UnicodeError:
+        return False
+
+
 def parse_url(text: str, field: str, schemes: Sequence[str]) -> SplitResult:
     """Parse a URL. Raises InvalidInput without quoting it, since it may hold a password."""
     with contextlib.suppress(ValueError):
         url = urlsplit(text)
-        if url.scheme in schemes and url.hostname and url.port != 0:
+        if url.scheme in schemes and is_host_name(url.hostname or "") and url.port != 0:
             return url
     raise InvalidInput(field, f"must be a URL with one of the schemes {', '.join(schemes)}")
 
