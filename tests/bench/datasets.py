@@ -127,6 +127,17 @@ def small_values(count, namespaces):
         yield b"/".join((b"/registry", kind.lower() + b"s", namespace, name)), value
 
 
+def config_maps(count):
+    """ConfigMaps with SMALL bytes of data, in forty namespaces."""
+    data = field(2, field(1, b"k") + field(2, b"x" * SMALL))
+    fields = field(7, field(1, b'{"f:data":{}}'))
+    for number in range(count):
+        namespace = b"team-%d" % (number % 40)
+        name = b"run-%08x" % number
+        value = built_in(b"ConfigMap", namespace, name, number, [b"helm"], data, fields=fields)
+        yield b"/".join((b"/registry/configmaps", namespace, name)), value
+
+
 def stored(size: int, count: int) -> Iterator[tuple[bytes, bytes]]:
     """Objects of about this size, in forty namespaces."""
     made = of_size(size, min(count, 200))

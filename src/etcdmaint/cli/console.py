@@ -16,7 +16,7 @@ import os
 import re
 import sys
 from abc import ABC, abstractmethod
-from collections.abc import AsyncIterator, Callable, Mapping, Sequence
+from collections.abc import AsyncIterator, Callable, Iterable, Mapping, Sequence
 from datetime import UTC, datetime
 from enum import Enum
 from fractions import Fraction
@@ -115,9 +115,23 @@ def print_document(document: Any, style: str) -> None:
         pieces = chain(json.JSONEncoder(indent=2).iterencode(document), "\n")
     # Write in chunks, so that the progress line can be drawn between them.
     while text := "".join(islice(pieces, 100_000)):
-        with writing(sys.stdout):
-            sys.stdout.write(text)
-            sys.stdout.flush()
+        _write_out(text)
+
+
+def print_json_list(objects: Iterable[Any]) -> None:
+    """Write a Kubernetes List as `print_document` would, but hold only one object at a time."""
+    _write_out('{\n  "apiVersion": "v1",\n  "kind": "List",\n  "items": [')
+    separator = ""
+    for each in objects:
+        _write_out(separator + f"\n{json.dumps(each, indent=2)}".replace("\n", "\n    "))
+        separator = ","
+    _write_out("\n  ]\n}\n")
+
+
+def _write_out(text: str) -> None:
+    with writing(sys.stdout):
+        sys.stdout.write(text)
+        sys.stdout.flush()
 
 
 def print_table(

@@ -10,7 +10,7 @@ from dataclasses import dataclass, replace
 from typing import Any
 
 from etcdmaint.compression import cbor, protobuf
-from etcdmaint.compression.stored_value import PROTOBUF_MAGIC, Content, StoredValue, identify
+from etcdmaint.compression.stored_value import PROTOBUF_MAGIC, Content, identify
 from etcdmaint.objects import unknown_fields
 
 # Deeper documents are refused, because the code that prints a document is recursive.
@@ -56,18 +56,20 @@ class DecodedObject:
 
 def decode(plaintext: bytes) -> DecodedObject | None:
     """Decode an object; None if the value is not one, or is incomplete. No bytes make it raise."""
-    identity = identify(plaintext)
+    # `identify` would parse the metadata of protobuf in Python, which takes nearly as long as decoding it.
+    is_envelope = plaintext.startswith(PROTOBUF_MAGIC)
+    content = Content.PROTOBUF if is_envelope else identify(plaintext).content
     try:
-        match identity.content:
+        match content:
             case Content.PROTOBUF:
-                decoded = _decode_protobuf(plaintext, identity)
+                decoded = _decode_protobuf(plaintext)
             case Content.JSON:
-                decoded = DecodedObject(json.loads(plaintext), identity.content)
+                decoded = DecodedObject(json.loads(plaintext), content)
             case Content.CBOR:
-                decoded = DecodedObject(cbor.loads(plaintext), identity.content)
+                decoded = DecodedObject(cbor.loads(plaintext), content)
             case Content.YAML:
                 text = plaintext.decode("utf-8", "replace")
-                decoded = DecodedObject({"yaml": text}, identity.content)
+                decoded = DecodedObject({"yaml": text}, content)
             case _:
                 return None
     except (ValueError, RecursionError):
@@ -75,37 +77,37 @@ def decode(plaintext: bytes) -> DecodedObject | None:
     return decoded if decoded.document and _is_within_depth_limit(decoded.document) else None
 
 
-def _decode_protobuf(plaintext: bytes, identity: StoredValue) -> DecodedObject:
+def _decode_protobuf(plaintext: bytes) -> DecodedObject:
     """Decode an envelope's object by its schema, or by field numbers if no schema fits."""
     from etcdmaint.objects import json_form, schema
 
-    (raw,) = protobuf.last(plaintext[len(PROTOBUF_MAGIC) :], 2)
+    type_meta, raw = protobuf.last(plaintext[len(PROTOBUF_MAGIC) :], 1, 2)
     if not raw:
         raise ValueError("the envelope is empty")
-    kind = f"{identity.kind} of {identity.api_version}"
+    api_version, kind = (each.decode("utf-8", "replace") for each in protobuf.last(type_meta, 1, 2))
     release = f"Kubernetes {schema.release()}"
-    unmatched = f"{release} has no schema for {kind}"
+    unmatched = f"{release} has no schema for {kind} of {api_version}"
     damaged = False
     try:
-        if document := json_form.from_protobuf(raw, identity.api_version, identity.kind):
-            return DecodedObject(document, identity.content)
+        if document := json_form.from_protobuf(raw, api_version, kind):
+            return DecodedObject(document, Content.PROTOBUF)
     except ValueError:
         # Only an alpha API may change the type of a field between releases.
-        damaged = "alpha" not in identity.api_version
-        unmatched = f"the value does not match the schema that {release} has for {kind}"
-    numbered = {
-        "apiVersion": identity.api_version,
-        "kind": identity.kind,
-        "fields": protobuf.dump(raw),
-    }
-    return DecodedObject(numbered, identity.content, unmatched, damaged)
+        damaged = "alpha" not in api_version
+        unmatched = (
+            f"the value does not match the schema that {release} has for {kind} of {api_version}"
+        )
+    if identify(plaintext).content is not Content.PROTOBUF:
+        raise ValueError("the envelope has no object")
+    numbered = {"apiVersion": api_version, "kind": kind, "fields": protobuf.dump(raw)}
+    return DecodedObject(numbered, Content.PROTOBUF, unmatched, damaged)
 
 
 def _is_within_depth_limit(document: dict[str, Any]) -> bool:
     level: list[Any] = [document]
     for _ in range(_MAX_DEPTH):
         values = (each.values() if isinstance(each, dict) else each for each in level)
-        level = [below for each in values for below in each if isinstance(below, dict | list)]
+        level = [below for each in values for below in each if isinstance(below, (dict, list))]
         if not level:
             return True
     return False

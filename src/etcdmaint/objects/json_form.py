@@ -26,6 +26,7 @@ _EPOCH = datetime(1970, 1, 1, tzinfo=UTC)
 _GO_ZERO_TIME = -62_135_596_800
 # Every object that Kubernetes wrote before 1.25 has an empty metadata.clusterName.
 _RETIRED = ("ObjectMeta", 15, b"")
+_OMITTED_IF_ABSENT = (Rule.OMIT_EMPTY, Rule.OPTIONAL)
 
 
 def from_protobuf(raw: bytes, api_version: str, kind: str) -> dict[str, Any] | None:
@@ -49,6 +50,8 @@ def _struct(message: Any) -> dict[str, Any]:
     document: dict[str, Any] = {}
     unknown = _unknown_numbers(message)
     for field in schema.json_fields(message.DESCRIPTOR):
+        if field.attribute not in present and field.rule in _OMITTED_IF_ABSENT:
+            continue
         if field.rule is Rule.INLINE:
             document |= _struct(getattr(message, field.attribute))
             unknown += document.pop(MARKER, [])
@@ -58,7 +61,7 @@ def _struct(message: Any) -> dict[str, Any]:
                 document[field.name] = value
         elif field.rule is Rule.ALWAYS:
             document[field.name] = _field(getattr(message, field.attribute), field)
-        elif field.rule is Rule.NULLABLE:
+        else:
             document[field.name] = None
     if unknown:
         document[MARKER] = unknown
@@ -79,6 +82,8 @@ def _unknown_numbers(message: Any) -> list[int]:
 
 
 def _field(value: Any, field: JsonField) -> Any:
+    if isinstance(value, (str, int)):
+        return value
     if field.is_map:
         entries = {_value(key): _value(value[key], field.is_bytes) for key in list(value)}
         return dict(sorted(entries.items()))
@@ -88,7 +93,7 @@ def _field(value: Any, field: JsonField) -> Any:
 
 
 def _value(value: Any, is_bytes: bool = False) -> Any:
-    if isinstance(value, str | int | float):
+    if isinstance(value, (str, int, float)):
         return value
     if isinstance(value, bytes):
         # The library also returns bytes for a string that is not UTF-8.

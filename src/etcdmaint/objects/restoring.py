@@ -74,17 +74,20 @@ _GENERATED_OBJECTS: Final = {
 }
 
 
-def apply_order(at: Location) -> tuple[int, Location]:
+def apply_order(at: Location) -> tuple[int, str, str, str, str]:
     """Return the key that sorts objects into the order in which they are applied.
 
     That is `_APPLIED_FIRST`, the other built-in resources, custom resources, and then `_APPLIED_LAST`.
     """
     resource = at.group, at.resource
     if resource in _APPLIED_FIRST:
-        return _APPLIED_FIRST.index(resource) - len(_APPLIED_FIRST), at
-    if resource in _APPLIED_LAST:
-        return 2 + _APPLIED_LAST.index(resource), at
-    return (0 if BUILT_IN.get(at.resource) == resource else 1), at
+        rank = _APPLIED_FIRST.index(resource) - len(_APPLIED_FIRST)
+    elif resource in _APPLIED_LAST:
+        rank = 2 + _APPLIED_LAST.index(resource)
+    else:
+        rank = 0 if BUILT_IN.get(at.resource) == resource else 1
+    # Plain strings are compared several times faster than a Location.
+    return rank, at.group, at.resource, at.namespace, at.name
 
 
 def omissions(at: Location, document: Document) -> list[Omission]:

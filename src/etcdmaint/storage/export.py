@@ -73,6 +73,7 @@ class ExportSelection:
 class Export:
     """Collects one export. Pass it the keys of one revision in any order, and then call `finish`.
 
+    - `locations`: the exported objects, in the order in which they are applied. `finish` sets it.
     - `omitted`: the objects that were left out, counted by reason and resource.
     - `failures`: the error of each key that could not be exported whole.
     - `missing`: the named objects that were not found.
@@ -86,6 +87,7 @@ class Export:
     ) -> None:
         self.selection = selection
         self.keyspace = keyspace
+        self.locations: list[Location] = []
         self.omitted: defaultdict[Omission, Counter[str]] = defaultdict(Counter)
         self.failures: dict[bytes, Exception] = {}
         self.missing = {each for each in selection.targets if each.name}
@@ -129,13 +131,13 @@ class Export:
         """Read the CRDs of what was collected, and add the dependencies. Raises KmsUnavailable."""
         self._leave_out_finished()
         # The CRD that each object would have. A built-in resource has none in `_dependencies`.
-        needed = {
-            Location(*DEFINITIONS, "", f"{location.resource}.{location.group}")
-            for location in self._manifests
-        }
-        namespaces = {Location(*NAMESPACES, "", location.namespace) for location in self._manifests}
+        definition_names = {f"{at.resource}.{at.group}" for at in self._manifests}
+        needed = {Location(*DEFINITIONS, "", name) for name in definition_names}
+        namespace_names = {at.namespace for at in self._manifests}
+        namespaces = {Location(*NAMESPACES, "", name) for name in namespace_names}
         # Find the Namespaces and CRDs whose deletion had begun.
-        for location in self._dependencies.keys() & {*needed, *namespaces, *self._selected}:
+        selected = self._dependencies.keys() & self._selected.keys()
+        for location in self._dependencies.keys() & {*needed, *namespaces, *selected}:
             # It is a failure only if the export needs the object.
             with suppress(*_UNREADABLE):
                 document = self._decode(self._dependencies[location]).document
@@ -158,13 +160,15 @@ class Export:
                 if self.selection.dependencies:
                     self._manifests[location] = json.dumps(manifest)
         # With the CRDs read, give each selected object a version that is served.
-        for location in self._selected.keys() & self._manifests.keys():
-            with self._recording_failure(self._selected[location]):
-                self._convert(location, definitions.get(named(location.group, location.resource)))
+        for at, key in self._selected.items():
+            if at in self._manifests:
+                with self._recording_failure(key):
+                    self._convert(at, definitions.get(named(at.group, at.resource)))
         for location in self._manifests.keys() & self._dependencies.keys():
             if (location.group, location.resource) == DEFINITIONS:
                 with self._recording_failure(self._dependencies[location].key):
                     check_definition(json.loads(self._manifests[location]))
+        self.locations = sorted(self._manifests, key=restoring.apply_order)
 
     def _leave_out_finished(self) -> None:
         """Omit the finished custom resources that would run again when they are applied.
@@ -216,11 +220,6 @@ class Export:
             *(named(*each) for each in sorted(resources - self._found_resources)),
             *(f"namespace {each}" for each in sorted(namespaces)),
         ]
-
-    @property
-    def locations(self) -> list[Location]:
-        """The exported objects, in the order in which they are applied."""
-        return sorted(self._manifests, key=restoring.apply_order)
 
     def manifest(self, at: Location) -> Document:
         """Return the manifest of one of `locations`."""

@@ -14,7 +14,7 @@ from pathlib import Path
 
 from etcdmaint.cli import console
 from etcdmaint.cli.exits import ExitCode, code_for
-from etcdmaint.cli.progress import counting, working
+from etcdmaint.cli.progress import counting
 from etcdmaint.compression.resources import BUILT_IN, Location, named, shown
 from etcdmaint.errors import InvalidInput
 from etcdmaint.objects.paths import part
@@ -84,9 +84,7 @@ def print_manifests(export: Export, style: str) -> None:
     """Write YAML documents, or one List in JSON, to standard output."""
     manifests = map(export.manifest, counting(export.locations, "writing objects"))
     if style == console.JSON:
-        items = list(manifests)
-        with working("writing the list"):
-            console.print_document({"apiVersion": "v1", "kind": "List", "items": items}, style)
+        console.print_json_list(manifests)
         return
     for manifest in manifests:
         console.print_document(manifest, style)

@@ -1,10 +1,11 @@
 """An export and an HTML report destroy no other file. The export's objects are fakes."""
 
+import json
 from types import SimpleNamespace
 
 import pytest
 
-from etcdmaint.cli.reports.export_output import check_folder, write_folder
+from etcdmaint.cli.reports.export_output import check_folder, print_manifests, write_folder
 from etcdmaint.cli.reports.html_report import check_destination
 from etcdmaint.compression.resources import Location
 from etcdmaint.errors import InvalidInput
@@ -41,3 +42,17 @@ def test_a_report_replaces_only_an_html_page(tmp_path):
     path.write_text("a snapshot")
     with pytest.raises(InvalidInput, match="is no HTML page"):
         check_destination(path)
+
+
+def test_a_list_is_printed_while_its_objects_are_made(capsys):
+    printed = []
+
+    def manifest(at):
+        printed.append(capsys.readouterr().out)
+        return {"metadata": {"name": at.name}, "data": {"a": "b\nc"}}
+
+    print_manifests(SimpleNamespace(locations=LOCATIONS, manifest=manifest), "json")
+    assert f'"name": "{LOCATIONS[0].name}"' in printed[1]
+    text = "".join(printed) + capsys.readouterr().out
+    wanted = {"apiVersion": "v1", "kind": "List", "items": list(map(manifest, LOCATIONS))}
+    assert text == json.dumps(wanted, indent=2) + "\n"
