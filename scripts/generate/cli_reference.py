@@ -84,7 +84,7 @@ entries behind the leader), `alarms[]`, `defragmenting`, `error`; `alarms[]` of 
 they are; `lock` (null: free) with `holder`, `run`, `since`, `memberID`; `lockError` and `readError` (null:
 linearizable reads are answered); `history` with `revision`, `compactedRevision` (what etcd really has, 0:
 nothing), `keyVersion` (0: no key), `keyRevision` (null: it says none); `compactedAt`; `compaction`, a
-sentence on them.
+sentence on them. If the connection fails, `status` prints only `exitCode`, `reason` and `message`.
 
 `compact`: `exitCode`, `reason` (won, lost, bootstrap: nothing to compact yet, already_compacted, raw: under
 NOSPACE, restored, dry_run, QuotaReached, or that of a refusal or an error), `message`, `revision`.

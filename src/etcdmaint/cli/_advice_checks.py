@@ -185,7 +185,7 @@ async def _check_defrag(
     if live is not None:
 
         async def copy_size(
-            _member: MemberClient, _prefix: str, status: MemberStatus, metrics: MemberMetrics | None
+            member: MemberClient, prefix: str, status: MemberStatus, metrics: MemberMetrics | None
         ) -> CopySize:
             return copy_by_sample(live, status, metrics)
 
@@ -221,10 +221,11 @@ async def _check_rescue(connection: ConnectionOptions, call: AdvisedCall) -> str
         history=ManualCompaction(timeout, timeout),
         reporter=terminal,
         connect=connection.connect,
+        without_alarm=call.without_alarm,
     ).look()
     async with await connection.open() as cluster:
         _, root = await ask_any(cluster, lambda member: is_root(member, timeout))
-        if root and findings.full and findings.drops_history():
+        if root and (call.without_alarm or (findings.full and findings.drops_history())):
             disks = DiskCheck(connection.target, timeout)
             if lacking := await disks.why_copies_may_not_fit(cluster):
                 return _describe_refusal(lacking)

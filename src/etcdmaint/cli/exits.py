@@ -20,6 +20,9 @@ class ExitCode(IntEnum):
     USAGE = 2
     NOT_NOW = 3
     ALARM_LEFT = 4
+    # The verdicts of `diagnose --exit-code`.
+    AT_RISK = 5
+    NOT_WORKING = 6
     # About stored values. NEWER: written by a newer release. NO_KEY: its encryption key is missing.
     # NO_SUCH_KEY: etcd has no such key.
     CORRUPT = 10

@@ -16,6 +16,7 @@ EXAMPLES: Final = {
     "diagnose": {
         "Find out what is wrong with this host's etcd": "--profile=kubeadm",
         "Examine a snapshot, and write an HTML report": "--file=backup.db --report=etcd.html",
+        "Fail a pipeline if etcd is at risk, or worse": "--profile=kubeadm --exit-code",
     },
     "top": {
         "Watch who writes": "--profile=kubeadm",

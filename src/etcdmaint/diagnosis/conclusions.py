@@ -262,7 +262,8 @@ def _compaction_steps(facts: Facts, *, urgent: bool) -> list[Step]:
     """
     text = "See who should compact it, and why it does not:"
     find_reason = Step(text, facts.command("status"), role=Role.FOLLOW_UP, effect=Effect.MEASURES)
-    if facts.alarms:
+    # The finding on space makes room in a full file, where `compact` would refuse.
+    if facts.alarms or any(each.usage >= 1 for each in facts.measured):
         return [find_reason]
     if urgent:
         return [space.compact_now(facts), find_reason]

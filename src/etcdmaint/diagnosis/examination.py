@@ -211,8 +211,12 @@ class Examination:
         if facts.kubernetes:
             facts = await self._with_installed(facts, client)
         facts = replace(facts, protected=await self._is_protected(client))
+        every = EVERY
+        if AlarmKind.NOSPACE in facts.alarms and not self.exits_when_full:
+            self.watching_seconds = min(self.watching_seconds, _WATCH_WHEN_FULL)
+            every = _WATCH_WHEN_FULL / ENOUGH_READS
         written, strays = await asyncio.gather(
-            self._with_writes(facts, member_id), self._stray_endpoints()
+            self._with_writes(facts, member_id, every), self._stray_endpoints()
         )
         facts = await contents.with_submitters(replace(written, strays=strays))
         # Some seconds have passed, so a second reading shows which leases are renewed.
@@ -345,16 +349,12 @@ class Examination:
         await asyncio.gather(*map(ask, member_ids))
         return statuses
 
-    async def _with_writes(self, facts: Facts, member_id: int) -> Facts:
+    async def _with_writes(self, facts: Facts, member_id: int, every: float) -> Facts:
         """Add the writers, the growth and the time until etcd is full, and update `survey`.
 
-        The writes are watched, and some reads timed, between two readings of the metrics. The first reading is
-        taken anew, so that our own counting is not taken for the clients' load.
+        The writes are watched, and a read is timed `every` so many seconds, between two readings of the
+        metrics. The first reading is taken anew, so that our own counting is not taken for the clients' load.
         """
-        every = EVERY
-        if AlarmKind.NOSPACE in facts.alarms and not self.exits_when_full:
-            self.watching_seconds = min(self.watching_seconds, _WATCH_WHEN_FULL)
-            every = _WATCH_WHEN_FULL / ENOUGH_READS
         survey_scrape = self.survey.latest
         surveyed = {
             each: metrics for each, metrics in self.survey.latest.members.items() if metrics

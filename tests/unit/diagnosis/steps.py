@@ -195,6 +195,9 @@ STEPS = {
     ],
     "reclaim._defragmentation": [learner("etcdmaint defrag")],
     "space_steps.while_writable": [leak("etcdmaint top")],
+    "reclaim._rescue_without_alarm": [
+        Followed("test_a_file_beyond_its_quota_without_an_alarm_gets_a_rescue_that_works")
+    ],
     "reclaim.compact_once_step": [AGAIN, HISTORY],
     "snapshots.steps_to_end_snapshot": [backup("stop the backup"), AGAIN],
     "members.before_restart": ["It says why the step before it comes first."],

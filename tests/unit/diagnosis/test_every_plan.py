@@ -271,7 +271,8 @@ def the_plan_ends_the_growth(case):
 def a_step_that_gains_little_does_not_lead(case):
     room = case.doing(Effect.RESCUES | Effect.DELETES | Effect.RAISES_QUOTA, case.own)
     if case.nearly_full and room and does(room[0], Effect.RESCUES):
-        true, gain = case.true, case.running(Verb.DEFRAG)[0].source.gain / MIB
+        true = case.true
+        gain = (case.running(Verb.DEFRAG) or case.running(Verb.RESCUE))[0].source.gain / MIB
         missing, most = true.size - 0.7 * QUOTA, true.size - true.live
         # It may leave a history that is less than half of what there is to gain.
         yield missing / 1.5 <= most and missing / 3 <= gain <= most

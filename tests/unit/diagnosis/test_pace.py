@@ -104,6 +104,22 @@ def test_quota_protection_is_not_advised_where_it_is_on():
     assert (full_in, "Turn on" in advice, "Check that it runs" in advice) == (None, False, True)
 
 
+@pytest.mark.parametrize("protected", [True, None], ids=["is on", "has run"])
+def test_beside_quota_protection_an_etcd_with_room_keeps_its_history_and_its_interval(protected):
+    found, _, advice = seen(10, 280, every=300, ago=20, kubernetes=True, protected=protected)
+    assert found.state is State.AT_RISK
+    steps = found.plan.steps
+    assert steps[0].text.startswith("Stop ")
+    (compaction,) = (each for each in steps if "etcdmaint compact" in each.command)
+    assert compaction.text.startswith("Only if quota protection does not run")
+    assert "--etcd-compaction-interval=" not in advice
+
+
+def test_a_short_interval_is_not_offered_for_the_operator():
+    _, _, advice = seen(10, 280, every=300, ago=20, kubernetes=True, has_operator=True)
+    assert re.search(r"--etcd-compaction-interval=30s.* spec.compaction.interval cannot be", advice)
+
+
 def test_quota_protection_that_may_have_ended_is_advised_again():
     found, _, advice = seen(10, 600, protected=None)
     assert found.state is State.AT_RISK

@@ -235,7 +235,7 @@ def test_what_a_full_etcd_cannot_delete_is_deleted_after_the_rescue(resource):
 
 @pytest.mark.parametrize(
     ("running", "old", "advised"),
-    [(True, 0, ["defrag"]), (True, 20, ["compact", "defrag"]), (False, 0, ["compact", "defrag"])],
+    [(True, 0, ["defrag"]), (True, 20, ["rescue"]), (False, 0, ["rescue"])],
 )
 def test_a_running_compaction_is_named_and_not_advised_again(running, old, advised):
     busy = frozenset({FILLED.name} if running else ())

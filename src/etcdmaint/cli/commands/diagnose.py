@@ -29,6 +29,7 @@ from etcdmaint.cli._pod_advice import RESTART_REASONS
 from etcdmaint.cli.exits import ExitCode
 from etcdmaint.cli.options import DURATION, FILE, SIZE, grouped, output_option
 from etcdmaint.cli.progress import working
+from etcdmaint.cli.reports.failure import note_result, with_failure_document
 from etcdmaint.cli.signals import run
 from etcdmaint.cli.source._default_endpoint import nothing_listens
 from etcdmaint.cli.source.connection import ConnectionOptions, with_connection
@@ -60,6 +61,7 @@ _API_FLAG_PREFIXES = ("--kubeconfig=", "--context=")
 
 
 @click.command("diagnose")
+@partial(with_failure_document, state="UNKNOWN")
 @partial(with_connection, files=True, kubernetes=True, pods=True, file_of_profile=True)
 @grouped("scope", Scope, storage_prefix, encryption_config)
 @click.option(
@@ -86,6 +88,12 @@ _API_FLAG_PREFIXES = ("--kubeconfig=", "--context=")
     help="Also write a self-contained HTML page with the findings and charts. - writes only the page, to "
     "standard output.",
 )
+@click.option(
+    "--exit-code",
+    is_flag=True,
+    help="Exit with 5 if etcd is AT RISK, and with 6 if it is READ-ONLY, DAMAGED or has NO MAJORITY. Without "
+    "this flag, these states exit with 0.",
+)
 @output_option()
 def diagnose(
     connection: ConnectionOptions,
@@ -96,6 +104,7 @@ def diagnose(
     max_turn: float | None,
     style: str,
     report: Path | None = None,
+    exit_code: bool = False,
 ) -> int:
     """Say what is wrong with etcd, who causes it, and which commands help.
 
@@ -119,7 +128,7 @@ def diagnose(
         from etcdmaint.cli.reports.html_report import check_destination
 
         check_destination(report)
-    command = _DiagnoseCommand(connection, scope, style, report, quota, metrics_port)
+    command = _DiagnoseCommand(connection, scope, style, report, quota, metrics_port, exit_code)
     return run(command.run(deep=deep, max_turn=max_turn))
 
 
@@ -133,6 +142,7 @@ class _DiagnoseCommand:
     report: Path | None
     quota: int | None
     metrics_port: int | None
+    exit_code: bool
     _began: float = field(default_factory=time.monotonic)
 
     async def run(self, *, deep: bool, max_turn: float | None) -> int:
@@ -155,10 +165,13 @@ class _DiagnoseCommand:
         # If the running members have shown too little, read the file of this host's member too.
         if not facts.file and does_not_stay_up(self.connection, facts, has_exited=bool(exited)):
             why = "members come and go" if exited else "too few members answer"
-            await self._show_with_file(diagnosis, facts, why)
+            state = await self._show_with_file(diagnosis, facts, why)
         else:
+            state = diagnosis.state
             self._show(diagnosis, facts)
-        return ExitCode.CORRUPT if any(cannot_start(facts)) else ExitCode.DONE
+        if any(cannot_start(facts)):
+            return ExitCode.CORRUPT
+        return _code_of(state) if self.exit_code else ExitCode.DONE
 
     async def _examine(self, exited: set[int], *, deep: bool, max_turn: float | None) -> Facts:
         """Return the facts of the file or the cluster. Adds the members that exit meanwhile to `exited`."""
@@ -264,12 +277,16 @@ class _DiagnoseCommand:
 
     def _show(self, diagnosis: Diagnosis, facts: Facts) -> None:
         """Print the diagnosis, and write the HTML report if one is wanted."""
+        note_result()
         if self.report != _STANDARD_OUTPUT:
             console.show(diagnosis, self.style)
         if self.report:
             from etcdmaint.cli.reports.html_report import render, write_report
 
-            page = render(diagnosis, facts, SystemClock().now(), of_file=facts.file is not None)
+            endpoints = ", ".join(each.url for each in self.connection.target.seeds)
+            cluster = facts.connection or facts.statefulset or endpoints
+            now = SystemClock().now()
+            page = render(diagnosis, facts, now, of_file=facts.file is not None, cluster=cluster)
             if self.report == _STANDARD_OUTPUT:
                 console.print_bytes(f"{page}\n".encode())
             else:
@@ -290,6 +307,17 @@ class _DiagnoseCommand:
     def _seconds(self) -> float:
         """Return for how long the command has run."""
         return round(time.monotonic() - self._began, 1)
+
+
+def _code_of(state: State) -> ExitCode:
+    """Return the exit code that tells a state."""
+    from etcdmaint.diagnosis._planning.plan import CALM_STATES
+    from etcdmaint.diagnosis.findings import State
+
+    if state in CALM_STATES:
+        return ExitCode.DONE
+    codes = {State.AT_RISK: ExitCode.AT_RISK, State.UNKNOWN: ExitCode.FAILED}
+    return codes.get(state, ExitCode.NOT_WORKING)
 
 
 async def examine_cluster(

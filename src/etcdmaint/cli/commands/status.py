@@ -12,6 +12,7 @@ import click
 from etcdmaint.cli.console import print_note, show
 from etcdmaint.cli.exits import ExitCode
 from etcdmaint.cli.options import output_option
+from etcdmaint.cli.reports.failure import with_failure_document
 from etcdmaint.cli.signals import run
 from etcdmaint.cli.source.connection import ConnectionOptions, with_connection
 from etcdmaint.moved import moved_names
@@ -20,6 +21,7 @@ __getattr__ = moved_names(__name__)
 
 
 @click.command("status")
+@with_failure_document
 @with_connection
 @output_option()
 def status(connection: ConnectionOptions, style: str) -> int:

@@ -54,8 +54,10 @@ def write_report(path: Path, page: str) -> None:
         raise InvalidInput(_FIELD, f"{path} cannot be written: {error.strerror}") from None
 
 
-def render(diagnosis: Diagnosis, facts: Facts, now: datetime, *, of_file: bool) -> str:
-    """Return the page. `now` is in UTC."""
+def render(
+    diagnosis: Diagnosis, facts: Facts, now: datetime, *, of_file: bool, cluster: str = ""
+) -> str:
+    """Return the page. `now` is in UTC. `cluster` is the name or the endpoints by which etcd was reached."""
     environment = jinja2.Environment(
         loader=jinja2.FileSystemLoader(Path(__file__).parent),
         autoescape=True,
@@ -80,6 +82,7 @@ def render(diagnosis: Diagnosis, facts: Facts, now: datetime, *, of_file: bool) 
         tiles=treemap(facts.stored, _ASPECT),
         aspect=_ASPECT,
         of_file=of_file,
+        subject=facts.members[0].name if of_file else cluster,
         now=now,
         version=__version__,
     )

@@ -112,6 +112,14 @@ class SpaceAnalysis:
         return self.member.usage > NEARLY_FULL
 
     @property
+    def is_left_to_protection(self) -> bool:
+        """Whether quota protection is on or has run here, and still has the room to compact early."""
+        is_limited_by_volume = bool(volume.limiting_volumes(self.facts))
+        return self.facts.protected is not False and not (
+            self.is_nearly_full or is_limited_by_volume
+        )
+
+    @property
     def all_have_room(self) -> bool:
         """Whether every member that answers is known to be well below its quota."""
         return all(has_room(each.db_size, each.quota) for each in self.facts.measured)

@@ -59,6 +59,8 @@ class AdvisedCall:
     after_compaction: bool = False
     """Whether the `rule` counts on pages that are not free yet."""
     in_etcd: bool = False
+    without_alarm: bool = False
+    """Whether a rescue begins although NOSPACE is not armed."""
 
     @property
     def effect(self) -> Effect:
@@ -70,7 +72,8 @@ class AdvisedCall:
     def run_flags(self) -> list[str]:
         """These options as flags of `defrag` and `rescue`."""
         rule = self.rule or Rule()
-        flags = ["--move-leader=auto"] * self.leader_may_stay
+        flags = ["--without-alarm", "--keep=5s"] * self.without_alarm
+        flags += ["--move-leader=auto"] * self.leader_may_stay
         if brake := self.brake:
             flags += [f"--brake={brake.resource}", *brake.advised.flags("--brake-")]
         flags += [f"--member={name}" for name in sorted(rule.members)] or ["--all"] * rule.all

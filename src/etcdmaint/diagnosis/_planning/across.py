@@ -104,12 +104,13 @@ def _writer_first(advice: list[Advice]) -> list[Advice]:
 def _majority_first(facts: Facts, advice: list[Advice]) -> Iterator[Step]:
     """Yield the steps, with missing members brought back before the others restart or are blocked.
 
-    Only a rescue does not wait for that.
+    Only a rescue under NOSPACE does not wait for that.
     """
     is_back = is_warned = False
     for each in advice:
         is_back |= each.does(Effect.RESTORES_MEMBER)
         stalls = each.does(Effect.RESTARTS_MEMBERS) or each.lead.effect is Effect.DEFRAGMENTS
+        stalls |= bool(each.lead.call and each.lead.call.without_alarm)
         # Empty unless the voters that answer are only just a majority, which one more absence would end.
         before = list(members.before_restart(facts, each.role)) if stalls else []
         if before and not is_back:

@@ -35,6 +35,7 @@ from etcdmaint.health.quota import NEARLY_FULL
 from etcdmaint.storage.account import FREE, LEASES, OLD, UNEXPLAINED, USERS
 
 _AFTER_DELETION = "Only after a deletion: "
+_WITHOUT_PROTECTION = "Only if quota protection does not run: "
 
 
 def reclaim_steps(space: SpaceAnalysis, deletable: int) -> Iterator[Step]:
@@ -52,23 +53,24 @@ def reclaim_steps(space: SpaceAnalysis, deletable: int) -> Iterator[Step]:
     )
     role = Role.CURE if is_cure else Role.FOLLOW_UP
     condition = _AFTER_DELETION if follows_deletion and not drops_history else ""
-    # A running compaction makes another needless if it leaves little history, and there is time to wait.
-    is_under_way = (
-        space.is_compacting and not _is_pressing(space) and 10 * space.parts[OLD] <= space.size
-    )
-    if follows_deletion or (drops_history and not is_under_way):
+    compacts = follows_deletion or (drops_history and not _is_under_way(space))
+    if compacts and is_cure and _needs_rescue(space):
+        yield from _rescue_without_alarm(space)
+        yield from shrink_learners(facts, full_learners(facts), role)
+        return
+    if compacts and space.is_left_to_protection:
+        role = Role.FOLLOW_UP
+        condition = _WITHOUT_PROTECTION
+    if compacts:
         yield replace(compact_once_step(facts, condition, role), gain=compactable_bytes(space))
     gain = (
         space.size
         - space.unreclaimable_bytes
         - (0 if drops_history or follows_deletion else space.parts[OLD])
     )
-    # `accept_down` has the flags to go on without the missing voters. It is empty if one of them is known to
-    # run, and so would be left full, or if half of the voters are missing.
-    can_begin = facts.accept_down or not facts.silent
     # It gives back at least a twentieth of the file.
     helps = space.is_counted and 20 * gain >= space.size
-    if can_begin and (is_cure or follows_deletion or helps):
+    if _can_begin(facts) and (is_cure or follows_deletion or helps):
         yield from _defragmentation(
             space,
             role,
@@ -78,6 +80,41 @@ def reclaim_steps(space: SpaceAnalysis, deletable: int) -> Iterator[Step]:
             "" if 10 * space.parts[FREE] > space.size else condition,
         )
     yield from shrink_learners(facts, full_learners(facts), role)
+
+
+def _can_begin(facts: Facts) -> bool:
+    """Return whether a run may go on without the missing voters.
+
+    It may not if one of them is known to run, and so would be left full, or if half of the voters are missing.
+    """
+    return bool(facts.accept_down) or not facts.silent
+
+
+def _is_under_way(space: SpaceAnalysis) -> bool:
+    """Return whether a running compaction leaves little history, and there is time to wait for it."""
+    return space.is_compacting and not _is_pressing(space) and 10 * space.parts[OLD] <= space.size
+
+
+def _needs_rescue(space: SpaceAnalysis) -> bool:
+    """Return whether the file has reached its quota, where `compact` refuses, and a rescue can begin."""
+    facts = space.facts
+    return (
+        space.member.usage >= 1 and _can_begin(facts) and not snapshots.members_with_snapshot(facts)
+    )
+
+
+def _rescue_without_alarm(space: SpaceAnalysis) -> list[Step]:
+    """Return the step that compacts and defragments an etcd whose next write may arm NOSPACE."""
+    facts = space.facts
+    lost = "" if facts.kubernetes else " Older revisions can no longer be read."
+    text = (
+        f"Drop all history but the last 5 seconds, and give the space back.{lost} This asks first. etcd may "
+        "refuse writes until it has ended:"
+    )
+    # etcd still takes writes, so a missing member is brought back first.
+    call = replace(advised_run(facts, Verb.RESCUE, accept_down=False), without_alarm=True)
+    gain = space.size - space.unreclaimable_bytes
+    return [*unsafe_warning(facts), replace(facts.step(text, call), gain=gain)]
 
 
 def _defragmentation(

@@ -20,6 +20,7 @@ from __future__ import annotations
 import math
 from collections.abc import Iterator
 
+from etcdmaint.api.fields import MIN_KUBERNETES_COMPACTION_INTERVAL
 from etcdmaint.api.protection import MIN_HISTORY, MIN_HISTORY_WHEN_CRITICAL
 from etcdmaint.diagnosis._meaning import volume
 from etcdmaint.diagnosis._meaning.quotas import (
@@ -93,6 +94,16 @@ def _live_bytes(facts: Facts) -> int:
 
 
 def _advised_retention(facts: Facts) -> float:
+    """Return the retention to advise, in seconds.
+
+    Kubernetes keeps its usual one beside quota protection, which compacts earlier only while it has to.
+    """
+    if facts.kubernetes and facts.protected is not False and not volume.limiting_volumes(facts):
+        return USUAL_INTERVAL
+    return _fitting_retention(facts)
+
+
+def _fitting_retention(facts: Facts) -> float:
     """Return the longest of the usual retentions whose history fits, else the shortest, in seconds."""
     size = _size_limit(facts)
     live = _live_bytes(facts)
@@ -109,18 +120,19 @@ def _present_retention(facts: Facts) -> float:
 
 
 def _needed_bytes(facts: Facts) -> float:
-    """Return the bytes of the live data, and of the present writes' history at the advised retention."""
+    """Return the bytes of the live data, and of the present writes' history at the retention that fits."""
     rate = _history_rate(facts) if facts.pace and facts.pace.history_rate else 0.0
     return (
         _live_bytes(facts)
-        + _INTERVALS * min(_advised_retention(facts), _present_retention(facts)) * rate
+        + _INTERVALS * min(_fitting_retention(facts), _present_retention(facts)) * rate
     )
 
 
 def regular_compaction_step(facts: Facts) -> Step:
     """Return the step that has history compacted at an interval that fits: by the API servers, or by etcd."""
-    interval = format_duration(_advised_retention(facts))
-    rate = _history_rate(facts)
+    retention = _advised_retention(facts)
+    interval = format_duration(retention)
+    rate = _history_rate(facts) if retention == _fitting_retention(facts) else 0.0
     mean = ", the mean since etcd started" if facts.pace and facts.pace.history_rate != rate else ""
     explanation = (
         f" That is for {format_size(round(rate))} of history a second{mean}." if rate else ""
@@ -131,6 +143,10 @@ def regular_compaction_step(facts: Facts) -> Step:
     guard = "have this or less already (0 means never),"
     lead = f"Keep history short. Unless they {guard}"
     if facts.kubernetes:
+        if retention < MIN_KUBERNETES_COMPACTION_INTERVAL and (
+            facts.connection or facts.has_operator
+        ):
+            explanation += " The operator's spec.compaction.interval cannot be that short."
         return _prevention(
             f"{lead} start the API servers with --etcd-compaction-interval={interval}.{explanation}"
         )
@@ -164,7 +180,8 @@ def history_steps(facts: Facts, *, is_pressing: bool) -> Iterator[Step]:
         return
     if pace and pace.history_rate and _needed_bytes(facts) > NEARLY_FULL * _size_limit(facts):
         yield raise_quota_step(facts, "If the writes must go on", Role.PREVENTION)
-    if is_pressing or burst:
+    relies_on_protection = facts.protected is None and retention > _fitting_retention(facts)
+    if is_pressing or burst or relies_on_protection:
         yield _protection(facts)
     if AlarmKind.NOSPACE in facts.alarms and not facts.file:
         yield _prevention(
