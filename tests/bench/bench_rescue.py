@@ -1,8 +1,10 @@
-"""The outage of a rescue at real size: `python -m tests.bench.bench_rescue [--busy 10]`.
+"""The outage of a rescue at real size: `python -m tests.bench.bench_rescue [--runs 3] [--quota 32] [--busy 10]`.
 
 Half of the quota is live values with the keys and sizes of a Kubernetes cluster, and updates fill the rest.
 Each arm starts three members from a copy of that file, and the first write arms NOSPACE. Two replicas of the
-operator heal it, or etcdctl's compaction, defrag and alarm disarm, which are run without a moment's delay.
+operator heal it, or `etcdmaint rescue`, or etcdctl's compaction, defrag and alarm disarm, which are run without
+a moment's delay. The work starts when the operator sees the alarm, or the command has its consent. The file
+has tickets.
 ETCDMAINT_BEFORE adds an earlier release. BENCH_DATA names a folder that keeps the file for the next run.
 
 The operator's API server has another etcd, since it cannot decode these values. Early compaction is off.
@@ -14,6 +16,7 @@ import contextlib
 import json
 import os
 import random
+import statistics
 import subprocess
 import sys
 import tempfile
@@ -43,14 +46,15 @@ from tests.life.story import default_setup
 from tests.unit.storage.stores import platform_store
 
 HEAD = (
-    "",
-    "load",
-    "outage, s",
-    "until the alarm is seen",
-    "from then to the compaction",
-    "compaction",
+    "Healed by",
+    "Until the start",
+    "From the start until writes return",
+    "From the start to the compaction",
+    "Compaction",
     "Defragment calls",
-    "read meanwhile, MiB",
+    "The rest",
+    "Read, MiB",
+    "Load",
 )
 WORKLOADS_A_MIB = 3
 PATIENCE = 1200
@@ -105,13 +109,43 @@ def restore(cluster, path, member):
 
 @contextlib.contextmanager
 def by_etcdctl(cluster):
-    """Yield what heals the cluster. It returns when it saw the alarm, as Unix time."""
+    """Yield what heals the cluster. It returns when its work started, as Unix time."""
 
     def heal():
         seen, revision = time.time(), cluster.members[0].status().revision
         for step in (f"compaction --physical {revision}", "defrag --cluster", "alarm disarm"):
             cluster.etcdctl(*step.split(), f"--command-timeout={PATIENCE}s", timeout=PATIENCE)
         return seen
+
+    yield heal
+
+
+@contextlib.contextmanager
+def by_command(python, cluster):
+    """As `by_etcdctl`. The question is answered at once, and what fills etcd is not counted to the end."""
+    command = [python, "-m", "etcdmaint", "rescue", f"--endpoints={','.join(cluster.client_urls)}"]
+    pipes = {"stdin": subprocess.PIPE, "stdout": subprocess.PIPE, "stderr": subprocess.STDOUT}
+
+    def heal():
+        with subprocess.Popen(command, **pipes) as process:
+            said = b""
+
+            def read_until(words):
+                nonlocal said
+                while words not in said:
+                    more = process.stdout.read1()
+                    assert more, said.decode()
+                    said += more
+
+            try:
+                read_until(b"Go on?")
+                consent = time.time()
+                process.stdin.write(b"y\n")
+                process.stdin.flush()
+                read_until(b"told any other compactor")
+            finally:
+                process.kill()
+        return consent
 
     yield heal
 
@@ -177,7 +211,7 @@ def measure(cluster, heal):
         assert "NOSPACE" not in cluster.etcdctl("alarm", "list").stdout
         assert not accepted(writer), "etcd is not full"
         began, healing = time.time(), pool.submit(heal)
-        ended = wait_until(partial(accepted, writer), "a write is accepted", PATIENCE, pause=0.1)
+        ended = wait_until(partial(accepted, writer), "a write is accepted", PATIENCE, pause=0.05)
         read, seen = sent(cluster) - before, healing.result()
     lines = (line for each in cluster.members for line in each.log_text().splitlines())
     asked = min(
@@ -187,32 +221,52 @@ def measure(cluster, heal):
     )
     compacted = max(end for spans in compactions(cluster) for _, end in spans)
     defragmenting = sum((end - start).total_seconds() for start, end in defragmentations(cluster))
-    seconds = ended - began, seen - began, asked - seen, compacted - asked, defragmenting
-    return [f"{each:.1f}" for each in (os.getloadavg()[0], *seconds, read / MIB)]
+    rest = ended - compacted - defragmenting
+    seconds = seen - began, ended - seen, asked - seen, compacted - asked, defragmenting, rest
+    return *seconds, read / MIB, os.getloadavg()[0]
+
+
+def run_arm(arm, path, quota, spinning):
+    options = {"quota_backend_bytes": quota, "election_ms": 3000}
+    with (
+        tempfile.TemporaryDirectory() as folder,
+        contextlib.closing(EtcdCluster(Path(folder), **options)) as cluster,
+        ThreadPoolExecutor() as pool,
+    ):
+        list(pool.map(partial(restore, cluster, path), cluster.members))
+        with arm(cluster.start(PATIENCE)) as heal, busy(spinning, cluster.folder):
+            return measure(cluster, heal)
+
+
+def row_of(name, runs):
+    """The medians, and the range of the time until writes return."""
+    cells = [f"{statistics.median(column):.1f}" for column in zip(*runs, strict=True)]
+    outages = sorted(run[1] for run in runs)
+    cells[1] += f" ({outages[0]:.1f} to {outages[-1]:.1f})" * (len(runs) > 1)
+    return [name, *cells]
 
 
 def main():
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--quota", type=int, default=2048, help="MiB")
+    parser.add_argument("--runs", type=int, default=1, help="of each arm, in turns")
     parser.add_argument("--busy", type=int, default=0, help="processes that spin during the outage")
-    parser.add_argument("--only", help="the name of one arm")
-    given, rows = parser.parse_args(), []
-    arms = {name: partial(by_operator, python) for name, python in installations().items()}
+    parser.add_argument("--only", help="a part of the names of the arms")
+    given = parser.parse_args()
+    arms = {}
+    for name, python in installations().items():
+        arms[f"{name}, the operator"] = partial(by_operator, python)
+        arms[f"{name}, `rescue`"] = partial(by_command, python)
     arms["etcdctl"] = by_etcdctl
-    options = {"quota_backend_bytes": given.quota * MIB, "election_ms": 3000}
+    results = {name: [] for name in arms if (given.only or "") in name}
+    quota = given.quota * MIB
     with tempfile.TemporaryDirectory() as scratch:
-        path = full_file(Path(os.environ.get("BENCH_DATA", scratch)), given.quota * MIB)
-        for name in [given.only] if given.only else arms:
-            with (
-                tempfile.TemporaryDirectory() as folder,
-                contextlib.closing(EtcdCluster(Path(folder), **options)) as cluster,
-                ThreadPoolExecutor() as pool,
-            ):
-                list(pool.map(partial(restore, cluster, path), cluster.members))
-                with arms[name](cluster.start(PATIENCE)) as heal, busy(given.busy, cluster.folder):
-                    rows.append([name, *measure(cluster, heal)])
-            print(rows[-1], flush=True)
-    print(table(HEAD, rows))
+        path = full_file(Path(os.environ.get("BENCH_DATA", scratch)), quota)
+        for _ in range(given.runs):
+            for name, runs in results.items():
+                runs.append(run_arm(arms[name], path, quota, given.busy))
+                print(row_of(name, runs[-1:]), flush=True)
+    print(table(HEAD, [row_of(*each) for each in results.items()]))
 
 
 if __name__ == "__main__":

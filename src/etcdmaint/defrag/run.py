@@ -219,7 +219,7 @@ class Timing:
     commit_interval: float = 0.45
     """The least time for the three writes that make the members update their size in use."""
     lockless_pause: float = 3.0
-    """The longest random sleep before a turn without a lock."""
+    """The longest random sleep before the first turn without a lock. The shortest is a third of it."""
     lock_margin: float = 60.0
     """By how much the lock's lease outlasts the timeout of a turn."""
     absence_limit: float = 60.0

@@ -43,7 +43,12 @@ GATE = (*HEALTH, cluster.no_other_defragmenter)  # or fail
 # A run then takes the lock, and passes GATE again. One that is resumed goes on with BEFORE_MEMBER.
 BEFORE_RUN = (*GATE, cluster.room_for_run, cluster.time_for_run)  # or wait; or fail
 # A run that has given its concurrency slot up then asks for one, and passes these again until it has one.
-BEFORE_MEMBER = (cluster.caught_up, *GATE, cluster.pages_read)  # or wait; or fail
+BEFORE_MEMBER = (
+    cluster.pause_without_lock,  # never refuses; first, so that two runs choose by the same sizes
+    cluster.caught_up,  # or wait
+    *GATE,
+    cluster.pages_read,  # or wait
+)
 # A run then waits for a member that warms its page cache (`CacheWarmup`), and chooses a member.
 # It skips one that is accepted as down, and fails if one was removed.
 WITH_SLOT: Checks[CheckContext] = (cluster.before_deadline,)  # or fail

@@ -12,7 +12,10 @@ answers, `context.record` has the run's progress, and `context.deps` its request
 
 from __future__ import annotations
 
+import random
+
 from etcdmaint.api.names import ALLOW_UNSAFE_VERSION_ANNOTATION
+from etcdmaint.clock import wait_for_event
 from etcdmaint.defrag._checks import quota
 from etcdmaint.defrag._checks.context import CheckContext
 from etcdmaint.defrag._checks.result import GO, BoundedWait, RunCheckResult, Verdict, fail, wait
@@ -113,6 +116,21 @@ async def not_left_to_a_person(context: CheckContext) -> RunCheckResult:
 def record_passed_check(context: CheckContext) -> RunCheckResult:
     """Record that the health check has passed, which allows calls for `Timing.gate_keeps` seconds."""
     context.view.note_passed(context.seen)
+    return GO
+
+
+async def pause_without_lock(context: CheckContext) -> RunCheckResult:
+    """Sleep for a random time if the run has no lock, until it has made a member's file smaller.
+
+    Of two runs that begin together, one then goes first, and the other ends at `no_other_defragmenter`. The
+    sleep is longer than a run takes between two members, so a latecomer ends there too. Later members
+    therefore need no sleep.
+    """
+    deps = context.deps
+    if deps.request.defragment and not (context.lock.held or context.lock.is_noticed):
+        longest = deps.timing.lockless_pause
+        seconds = random.uniform(longest / 3, longest)  # noqa: S311 - no secret
+        await wait_for_event(deps.clock, seconds, deps.stop)
     return GO
 
 

@@ -5,8 +5,6 @@
 
 from __future__ import annotations
 
-import random
-
 from etcdmaint.defrag._checks.cluster import time_for
 from etcdmaint.defrag._checks.context import PendingCall
 from etcdmaint.defrag._checks.result import GO, RunCheckResult, Verdict, fail, wait
@@ -36,13 +34,8 @@ def is_outdated_or_unlocked(call: PendingCall) -> bool:
 
 
 async def try_lock(call: PendingCall) -> RunCheckResult:
-    """If the run has no lock, try to take it now, since etcd may accept writes again.
-
-    A random sleep comes first, so that two runs without a lock do not begin together.
-    """
+    """If the run has no lock, try to take it now, since etcd may accept writes again."""
     if not call.lock.held:
-        jitter = random.uniform(0, call.deps.timing.lockless_pause)  # noqa: S311 - no secret
-        await call.deps.clock.sleep(jitter)
         await call.lock.take()
     return GO
 

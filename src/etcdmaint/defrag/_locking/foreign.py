@@ -12,7 +12,7 @@ def shrank_unasked(state: RunState, status: MemberStatus | None) -> bool:
     return status is not None and any(
         status.db_size < (row.db_size_before or 0)
         for row in state.waiting_members
-        if row.member_id == status.header.member_id and not row.in_flight
+        if row.member_id == status.header.member_id
     )
 
 
@@ -21,6 +21,7 @@ class DefragCounts:
 
     def __init__(self) -> None:
         self._counts: dict[int, int] = {}
+        self._asked: set[int] = set()
 
     def foreign(self, state: RunState, observation: Observation) -> list[int]:
         """Return the members that another client has defragmented, by their counts or else by their sizes.
@@ -44,5 +45,10 @@ class DefragCounts:
 
     def expect(self, member_id: int) -> None:
         """Expect one more defragmentation of this member, because this run is about to send it."""
+        self._asked.add(member_id)
         if member_id in self._counts:
             self._counts[member_id] += 1
+
+    def is_noticed(self, state: RunState) -> bool:
+        """Whether this run has made a file smaller, which other runs see even without /metrics."""
+        return any((state.row(each).reclaimed_bytes or 0) > 0 for each in self._asked)

@@ -110,6 +110,11 @@ class RunLock:
         """Whether the run has the lock or a ticket."""
         return self.locked or self.tickets.held
 
+    @property
+    def is_noticed(self) -> bool:
+        """Whether this run has defragmented a member, so that another one ends at its `check_foreign`."""
+        return self._counts.is_noticed(self.record.state)
+
     def check_foreign(self, observation: Observation) -> None:
         """Raise RunOver if the run lacks the lock key, and another client has defragmented a member."""
         foreign = self._counts.foreign(self.record.state, observation)
