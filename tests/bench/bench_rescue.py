@@ -1,4 +1,4 @@
-"""The outage of a rescue at real size: `python -m tests.bench.bench_rescue [--runs 3] [--quota 32] [--busy 10]`.
+"""The outage of a rescue: `python -m tests.bench.bench_rescue [--runs 3] [--quota 32] [--busy 10]`.
 
 Half of the quota is live values with the keys and sizes of a Kubernetes cluster, and updates fill the rest.
 Each arm starts three members from a copy of that file, and the first write arms NOSPACE. Two replicas of the

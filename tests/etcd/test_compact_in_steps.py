@@ -104,6 +104,7 @@ async def test_large_values_that_are_spread_over_a_long_history_need_no_steps(et
     assert before + 40 * 100_000 > 0.95 * QUOTA, "a copy of all of them would fit"
     done = run(cluster, "compact", "--interval", "10ms")
     assert (done.returncode, "warning" in done.stderr) == (0, False), done.stderr
+    assert "--interval shortens the wait" in done.stderr
     assert len(compactions(member)) == 1
     assert committed_size(member) < 0.95 * QUOTA
 

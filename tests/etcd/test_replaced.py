@@ -7,11 +7,15 @@ from dataclasses import replace
 import pytest
 
 from etcdmaint.clock import SystemClock
+from etcdmaint.defrag._cluster.replacement import _ask
 from etcdmaint.defrag._duration.turn_limit import Probes
 from etcdmaint.defrag.rule import Rule
 from etcdmaint.defrag.run import Timing
 from etcdmaint.defrag.sweep import Sweep
+from etcdmaint.etcd.access import Access, Login
+from etcdmaint.etcd.client import MemberClient, MemberIdentity
 from etcdmaint.etcd.endpoint import Endpoint
+from etcdmaint.etcd.reachability import Unreachable
 from etcdmaint.protection.protector import rescue_dependencies
 from etcdmaint.target import Target
 
@@ -114,3 +118,23 @@ async def test_a_run_ends_beside_one_restored_member_only_once_the_others_have_s
     assert not stalled.task.done()
     stalled.member.kill()
     await require_end(stalled)
+
+
+async def test_with_a_password_the_probe_keeps_a_member_whose_login_waits(etcd_cluster_factory):
+    """A member answers no login while it defragments. A frozen one does not even accept a connection."""
+    cluster = etcd_cluster_factory(size=1)
+    (member,) = cluster.members
+    cluster.fill(bytes_live=12 << 20, value_size=100_000, compact=False)
+    cluster.enable_auth()
+    access = Access(login=Login("root", "root"), allow_plaintext_password=True)
+    async with MemberClient(Endpoint.parse(cluster.client_urls[0]), access, timeout=30) as client:
+        header = (await client.member_list(linearizable=False)).header
+        identity = MemberIdentity(header.cluster_id, header.member_id)
+        with cluster.hold_snapshot(member):
+            defragmenting = asyncio.create_task(client.defragment(90))
+            await until(lambda: "starting defragment" in member.log_text())
+            assert await _ask(client.endpoint, identity, access, 3) is None
+        await defragmenting
+        member.pause()
+        assert await _ask(client.endpoint, identity, access, 1) is Unreachable.NOT_RESPONDING
+        member.kill()

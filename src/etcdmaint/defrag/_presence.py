@@ -65,6 +65,8 @@ class Presence:
         self.changed_at = -math.inf
         """When a member last went, came back or restarted."""
         self.largest_file = 0
+        self.counted_at = -math.inf
+        """When the data of all members last passed a thorough comparison, unless one has changed since."""
         self._patience = patience
         self._grace = min(grace, patience)
         self._clock = clock
@@ -106,6 +108,7 @@ class Presence:
         # A change: a member that has answered at some time was removed, has gone, or has come back.
         if removed or self.seen.keys() & (silent_before.keys() ^ self._silent_since.keys()):
             self.changed_at = now
+            self.counted_at = -math.inf
             self._first_missed = min(now, self._first_missed)
 
     def note_backups(self, observation: Observation) -> None:
@@ -131,6 +134,7 @@ class Presence:
         if turn.restarted:
             self.restarts[turn.member_id] = replace(turn, repeated=earlier is not None)
             self.changed_at = self._clock.monotonic()
+            self.counted_at = -math.inf
 
     def left_out(self, statuses: Mapping[int, MemberStatus | EtcdError]) -> set[str]:
         """Return the hexadecimal IDs of the down members without which the others may be defragmented."""

@@ -478,6 +478,8 @@ class Admission:
 
     async def _refresh_sizes(self, took: float) -> None:
         """Make the members update their sizes. `took` is the seconds that taking the lock needed."""
+        if self._deps.is_rescue and not self._lock.locked:
+            return  # Nothing can be written, and the rescue's compaction updates the sizes.
         try:
             await self._lock.refresh_sizes(took)
         except LockLost as lost:

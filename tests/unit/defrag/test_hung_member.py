@@ -72,7 +72,7 @@ def test_a_rescue_waits_for_a_defragmentation_without_a_backup():
         rescue, seen = rescue_beside(backup=False)
         asyncio.get_running_loop().call_later(30, seen.world.restart, seen.world.members[3])
         assert (await rescue.look()).full
-        assert seen.said == ["waiting: member m3 is being defragmented"]
+        assert seen.said == ["waiting up to 1m: member m3 is being defragmented"]
 
     timeless(main())
 

@@ -115,7 +115,8 @@ def test_a_member_that_hangs_may_be_defragmenting_so_no_other_is_begun():
         world = full(live=True)
 
         async def hang():
-            await asyncio.sleep(0.2)
+            while "member list" not in world.awaited:  # noqa: ASYNC110 - the model has no event for it
+                await asyncio.sleep(0.001)
             world.members[3].down = True
 
         async with beside(hang()):

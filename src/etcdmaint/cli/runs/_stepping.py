@@ -94,7 +94,7 @@ async def compact_after(
     await require_disk()
     print_note(
         f"etcd is at revision {revision}; waiting {format_duration(interval)}, so that other clients can "
-        "compact first and watchers can keep up"
+        "compact first and watchers can keep up. --history shortens the wait"
     )
     # Sample the values now. The compaction keeps them, and may copy them, also if they are deleted meanwhile.
     await store.usage()

@@ -59,7 +59,7 @@ async def hold_round(connection: ConnectionOptions, interval: float) -> CompactR
             await steps.rehearse()
             print_note(
                 f"etcd is at revision {state.revision}; waiting {format_duration(interval)}, so that other "
-                "clients can compact first and watchers can keep up"
+                "clients can compact first and watchers can keep up. --interval shortens the wait"
             )
             await asyncio.gather(asyncio.sleep(interval), steps.sample())
             # Members may have come and gone meanwhile.

@@ -23,6 +23,7 @@ from etcdmaint.defrag._hold import find_hold
 from etcdmaint.defrag.members import judge_member
 from etcdmaint.defrag.record import Ending, MemberRow, Outcome, RunOver, Severity
 from etcdmaint.errors import ClusterNotHealthy, ClusterNotReady, UnsafeEtcdVersion
+from etcdmaint.etcd.types import AlarmKind
 from etcdmaint.health.consistency import RECOUNT_AFTER, MembersDiffer
 from etcdmaint.health.observation import judge
 from etcdmaint.health.versions import find_hazards, refused_releases
@@ -147,8 +148,11 @@ async def caught_up(context: CheckContext) -> RunCheckResult:
     """After each defragmentation, wait until every voter has kept up in several checks in a row."""
     # A member was defragmented since the voters were last seen to have caught up.
     if context.settled < context.record.state.defragmented:
+        # A full etcd stores no writes that could set a member back. Without a ticket, the time between the
+        # samples lets a call arrive that another run has just sent.
+        at_once = AlarmKind.NOSPACE in context.view.alarms and context.lock.tickets.held
         try:
-            await context.view.settled()
+            await context.view.settled(at_once=at_once)
         except (ClusterNotHealthy, ClusterNotReady) as error:
             return wait(error)
         context.settled = context.record.state.defragmented

@@ -18,6 +18,7 @@ from etcdmaint.etcd.client import MemberClient
 from etcdmaint.etcd.endpoint import Endpoint
 from etcdmaint.etcd.reachability import Unreachable, why_unreachable
 from etcdmaint.etcd.types import Member
+from etcdmaint.health._defragmenting import may_be_blocked
 from etcdmaint.task_group import TaskGroup
 
 _CONCLUSIVE = (None, Unreachable.OTHER_CLUSTER)
@@ -43,7 +44,7 @@ async def is_replaced(view: ClusterView, failure: BaseException | None, timeout:
 def is_gone(voters: Collection[Unreachable | None], *, is_redirected: bool) -> bool:
     """Return whether an etcd is gone, given that its endpoints lead to another.
 
-    `voters` has what was found at each voter's address, with None where the voter itself answers.
+    `voters` has what was found at each voter's address, with None where the voter itself may be.
     `is_redirected` is whether a person has changed the endpoints to those of the other etcd.
     """
     if None in voters:
@@ -93,11 +94,12 @@ async def _probe(
 async def _ask(
     endpoint: Endpoint, identity: MemberIdentity, access: Access, timeout: float
 ) -> Unreachable | None:
-    """Make one call with these credentials. Return why it fails, or None if the member answers."""
-    try:
-        async with MemberClient(endpoint, access, timeout=timeout, identity=identity) as client:
-            # A member answers this call also while it defragments.
+    """Make one call with these credentials. Return why it fails, or None if the member may be there."""
+    async with MemberClient(endpoint, access, timeout=timeout, identity=identity) as client:
+        try:
             await client.member_list(linearizable=False)
-    except EtcdError as error:
-        return why_unreachable(error)
+        except EtcdError as error:
+            # A member answers that call also while it defragments, but not the login before it.
+            may_be_at_work = client.logs_in and client.connected and may_be_blocked(error)
+            return None if may_be_at_work else why_unreachable(error)
     return None

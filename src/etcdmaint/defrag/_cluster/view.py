@@ -176,6 +176,9 @@ class ClusterView(ClusterConnection):
     def start(self) -> None:
         """Start the run's clock. For a resumed run, restore the timeouts from the recorded sizes."""
         self._began = self._deps.clock.monotonic()
+        if presence := self._deps.presence:
+            # The runs of one rescue follow each other at once, and share their comparisons.
+            self.counted_at = presence.counted_at
         for row in self._record.state.rows:
             self.allow(row.member_id, row.db_size_in_use_before or row.db_size_before or 0)
 
@@ -291,7 +294,7 @@ class ClusterView(ClusterConnection):
     async def compare(self, observation: Observation, *, thorough: bool = True) -> None:
         """Raise MembersDiffer if the data of the members that answer is shown to differ."""
         members = (*observation.members, *observation.down)
-        await require_same_data(
+        comparison = await require_same_data(
             self.cluster,
             timeout=self._deps.timing.rpc_timeout,
             skip={member.id for member in members if observation.status(member.id) is None},
@@ -300,15 +303,20 @@ class ClusterView(ClusterConnection):
         )
         if thorough:
             self.counted_at = self._deps.clock.monotonic()
+            if self._deps.presence and not comparison.unchecked:
+                self._deps.presence.counted_at = self.counted_at
 
-    async def settled(self) -> None:
-        """Raise ClusterNotHealthy unless every voter has caught up in several samples in a row."""
+    async def settled(self, *, at_once: bool = False) -> None:
+        """Raise ClusterNotHealthy unless every voter has caught up in several samples in a row.
+
+        With `at_once`, there is no sleep between the samples.
+        """
         await self.reach()
         clock = self._deps.clock
         timing = self._deps.timing
         next_sample_at = 0.0
         for sample in range(timing.settle_samples):
-            if sample:
+            if sample and not at_once:
                 await clock.sleep(max(0.0, next_sample_at - clock.monotonic()))
             next_sample_at = clock.monotonic() + timing.quick_interval
             judge(await self.observe(activity=False), lag=SETTLED_LAG)

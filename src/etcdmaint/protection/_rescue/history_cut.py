@@ -90,8 +90,11 @@ class RescueCompaction:
             await self.keeping_ticket(client, self._reporter.count_down(keep, f"{what} is dropped"))
         self._head = head
 
-    async def compact(self, connection: ClusterConnection) -> None:
-        """Return when every voter has compacted, except those that the rescue goes on without."""
+    async def compact(self, connection: ClusterConnection, counted_at: float) -> None:
+        """Return when every voter has compacted, except those that the rescue goes on without.
+
+        The members are compared first. Their keys are counted, unless that has just passed at `counted_at`.
+        """
         client = connection.client()
         cluster = connection.cluster
         voters = {m.id for m in cluster.members if not m.is_learner} - connection.down - self.done
@@ -99,7 +102,10 @@ class RescueCompaction:
             return
         clients = [cluster.client(each) for each in sorted(voters)]
         if not self.revision:
-            await require_same_data(cluster, timeout=self._timeout, skip=connection.down)
+            thorough = self._deps.clock.monotonic() - counted_at > self._deps.timing.gate_keeps
+            await require_same_data(
+                cluster, timeout=self._timeout, skip=connection.down, thorough=thorough
+            )
             if self._deps.stop.is_set():
                 message = "stopped before any history was dropped"
                 raise RunOver(Ending.STOPPED, StopRequested.reason, message)

@@ -16,6 +16,8 @@ which members are `done`.
 
 from __future__ import annotations
 
+import math
+import shlex
 from collections.abc import Awaitable, Callable, Sequence
 from contextlib import suppress
 from dataclasses import KW_ONLY, dataclass, field, replace
@@ -70,6 +72,7 @@ from etcdmaint.protection._floods.late_brake import LateBrake, NotBraked
 from etcdmaint.protection._rescue.history_cut import HistoryCompactor as HistoryCompactor
 from etcdmaint.protection._rescue.history_cut import ProgressReporter as ProgressReporter
 from etcdmaint.protection._rescue.history_cut import RescueCompaction
+from etcdmaint.quantities import format_duration
 
 # A file with a smaller share of free pages is not worth a defragmentation.
 _FREE_SHARE = Fraction(1, 10)
@@ -291,6 +294,7 @@ class Rescue:
         """
         limit = self.deps.timing.absence_limit
         self._presence = self.deps.presence or Presence(self.deps.clock, limit)
+        self._presence.counted_at = -math.inf
         async with ClusterConnection(
             self.deps.timing.dial_timeout, None, self.connect
         ) as connection:
@@ -371,17 +375,31 @@ class Rescue:
                     raise
                 if failure.reason != logged_reason:
                     logged_reason = failure.reason
-                    guess = (
-                        ""
-                        if logged_reason == DEFRAGMENTING
-                        else ", since a member may be restarting"
-                    )
-                    self.reporter.say(f"waiting{guess}: {failure}")
+                    limit = "" if unsettled else f" up to {format_duration(wait_for_unseen)}"
+                    why = f", since a member may be restarting: {failure}"
+                    if logged_reason == DEFRAGMENTING:
+                        why = f": {failure}"
+                    self.reporter.say(f"waiting{limit}{why}")
+                    if awaited and logged_reason != DEFRAGMENTING:
+                        self._offer_to_go_on(connection)
             self.on_wait()
             if await wait_for_event(clock, 2 * timing.queue_interval, self.deps.stop):
                 raise RunOver(
                     Ending.STOPPED, StopRequested.reason, "stopped while a member is away"
                 )
+
+    def _offer_to_go_on(self, connection: ClusterConnection) -> None:
+        """Say how to go on without the members that have never answered, if the others are a majority."""
+        members = connection.cluster.members if connection.connected else ()
+        seen = self._presence.seen
+        voters = [member for member in members if not member.is_learner]
+        accepted = self.deps.request.accept_down
+        absent = [str(m) for m in members if m.id not in seen and not m.is_among(accepted)]
+        if absent and 2 * sum(member.id in seen for member in voters) > len(voters):
+            flags = " ".join(f"--accept-down {shlex.quote(name)}" for name in sorted(absent))
+            self.reporter.say(
+                f"to go on without {' and '.join(sorted(absent))}, press Ctrl-C and run this again with {flags}"
+            )
 
     @property
     def harms(self) -> bool:
@@ -524,7 +542,7 @@ class Rescue:
         statuses = await self._read_versions(connection)
         target = await self.deps.environment.look()
         disks = {each: disk_of(target, status) for each, status in statuses.items()}
-        if self._unsafe or not any(disks.values()):
+        if self._unsafe or not any(disks.values()) or all(map(_is_packed, statuses.values())):
             return ()
         planned = await self._run(dry_run=True, patience=0.0, defragment=True)
         rows = planned.state.rows
@@ -561,7 +579,7 @@ class Rescue:
         if self.before_compaction and not self._cut.revision:
             check = self.before_compaction(connection.cluster)
             await self._cut.keeping_ticket(connection.client(), check)
-        await self._cut.compact(connection)
+        await self._cut.compact(connection, self._presence.counted_at)
         return True
 
     async def _dry_run(self, *, defragment: bool) -> tuple[MemberRow, ...]:
@@ -602,22 +620,24 @@ class Rescue:
             deps, break_lock=break_lock, connect=self.connect, tickets=self._tickets
         ).run()
 
-    async def _ask_members(self, connection: ClusterConnection) -> None:
-        """Record which members answer, and set `connection.down` to those that the rescue skips."""
+    async def _ask_members(self, connection: ClusterConnection) -> set[int]:
+        """Return the members that do not answer, and set `connection.down` to those that the rescue skips."""
         await connection.cluster.refresh()
         # A member whose disk hangs keeps its connection.
         statuses = await connection.cluster.statuses(self.deps.timing.rpc_timeout)
         self._presence.note(statuses)
         accepted = self.deps.request.accept_down | self._presence.left_out(statuses)
         named = (member.id for member in connection.cluster.members if member.is_among(accepted))
-        connection.down = frozenset(i for i in named if isinstance(statuses[i], EtcdError))
+        silent = {i for i, answer in statuses.items() if isinstance(answer, EtcdError)}
+        connection.down = frozenset(silent.intersection(named))
+        return silent
 
     async def _members_with_nospace(self, connection: ClusterConnection) -> tuple[str, ...]:
         """Name the members whose NOSPACE alarm is armed."""
         cluster = connection.cluster
         timeout = self.deps.timing.rpc_timeout
-        await self._ask_members(connection)
-        alarms = await connection.client().alarms(timeout=timeout)
+        silent = await self._ask_members(connection)
+        alarms = await connection.client(avoid=silent).alarms(timeout=timeout)
         names = {member.id: str(member) for member in cluster.members}
         armed = (alarm.member_id for alarm in alarms if alarm.kind is AlarmKind.NOSPACE)
         return tuple(sorted(ArmedAlarm(AlarmKind.NOSPACE, i, names.get(i)).owner for i in armed))
@@ -668,6 +688,11 @@ def _last_notes(sweeps: Sequence[RunResult], *reasons: str) -> list[str]:
 def _is_small(row: MemberRow, limit: Fraction = HEADROOM_LIMIT) -> bool:
     """Whether a member's file does not keep NOSPACE armed."""
     return row.role is Role.LEARNER or (row.db_size_before or 0) <= limit * (row.quota_bytes or 0)
+
+
+def _is_packed(status: MemberStatus) -> bool:
+    """Whether a file has too few free pages to go from full to less than nearly full, whatever its quota."""
+    return status.db_size_in_use > NEARLY_FULL / HEADROOM_LIMIT * status.db_size
 
 
 def _heals_without_compaction(row: MemberRow, disk: Disk | None) -> bool:
