@@ -94,7 +94,8 @@ def test_every_kind_is_ready_only_while_it_does_what_its_spec_says(
         each.becomes(READY)
     lost.becomes(FAILED, "typo")
     policy.becomes("InProgress Degraded", "typo")
-    assert [each.column("Dry-Run") for each in (real, dry, policy)] == [None, True, True]
+    assert [each.column("Summary").startswith("dry run") for each in (real, dry)] == [False, True]
+    assert (policy.column("Dry-Run"), policy.column("Health")) == (True, "ClusterNotFound")
     assert (
         health(policy.patch(spec={"clusterRef": ETCD, "schedule": {"timezone": "No/Where"}}))
         == WAITING
@@ -102,7 +103,7 @@ def test_every_kind_is_ready_only_while_it_does_what_its_spec_says(
     policy.becomes(FAILED, "No/Where")
     policy.patch(spec={"schedule": {"timezone": None}, "dryRun": None})
     policy.becomes(READY)
-    assert policy.column("Dry-Run") is None
+    assert policy.column("Dry-Run") is False
     policy.patch(spec={"suspend": True})
     policy.becomes("Current Suspended")
 

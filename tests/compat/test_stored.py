@@ -174,6 +174,14 @@ def test_what_the_columns_of_kubectl_show_is_among_what_is_read():
         assert any(fields <= status.keys() for status in read), kind
 
 
+def test_a_row_without_blocked_seconds_has_its_time_in_the_message():
+    runs = [each for each in surface.stored("0b170741")["objects"] if each["kind"] == "EtcdDefrag"]
+    rows = [row for each in runs for row in MODELS["EtcdDefrag"][1].of(each).members]
+    done = [row for row in rows if row.outcome == "Defragmented"]
+    assert done
+    assert all(f"done in {row.measured_seconds} s" in row.message for row in done)
+
+
 @pytest.mark.etcd
 @pytest.mark.parametrize("release", surface.releases_with("rewritten"))
 async def test_the_key_of_a_rewrite_still_asks_for_an_audit(release, etcd_cluster_factory):

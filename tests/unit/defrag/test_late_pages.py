@@ -29,12 +29,13 @@ class Slow(Process):
     def turn(self, turn):
         self.began.setdefault(turn.row.member_id, now())
 
-    def run(self, *, rescue=False, held_by="", **request):
+    def run(self, *, rescue=False, held_by="", tell_connection=None, **request):
         async def play():
             if held_by:
                 self.world.hold_lock(held_by)
             deps = self.dependencies(**request)
             deps = replace(deps, presence=Presence(self, 60) if rescue else None)
+            deps = replace(deps, tell_connection=tell_connection)
             state = (await Sweep(deps, connect=self.connect).run()).state
             self.ended = now()
             return state
@@ -94,6 +95,12 @@ def test_a_page_that_never_comes_costs_about_a_minute_and_only_one_run():
     assert 45 < scene.ended - never.ended < 70
     assert "MetricsTimedOut" in scene.reasons
     assert not scene.target.access.readable_pages
+
+
+@pytest.mark.parametrize("was_readable", [True, False])
+def test_a_run_on_a_connection_notes_only_a_page_that_it_has_missed_itself(was_readable):
+    state = Slow(math.inf, was_readable=was_readable).run(tell_connection=lambda _: None)
+    assert (is_blind(state), len(state.notes)) == (was_readable, was_readable)
 
 
 @pytest.mark.parametrize(

@@ -20,14 +20,15 @@ def test_replicas_tell_one_story_in_whatever_order_they_write():
     cause = IncidentCause(resource="configmaps", namespace="shop", writer="syncer", percent=97)
     accounts = [
         seen("NoSpace", 0, 20, action="Not rescued: a member is down.", cause=cause),
-        seen("NoSpace", 5, 21, action="Rescued: disarmed NOSPACE."),
-        seen("NoSpace", 9, 20),
+        seen("NoSpace", 5, 21, action="Rescued: disarmed NOSPACE.", blocked_seconds=3.52),
+        seen("NoSpace", 9, 20, blocked_seconds=1.2),
     ]
     for order in permutations(accounts):
         (story,) = reduce(with_incident, order * 2, ())
         assert describe(story) == (
-            "etcd refused writes (NOSPACE) for at least 21s. Rescued: disarmed NOSPACE. 97 % of the "
-            "latest bytes were configmaps in namespace shop, written by syncer."
+            "etcd refused writes (NOSPACE) for at least 21s. Rescued: disarmed NOSPACE. Members were "
+            "blocked for 3.5s in all. 97 % of the latest bytes were configmaps in namespace shop, "
+            "written by syncer."
         )
 
 

@@ -1,5 +1,6 @@
 """Which work of a whole operator waits for a rescue. The operator is built, and not run."""
 
+from datetime import UTC, datetime, timedelta
 from unittest.mock import AsyncMock, Mock
 
 import pytest
@@ -7,6 +8,7 @@ import pytest
 from etcdmaint.api.conditions import Condition
 from etcdmaint.api.connection import ConnectionMember
 from etcdmaint.api.defrag import EtcdDefrag
+from etcdmaint.api.protection import IncidentType
 from etcdmaint.defrag.record import IN_FLIGHT, MemberRow, Phase, RunState
 from etcdmaint.errors import MemberUnreachable
 from etcdmaint.etcd.types import AlarmKind
@@ -163,3 +165,27 @@ def test_a_repeated_rescue_shows_another_etcd_for_as_long_as_that_answers(replic
         replica.protector._on_run_record(RunState(phase=Phase.RUNNING, reason=reason, rows=(row,)))
         shown.append(replica.protected.proven.reason)
     assert shown == ["Rescuing", "WrongMember", "Rescuing"]
+
+
+async def test_a_member_is_in_its_turn_during_a_run_or_a_rescue_that_overlaps_the_measurement(
+    replica,
+):
+    began = datetime(2026, 1, 1, 0, 0, 10, 500_000, tzinfo=UTC)
+
+    def is_in_turn(**row):
+        status = {"members": [{"name": "m", "memberID": f"{1:016x}", **row}]}
+        replica.track(replica.runs, "now", spec=REF).obj["status"] = status
+        return replica.connections.is_in_turn(replica.etcd.ref.key, began, 1)
+
+    done = {"outcome": "Defragmented", "startedAt": "2026-01-01T00:00:00Z"}
+    assert is_in_turn(reason=IN_FLIGHT)
+    assert not is_in_turn(reason=IN_FLIGHT, memberID=f"{2:016x}")
+    assert is_in_turn(**done, finishedAt="2026-01-01T00:00:10Z")
+    assert not is_in_turn(**done, finishedAt="2026-01-01T00:00:09Z")
+    assert not is_in_turn(outcome="Skipped", finishedAt="2026-01-01T00:00:11Z")
+    protector = replica.protected.protector
+    for seconds in (1, -1):
+        protector.acted_at[IncidentType.NO_SPACE] = began + timedelta(seconds=seconds)
+        assert is_in_turn() is (seconds > 0)
+    protector.sampler.alarms = frozenset({AlarmKind.NOSPACE})
+    assert is_in_turn()
