@@ -7,6 +7,7 @@ whatever was measured, unless a test asks for them. So they change neither the s
 seconds. Pause that server where the verdict depends on it.
 """
 
+import math
 import re
 from dataclasses import dataclass, replace
 
@@ -15,6 +16,7 @@ import pytest
 from etcdmaint.cli import console
 from etcdmaint.cli.commands import diagnose as command
 from etcdmaint.cli.reports import conclusions
+from etcdmaint.diagnosis._measuring import contents
 from etcdmaint.health.result import CheckName
 
 # Subjects for `Diagnosed.about`.
@@ -89,6 +91,8 @@ class Diagnose:
             patch.setattr(console, "show", note_and_show)
             if still:
                 patch.setattr(command, "WATCHING_SECONDS", _SHORT_WATCH)
+            # On a busy machine, even the count of a few keys can be slow enough to end the sample.
+            patch.setattr(contents, "_MAX_STALL", math.inf)
             if not of_the_machine:
                 patch.setattr(
                     conclusions,

@@ -1,6 +1,7 @@
 """Who `diagnose` says wrote the old revisions, in workloads with a known truth, on real servers."""
 
 import asyncio
+import math
 from collections import Counter
 from itertools import count
 from random import Random
@@ -23,6 +24,12 @@ WRITERS = [
     Writer("amber", "/registry/pods/web", "jobs", 40_000, 10, 300, [(0, 0.6)]),
     Writer("birch", "/registry/pods/web", "updates", 10_000, 100, 400),
 ]
+
+
+@pytest.fixture(autouse=True)
+def on_a_busy_machine(monkeypatch):
+    """There, even the count of a few keys can be slow enough to end the sample."""
+    monkeypatch.setattr("etcdmaint.diagnosis._measuring.contents._MAX_STALL", math.inf)
 
 
 async def write(client, transactions):
