@@ -1,7 +1,6 @@
 """`diagnose` on a host whose member does not stay up. etcd is real, and k3s' files are imitated."""
 
 import json
-import re
 import shlex
 import shutil
 import subprocess
@@ -124,9 +123,9 @@ def test_a_full_k3s_without_an_alarm_keeps_its_quota_too(k3s):
     k3s.member.start()
     told = k3s.etcdmaint("rescue", "--yes", *k3s.flags).everything
     k3s.diagnose(*shlex.split(told.partition("`etcdmaint diagnose")[2].partition("`")[0]))
-    # A file beyond its quota has no room for a compaction, so the plan names a way out.
-    way_out = re.search(r"If it does, run `etcdmaint (.+?)`", k3s.said.screen)[1]
-    said = k3s.etcdmaint(*shlex.split(way_out), "--yes")
+    # A file beyond its quota has no room for a compaction, so the plan has a rescue.
+    assert k3s.said.commands[0].startswith("etcdmaint rescue --without-alarm")
+    said = k3s.etcdmaint(*shlex.split(k3s.said.commands[0])[1:], "--yes")
     assert said.code == 0, said.everything
     k3s.assert_takes_writes()
     assert k3s.member.status().db_size < QUOTA / 2
