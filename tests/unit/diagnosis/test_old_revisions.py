@@ -56,7 +56,10 @@ def examine(member, *, seconds=0.004, round_trip=0.001, hidden_bytes=0, known=NO
         )
         facts = await reader.add_to(known, history, None)
         return SimpleNamespace(
-            rows=facts.rewritten, unknown=" ".join(reader.unknown), seconds=now() - began
+            rows=facts.rewritten,
+            largest=facts.largest,
+            unknown=" ".join(reader.unknown),
+            seconds=now() - began,
         )
 
     result = timeless(read())
@@ -486,6 +489,8 @@ def test_a_resource_of_very_many_replaced_keys_is_passed_only_for_its_live_data(
     known = Facts(members=(diagnosing.member(size=size, in_use=size, quota=size + 1),))
     result = examine(member, known=known)
     assert "a sample explains too little" in result.unknown
+    (largest,) = result.largest
+    assert (largest.namespace, largest.objects) == ("team-0" * (namespaces == 1), 35_000)
     assert sum(member.passed_keys) < 2.1 * len(keys)
     assert len(member.passed_keys) < 700
 
