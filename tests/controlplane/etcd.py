@@ -93,7 +93,8 @@ class EtcdCluster(Startable):
         self._arguments = [
             f"--heartbeat-interval={heartbeat_ms}",
             f"--election-timeout={election_ms}",
-            *(["--unsafe-no-fsync"] if unsafe_no_fsync else []),
+            # With that flag, 3.4.13 loses the end of its log when it stops.
+            *(["--unsafe-no-fsync"] if unsafe_no_fsync and version != "3.4" else []),
             *([f"--quota-backend-bytes={quota_backend_bytes}"] if quota_backend_bytes else []),
             *(tls.server_arguments() if tls else []),
             *extra_arguments,

@@ -88,10 +88,7 @@ def test_an_etcd_full_of_history_is_healed_step_by_step(
     rescue, etcd_cluster_factory: EtcdClusterFactory, version: str, size: int
 ) -> None:
     """Asked once, after the warnings; and it says what filled the database."""
-    # The fill restarts the members, and etcd 3.4 loses its log without fsync.
-    cluster = etcd_cluster_factory(
-        quota_backend_bytes=QUOTA, version=version, size=size, unsafe_no_fsync=version != "3.4"
-    )
+    cluster = etcd_cluster_factory(quota_backend_bytes=QUOTA, version=version, size=size)
     cluster.leader().gateway.put(b"compact_rev_key", b"1")
     fill_with_history(cluster)
     head = read_key(cluster.members[0]).head
