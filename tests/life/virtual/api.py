@@ -245,7 +245,7 @@ class Api:
         answer = SimpleNamespace(ok=True, status=200, items=(), version=self.etcd.store.revision)
         # The guard replaces the content to make a watch expire.
         answer.content = None
-        answer.release = lambda: None
+        answer.close = lambda: None
         if since := request.url.query.get("resourceVersion"):
             answer.version = int(since) if int(since) >= self.etcd.restored_at else None
         else:

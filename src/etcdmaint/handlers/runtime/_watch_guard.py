@@ -24,6 +24,8 @@ log = logging.getLogger(__name__)
 
 _EXPIRED = b'{"type": "ERROR", "object": {"kind": "Status", "reason": "Expired", "code": 410}}\n'
 """The event with which an API server ends a watch from too old a revision. kopf then lists anew."""
+_EMPTY_WATCH = {"resourceVersion": "0", "fieldSelector": "metadata.name=etcdmaint-no-such-object"}
+"""An API server accepts this at any revision, and sends no object."""
 
 
 class WatchGuard:
@@ -108,11 +110,14 @@ class WatchGuard:
 async def _expire(
     watch: aiohttp.ClientRequest, handler: aiohttp.ClientHandlerType
 ) -> aiohttp.ClientResponse:
-    """Send a short list in place of the watch. Pass on its failure, or answer that the watch has expired."""
-    watch.url = watch.url.with_query(limit=1)
+    """Send an empty watch in place of this one. Pass on its failure, or answer that the watch has expired.
+
+    A list would not do. While only watches fail, kopf must back off, and not list all objects each second.
+    """
+    watch.url = watch.url.update_query(_EMPTY_WATCH)
     response = await handler(watch)
     if response.ok:
-        response.release()
+        response.close()
         protocol = BaseProtocol(asyncio.get_running_loop())
         response.content = aiohttp.StreamReader(protocol, limit=len(_EXPIRED))
         response.content.feed_data(_EXPIRED)

@@ -35,7 +35,7 @@ def restarts():
 class Api:
     """Answers the first list of the kind `expires` with 410, once the dogs are watched.
 
-    `requests` and `failures` count by the last part of the path. A failure is a 503.
+    `requests`, `failures` and `watch_failures` count by the last part of the path. A failure is a 503.
     """
 
     def __init__(self, expires=None, installed=BOTH):
@@ -45,6 +45,7 @@ class Api:
         self.watches = Counter()
         self.requests = Counter()
         self.failures = Counter()
+        self.watch_failures = Counter()
         self.watched = asyncio.Event()
         self._ended = asyncio.Event()
 
@@ -56,8 +57,11 @@ class Api:
         _, *path = request.path.strip("/").split("/")
         name = request.url.name
         self.requests[name] += 1
-        if self.failures[name]:
-            self.failures[name] -= 1
+        failures = self.failures
+        if request.query.get("watch") and self.watch_failures[name]:
+            failures = self.watch_failures
+        if failures[name]:
+            failures[name] -= 1
             return web.json_response({"kind": "Status", "code": 503}, status=503)
         if not path:
             v1 = {"version": "v1"}
@@ -210,11 +214,21 @@ async def test_after_an_outage_kopf_lists_although_no_revision_is_too_old(monkey
     api = Api()
     async with watching(api, monkeypatch) as seen:
         await until(lambda: seen.rescues and api.watches == BOTH)
-        # The first is the guard's look at the revision, and the second its list in place of the watch.
+        # The first is the guard's look at the revision, and the second its empty watch.
         api.failures["dogs"] = 2
         api.end_watches()
         await until(lambda: len(seen.rescues) == 2 and api.watches == BOTH)
     assert not seen.restarts
+
+
+@pytest.mark.slow
+async def test_while_only_watches_fail_kopf_does_not_keep_listing(monkeypatch):
+    api = Api()
+    api.watch_failures["dogs"] = 3
+    async with watching(api, monkeypatch) as seen:
+        await until(lambda: not api.watch_failures["dogs"])
+        assert len(seen.rescues) == 1
+        await until(lambda: len(seen.rescues) == 2 and api.watches == BOTH)
 
 
 async def test_restarts_slow_down_until_kopf_has_run_for_a_while():

@@ -25,7 +25,8 @@ def guarded(revision):
         answer = Mock(status=status, ok=status < 400, content=None)
         handler = AsyncMock(side_effect=[answer if status else aiohttp.ClientConnectionError()])
         if content := (await guard(request, handler)).content:
-            assert dict(request.url.query) == {"limit": "1"}
+            assert request.url.query["resourceVersion"] == "0"
+            answer.close.assert_called_once()
             return json.loads(await content.read())["object"]["code"]
         return request.url.query.get("resourceVersion")
 
@@ -47,7 +48,7 @@ async def test_after_an_outage_all_is_listed_although_etcd_has_passed_the_old_re
     await send(WATCH)
     with pytest.raises(aiohttp.ClientConnectionError):
         await send(WATCH, status=0)
-    assert [await send(WATCH, status=401), await send(WATCH), gaps] == [None, GONE, []]
+    assert [await send(WATCH, status=401), await send(WATCH), gaps] == ["0", GONE, []]
     await send("limit=100")
     await send("limit=100&continue=x")
     assert (await send(WATCH), gaps) == ("500", ["etcdconnections"])
