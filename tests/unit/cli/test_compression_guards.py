@@ -255,6 +255,13 @@ def test_the_object_of_another_connection_is_named(operator, command, reason, st
     assert "kube-system/other: name etcd by --connection=kube-system/main" in said
 
 
+def test_an_object_that_has_lost_a_conflict_is_not_the_one_to_follow(operator):
+    configure_another_connection(operator, "Conflict", "False")
+    winner = operator.configure(name="winner", clusterRef=CLUSTER | {"name": "first"})
+    winner["status"] = {"conditions": [{"type": "Converged", "status": "True"}]}
+    assert "--connection=kube-system/first" in refusal(operator, *ENABLE)
+
+
 def test_the_object_of_another_cluster_is_no_obstacle(operator):
     configure_another_connection(operator, "NotThisCluster", "Unknown")
     assert (operator.run(*ENABLE).code, operator.spec["clusterRef"]) == (0, CLUSTER)

@@ -219,6 +219,8 @@ def _is_in_effect(obj: Json) -> bool:
     conditions = StorageCompressionStatus.of(obj).conditions
     # For another cluster's etcd, this condition is Unknown or absent.
     converged = find_condition(conditions, CompressionCondition.CONVERGED) or {}
+    if converged.get("reason") == "Conflict":
+        return False
     return controls_gateways(obj) or converged.get("status") in ("True", "False")
 
 
