@@ -75,7 +75,8 @@ def load(data: bytes | str, loader: Any = _LOADER, *, stored: bool = False) -> A
     """Return the only document, or None if there is none. Raises as `load_all` does."""
     with _without_garbage_collection():
         first, *others = [*load_all(data, loader, stored=stored)] or [None]
-    if others:
+    # A last line `---` begins an empty document.
+    if any(other is not None for other in others):
         raise yaml.YAMLError("there are several documents")
     return first
 

@@ -36,6 +36,11 @@ def test_json_may_be_indented_with_tabs(tmp_path, encoding):
     assert read_context([file]).user.plugin.command == "login"
 
 
+def test_a_separator_may_end_the_file(tmp_path):
+    (file := tmp_path / "config").write_text(f"---{BY_HAND}---\n")
+    assert read_context([file]).user.plugin.command == "login"
+
+
 def test_a_syntax_error_has_its_line(tmp_path):
     (file := tmp_path / "config").write_text(BY_HAND.replace("  user:", "\tuser:"))
     with pytest.raises(InvalidInput, match=r"it is no YAML at line 7$"):
