@@ -1,7 +1,6 @@
 """Who `diagnose` says wrote the old revisions, in workloads with a known truth, on real servers."""
 
 import asyncio
-import math
 from collections import Counter
 from itertools import count
 from random import Random
@@ -20,6 +19,7 @@ from .planting import client_of
 
 pytestmark = pytest.mark.etcd
 
+HOUR = 3600
 WRITERS = [
     Writer("amber", "/registry/pods/web", "jobs", 40_000, 10, 300, [(0, 0.6)]),
     Writer("birch", "/registry/pods/web", "updates", 10_000, 100, 400),
@@ -29,7 +29,19 @@ WRITERS = [
 @pytest.fixture(autouse=True)
 def on_a_busy_machine(monkeypatch):
     """There, even the count of a few keys can be slow enough to end the sample."""
-    monkeypatch.setattr("etcdmaint.diagnosis._measuring.contents._MAX_STALL", math.inf)
+    monkeypatch.setattr("etcdmaint.diagnosis._measuring.contents._MAX_STALL", HOUR)
+
+
+@pytest.fixture
+def without_haste(monkeypatch):
+    """On a busy machine, time would end the sample or reduce its effort. The unit tests have these limits."""
+    for limit in (
+        "_inventory._READ_SECONDS",
+        "_old_revisions.estimate._SLOW_SECONDS",
+        "_old_revisions.estimate._USUAL_SECONDS",
+        "_old_revisions.estimate._MAX_SECONDS",
+    ):
+        monkeypatch.setattr(f"etcdmaint.diagnosis.{limit}", HOUR)
 
 
 async def write(client, transactions):
@@ -70,18 +82,20 @@ async def examine(cluster, workload, meanwhile=None):
         )
         link = await Link.measured(client)
         reading = Keyspace(), lambda *_: None
-        reader = ContentsReader(member, status.db_size_in_use, *reading, 10, [], link)
+        reader = ContentsReader(member, status.db_size_in_use, *reading, HOUR, [], link)
         history = SimpleNamespace(compacted_revision=compacted, revision=status.header.revision)
         facts = await reader.add_to(Facts(members=()), history, None)
     return workload.verdict(facts.rewritten), " ".join(reader.unknown)
 
 
+@pytest.mark.usefixtures("without_haste")
 @pytest.mark.parametrize(("version", "seed"), [("3.7", 1), ("3.5", 2)])
 async def test_the_largest_of_drawn_writers_is_named(etcd_cluster_factory, version, seed):
     cluster = etcd_cluster_factory(size=1, version=version)
     assert await examine(cluster, drawn(seed, 20 * MIB)) == ("right", "")
 
 
+@pytest.mark.usefixtures("without_haste")
 async def test_one_of_two_writers_of_a_resource_is_named_while_the_other_writes(
     etcd_cluster_factory,
 ):
@@ -96,6 +110,7 @@ async def test_one_of_two_writers_of_a_resource_is_named_while_the_other_writes(
     assert await examine(etcd_cluster_factory(size=1), workload, keep_writing) == ("right", "")
 
 
+@pytest.mark.usefixtures("without_haste")
 async def test_a_compaction_during_the_diagnosis_is_reported(etcd_cluster_factory):
     reads = count()
 
