@@ -14,7 +14,7 @@ from dataclasses import replace
 from random import Random
 
 from etcdmaint._purge.picks import ValueSample
-from etcdmaint.compression.resources import Keyspace
+from etcdmaint.compression.resources import OTHERS, Keyspace
 from etcdmaint.compression.stored_value import Decrypt
 from etcdmaint.diagnosis._model.deletions import DeletionHistory
 from etcdmaint.diagnosis._old_revisions.draws import KeptHistory
@@ -91,7 +91,9 @@ class Inventory:
         self.has_unread_history = False
         """Whether the sample of old revisions may have missed a writer."""
         self.has_skipped_keys = False
-        """Whether that sample has left out deleted keys, because their search would hold up writes."""
+        """Whether that sample has left out deleted keys, whose search was too costly or has ended early."""
+        self.has_stalled = False
+        """Whether that search has ended because etcd passes its keys so slowly."""
         self.has_clear_leader = True
         """Whether that sample is precise enough to tell who wrote most."""
         self.was_compacted = False
@@ -104,6 +106,7 @@ class Inventory:
         self._decoding = keyspace, decrypt_for
         self._live_keys = LiveKeys()
         self._with_namespace_count = set[int]()
+        self._is_recounted = False
 
     async def count_live(self) -> None:
         """Measure the live data: read all of it if that is quick, else sample it. Needs no quorum."""
@@ -193,8 +196,10 @@ class Inventory:
         """Replace samples, which can miss a few large values, by what can be read in a few seconds.
 
         The resources that look smallest come first: they are quickly read unless they hide such values.
-        A crowded one keeps its sample: it cannot be read in that time.
+        A crowded one keeps its sample: it cannot be read in that time. A second call does nothing.
         """
+        if self._is_recounted:
+            return
         live = Usage(*self._decoding)
         footprint = Footprint()
         remaining = list(self.samples)
@@ -202,38 +207,32 @@ class Inventory:
         clock = asyncio.get_running_loop().time
         deadline = clock() + _READ_SECONDS
         timed_out = False
-        unread: list[tuple[ResourceSample, Weighted]] = []
+        unread = list[ResourceSample]()
         while not timed_out and (readable := [each for each in remaining if not each.is_crowded]):
             remaining.remove(sample := readable[-1])
-            values_read = 0
-            last_key = b""
+            keys_read = list[bytes]()
             chunks = reader.read(*sample.span, 0)
             try:
                 async with asyncio.timeout_at(deadline), aclosing(chunks):
                     async for chunk in chunks:
-                        values_read = values_read + len(chunk.entries)
-                        last_key = chunk.entries[-1].key
+                        keys_read += [entry.key for entry in chunk.entries]
                         footprint.add(chunk.entries)
                         for entry in chunk.entries:
                             live.add(entry)
             except TimeoutError:
-                # For the rest of this resource, extrapolate from its sampled values after the last key that was
-                # read.
-                unread_entries = [
-                    entry for entry in sample.entries if entry.key > last_key
-                ] or sample.entries
                 timed_out = True
-                unread = [(sample, weighted(unread_entries, sample.values - values_read))]
-                footprint.add_sample(unread[0][1])
-        unread += [(sample, _add_to_footprint(sample, footprint)) for sample in remaining]
-        for sample, entries in unread:
-            for entry, number in entries:
+                unread.append(sample)
+                footprint.add_sample(_add_rest(sample, keys_read, live))
+        for sample in remaining:
+            unread.append(sample)
+            for entry, number in _add_to_footprint(sample, footprint):
                 live.add(entry, number, _unread_span(sample))
+        self._is_recounted = True
         self.live = live
         self.samples = remaining
         self.estimated = bool(unread)
         self.half_recounted = timed_out
-        self._set_live_size(footprint, (sample for sample, _ in unread))
+        self._set_live_size(footprint, unread)
 
     def _add(self, entries: Iterable[tuple[KeyValue, int]], among: Span | None = None) -> None:
         for entry, number in entries:
@@ -274,13 +273,17 @@ class Inventory:
             self.stand_ins = history.stand_ins(self.old)
             self.old_sampled = not estimate.is_exact
             self.has_unread_history = estimate.may_have_missed_keys
-            self.has_skipped_keys = estimate.has_skipped_keys
+            self.has_stalled = reader.has_stalled
+            self.has_skipped_keys = estimate.has_skipped_keys or (
+                len(estimate.rounds) < MIN_ROUNDS and not self.was_compacted
+            )
             self.has_clear_leader = estimate.has_clear_leader
             self.deletions.count_deleted(self.old)
         with suppress(RevisionCompacted, TimeoutError):
             # Exact counts show whether new keys have replaced the deleted ones.
             for prefix in self.deletions.prefixes():
-                if not any(each.span[0].startswith(prefix) for each in self._crowded):
+                is_crowded = any(each.span[0].startswith(prefix) for each in self._crowded)
+                if reader.may_pass_crowds or not is_crowded:
                     span = (prefix, prefix_end(prefix)) if prefix else EVERYTHING
                     before, _ = await reader.count(span, compacted)
                     after, _ = await reader.count(span, kept.head)
@@ -303,6 +306,31 @@ def _add_to_footprint(resource: ResourceSample, footprint: Footprint) -> Weighte
     """Add a sampled resource to a footprint. Return each value that was read, with its weight."""
     add_resource(footprint, resource.parts)
     return [row for part in resource.parts for row in weighted(part.read, part.count)]
+
+
+def _add_rest(resource: ResourceSample, keys_read: Sequence[bytes], live: Usage) -> Weighted:
+    """Extrapolate the values behind the first `keys_read` of a resource. Add them to `live`, and return them.
+
+    etcd has counted the keys of the main namespace. The others may be in any namespace, and are given to none.
+    """
+    last_key = keys_read[-1] if keys_read else b""
+    namespace = resource.group.namespace
+    prefix = resource.span[0] + namespace.encode() + b"/" if namespace else b""
+    inside = [entry for entry in resource.entries if entry.key.startswith(prefix)]
+    outside = [entry for entry in resource.entries if not entry.key.startswith(prefix)]
+    unread = max(resource.values - len(keys_read), 0)
+    read_inside = sum(key.startswith(prefix) for key in keys_read)
+    unread_inside = min(max(resource.in_group - read_inside, 0), unread) if inside else 0
+    added: Weighted = []
+    for entries, values, name in (
+        (inside, unread_inside, ""),
+        (outside or inside, unread - unread_inside, OTHERS),
+    ):
+        rows = weighted([each for each in entries if each.key > last_key] or entries, values)
+        for entry, number in rows:
+            live.add_all((entry,), number, _unread_span(resource), namespace=name)
+        added += rows
+    return added
 
 
 def _unread_span(resource: ResourceSample) -> Span | None:

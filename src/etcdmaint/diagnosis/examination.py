@@ -456,11 +456,13 @@ def _judge_by_old_bytes(check: Check, facts: Facts) -> Check:
     old = facts.old
     if check.name is not CheckName.COMPACTION or not check.has_failed or not member or old is None:
         return check
+    non_live_bytes = (member.db_size_in_use or 0) - (facts.live or 0)
+    if facts.old_is_partial:
+        old = max(old, non_live_bytes)
     if (
         facts.live is not None
         # The second term allows for half-empty pages: only half of the size in use must be explained.
         and 10 * max(old, (member.db_size_in_use or 0) // 2 - facts.live) < facts.live
     ):
         return check.name.passed(f"old revisions take only about {format_size(old)}")
-    non_live_bytes = (member.db_size_in_use or 0) - (facts.live or 0)
     return replace(check, urgent=check.urgent and 10 * non_live_bytes > (member.quota or 0))

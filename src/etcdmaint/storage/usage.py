@@ -106,9 +106,14 @@ class Usage:
         self.add_all((entry,), values, among)
 
     def add_all(
-        self, entries: Iterable[KeyValue], values: int = 1, among: Span | None = None
+        self,
+        entries: Iterable[KeyValue],
+        values: int = 1,
+        among: Span | None = None,
+        *,
+        namespace: str = "",
     ) -> None:
-        """Count so many values like each of these. Raises KmsUnavailable."""
+        """Count so many values like each of these, for `namespace` if one is given. Raises KmsUnavailable."""
         names_of = self._grouper.names_of
         groups = self.groups
         whole_ends = self._whole_ends
@@ -120,6 +125,8 @@ class Usage:
             if (names := names_of(key, value)) is None:
                 self._add_other(entry, values, size, among)
                 continue
+            if namespace:
+                names = names[0], namespace, names[2]
             if count := groups.counts.get(names):  # type: ignore[call-overload]  # a plain tuple hashes as its Group, and is quicker to make
                 count.values += values
                 count.bytes += size

@@ -53,6 +53,7 @@ NEVER_DRAWN = {
     "round_trip": "No plan reads it. It gives the checks of a plan's commands their time.",
     "live_sample": "No plan reads it. The checks of a plan's commands do.",
     "cluster_id": "No plan reads it. The HTML report shows it.",
+    "old_is_partial": "A plan reads it like any `old` above 0. test_old_revisions.py has its findings.",
     "only_announced": "No plan reads it. It decides the check Compaction, and `may_lack_root`.",
     "may_lack_root": "It changes no step. test_compactor.py has its finding.",
     "is_denied": "It adds one step before the others, which test_compactor.py has.",

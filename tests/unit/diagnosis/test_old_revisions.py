@@ -2,6 +2,7 @@
 
 import asyncio
 from collections import Counter
+from dataclasses import replace
 from functools import partial
 from itertools import count, cycle
 from random import Random
@@ -9,16 +10,20 @@ from types import SimpleNamespace
 
 import pytest
 
+from etcdmaint.cli.reports.conclusions import conclude
 from etcdmaint.compression.resources import Keyspace
 from etcdmaint.diagnosis import evidence
+from etcdmaint.diagnosis._inventory import Inventory
 from etcdmaint.diagnosis._measuring.contents import ContentsReader
 from etcdmaint.diagnosis._old_revisions.draws import KeptHistory, WeightedRows
 from etcdmaint.diagnosis._old_revisions.past_reader import PastReader
 from etcdmaint.diagnosis._old_revisions.rounds import Rounds
 from etcdmaint.diagnosis._remedies.writers import stop_writer_step
+from etcdmaint.diagnosis.examination import _judge_by_old_bytes
 from etcdmaint.diagnosis.findings import Facts, Role
 from etcdmaint.etcd._link import Link
 from etcdmaint.etcd.types import KeyValue
+from etcdmaint.health.configuration import judge_compaction
 from etcdmaint.storage.groups import By, Grouper
 from tests.sampling import soak
 from tests.unit.compression import objects
@@ -56,6 +61,7 @@ def examine(member, *, seconds=0.004, round_trip=0.001, hidden_bytes=0, known=NO
         )
         facts = await reader.add_to(known, history, None)
         return SimpleNamespace(
+            facts=facts,
             rows=facts.rewritten,
             largest=facts.largest,
             unknown=" ".join(reader.unknown),
@@ -464,35 +470,128 @@ def test_deleted_keys_are_searched_for_only_if_a_finding_may_depend_on_them(
     assert (bool(counts), bool(result.rows), result.unknown) == (is_searched, is_searched, "")
 
 
-@pytest.mark.parametrize("namespaces", [1, 40])
-def test_a_resource_of_very_many_replaced_keys_is_passed_only_for_its_live_data(
-    namespaces, monkeypatch
-):
-    """A tenth of the keys of a real case, and of each limit."""
+@pytest.fixture
+def at_a_tenth(monkeypatch):
+    """The limits for a store with a tenth of the keys of a real case."""
     monkeypatch.setattr("etcdmaint.diagnosis._inventory.READ_WHOLE_BYTES", 0)
     monkeypatch.setattr("etcdmaint.diagnosis._old_revisions.live_keys._LISTED_KEYS", 4000)
     for module in ("storage.sample", "diagnosis._old_revisions.deleted_keys"):
         monkeypatch.setattr(f"etcdmaint.{module}.CROWDED_KEYS", 10_000)
     for module in ("storage.sample", "storage._sampling.parts"):
         monkeypatch.setattr(f"etcdmaint.{module}.MAX_COUNTED_KEYS", 30_000)
+
+
+def replaced(live, replacements, namespaces=40):
+    """Return a member with so many `live` keys, of which the oldest gives way to a new one again and again."""
     keys = [
         b"/registry/configmaps/team-%d/run-%08x" % (n % namespaces, n * 2654435761 % 2**32)
-        for n in range(70_000)
+        for n in range(live + replacements)
     ]
     value = objects.protobuf(size=300, more=objects.managed("runner"))
     member = VersionedEtcd()
-    member.apply((key, value) for key in keys[:35_000])
+    member.apply((key, value) for key in keys[:live])
     member.compact()
-    for old, new in zip(keys[:35_000], keys[35_000:], strict=True):
+    for old, new in zip(keys, keys[live:], strict=False):
         member.apply([(new, value), (old, None)])
-    size = member.in_use // MIB
-    known = Facts(members=(diagnosing.member(size=size, in_use=size, quota=size + 1),))
-    result = examine(member, known=known)
+    return member
+
+
+def filled_to(share, member, **known):
+    size = member.in_use
+    report = replace(
+        diagnosing.member(),
+        db_size=size,
+        db_size_in_use=size,
+        reclaimable=0,
+        quota=int(size / share),
+    )
+    return Facts(members=(report,), majority=True, **known)
+
+
+@pytest.mark.usefixtures("at_a_tenth")
+@pytest.mark.parametrize("namespaces", [1, 40])
+def test_a_resource_of_very_many_replaced_keys_is_passed_only_for_its_live_data(namespaces):
+    member = replaced(35_000, 35_000, namespaces)
+    result = examine(member, known=filled_to(0.95, member))
     assert "a sample explains too little" in result.unknown
     (largest,) = result.largest
     assert (largest.namespace, largest.objects) == ("team-0" * (namespaces == 1), 35_000)
-    assert sum(member.passed_keys) < 2.1 * len(keys)
+    assert sum(member.passed_keys) < 2.1 * 70_000
     assert len(member.passed_keys) < 700
+
+
+@pytest.mark.usefixtures("at_a_tenth")
+def test_a_full_etcd_of_very_many_replaced_keys_has_its_writer_named():
+    member = replaced(12_000, 30_000)
+    result = examine(member, known=filled_to(1, member, alarms=diagnosing.FULL))
+    assert "old revisions of configmaps" in conclude(result.facts, 1).findings[0].cause
+    assert result.rows[0].writer == "runner"
+
+
+@pytest.mark.usefixtures("at_a_tenth")
+@pytest.mark.parametrize("keys", ["very many", "slow to count"])
+def test_history_that_was_not_searched_does_not_pass_for_none(keys):
+    member = replaced(3000 if keys == "slow to count" else 22_000, 3000)
+    if keys == "slow to count":
+        past_counts(member, cycle([1]))
+    failed = judge_compaction(300_000, 86_400, never=False)
+    facts = examine(member, known=filled_to(0.6, member, checks=(failed,))).facts
+    assert _judge_by_old_bytes(failed, facts).has_failed
+
+
+@pytest.mark.usefixtures("at_a_tenth")
+def test_a_small_writer_is_not_named_for_a_burst_among_very_many_keys():
+    member = replaced(25_000, 0)
+    write_and_delete(member, b"/registry/configmaps/ci", 300, bytes(10_000))
+    for _ in range(1000):
+        member.write(b"/registry/secrets/web/small", bytes(1000))
+    beat(member, 1000)
+    assert examine(member, known=filled_to(0.95, member)).rows == ()
+
+
+@pytest.mark.usefixtures("at_a_tenth")
+def test_an_etcd_of_very_many_replaced_keys_that_was_never_compacted_is_at_risk():
+    member = replaced(12_000, 10_000)
+    member.compacted = 0
+    facts = examine(member, known=filled_to(0.7, member, never_compacted=10_000)).facts
+    assert "its history probably fills it" in conclude(facts, 1).findings[0].summary
+
+
+@pytest.mark.usefixtures("at_a_tenth")
+def test_live_data_is_not_read_whole_among_keys_that_are_slow_to_pass():
+    member = replaced(3000, 10_000)
+    past_counts(member, cycle([1]))
+    facts = examine(member, known=filled_to(0.85, member)).facts
+    assert facts.estimated
+    assert "may be old revisions of deleted keys" in conclude(facts, 1).findings[0].cause
+
+
+@pytest.mark.usefixtures("at_a_tenth")
+@pytest.mark.parametrize("namespaces", [1, 40])
+@pytest.mark.parametrize("seconds", [0, 0.03])
+def test_a_recount_that_is_cut_short_gives_no_namespace_the_keys_of_others(
+    seconds, namespaces, monkeypatch
+):
+    monkeypatch.setattr("etcdmaint.diagnosis._inventory._READ_SECONDS", seconds)
+    monkeypatch.setattr("etcdmaint.storage._sampling.parts.MAX_COUNTED_KEYS", 5000)
+    member = replaced(9000, 0, namespaces)
+    (largest,) = examine(member, hidden_bytes=member.in_use).largest
+    assert (largest.namespace, largest.objects) == ("team-0" * (namespaces == 1), 9000)
+
+
+@pytest.mark.usefixtures("at_a_tenth")
+def test_a_second_recount_keeps_what_the_first_has_read():
+    member = replaced(12_000, 0)
+    member.apply((b"/registry/secrets/web/%d" % n, bytes(100_000)) for n in range(50))
+    inventory = Inventory(member, member.in_use, Keyspace(), lambda *_: None)
+
+    async def count_often():
+        await inventory.count_live()
+        await inventory.recount_live()
+        await inventory.recount_live()
+
+    timeless(count_often())
+    assert inventory.live.bytes == pytest.approx(member.in_use, rel=0.05)
 
 
 def test_a_deletion_counts_for_the_writer_of_the_deleted_value():

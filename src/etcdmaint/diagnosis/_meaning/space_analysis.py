@@ -214,7 +214,8 @@ class SpaceAnalysis:
         # `never_compacted` is the number of revisions then. Even at the largest size of a request, too few
         # could not explain these bytes.
         are_enough_revisions = facts.never_compacted * REQUEST_LIMIT > self.parts[UNEXPLAINED]
-        return self.is_counted and bool(facts.old) and are_enough_revisions and not facts.file
+        may_have_history = bool(facts.old) or facts.old_is_partial
+        return self.is_counted and may_have_history and are_enough_revisions and not facts.file
 
     @property
     def history(self) -> int:

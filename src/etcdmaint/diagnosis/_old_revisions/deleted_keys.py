@@ -79,7 +79,7 @@ class DeletionSampler:
         self._ranges: list[KeyRange] = []
         self._folders = 0
         self.has_skipped_keys = False
-        """Whether a resource with new or deleted keys has too many keys to be searched."""
+        """Whether a resource has too many keys to be searched."""
 
     @property
     def has_covered_history(self) -> bool:
@@ -118,20 +118,20 @@ class DeletionSampler:
         new keys, and has no fewer than at the oldest revision. A search there would find nothing, and its
         counts would be the slowest, since etcd walks through every key of a span to count it.
 
-        A crowded resource is not counted at all. Only the part that has just lost keys is searched, if that is
-        much smaller.
+        While etcd takes writes, a crowded resource is not counted at all. Only the part that has just lost keys
+        is searched, if that is much smaller.
         """
         start, end = resource.span
         oldest = self._kept.oldest
         # The part of the resource in which the latest revisions have deleted keys, or None.
         turnover = self._index.live.turnover_in(resource.span)
         spans = [turnover] if turnover else []
-        has_changed = any(entry.create_revision > oldest for entry in resource.entries)
-        if resource.is_crowded:
-            self.has_skipped_keys |= has_changed or bool(turnover)
+        if resource.is_crowded and not self._history.reader.may_pass_crowds:
+            self.has_skipped_keys = True
             small = (span for span in spans if self._live_keys_in(span) <= CROWDED_KEYS // 2)
             self._ranges += map(self._new_folder, small)
             return
+        has_changed = any(entry.create_revision > oldest for entry in resource.entries)
         if not has_changed:
             keys_then, _ = await self._history.reader.count(resource.span, oldest)
             has_changed = keys_then > resource.values

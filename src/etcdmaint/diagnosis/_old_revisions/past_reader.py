@@ -22,6 +22,8 @@ _NARROW_SECONDS = 0.003
 _WIDE_SPACING = 0.03
 # A client notices a write that waits this long.
 _STALL_SECONDS = 0.05
+# A search among very many live keys holds up writes for longer than this.
+_CROWDED_STALL = 1.0
 _QUICK_SECONDS = 0.03
 _PROBES = 4
 _STEADY_FACTOR = 1.3
@@ -78,6 +80,16 @@ class PastReader:
         """Whether the member has shown that it can. If requests are slow all the same, processors are short."""
         return self.quickest_seconds < _QUICK_SECONDS
 
+    @property
+    def may_pass_crowds(self) -> bool:
+        """Whether `max_stall` is enough to search a crowded resource."""
+        return self.max_stall > _CROWDED_STALL
+
+    @property
+    def has_stalled(self) -> bool:
+        """Whether the requests have held up writes for `max_stall` seconds."""
+        return self._stalled_seconds() >= self.max_stall
+
     async def key(self, key: bytes, revision: int, *, keys_only: bool = False) -> KeyValue | None:
         """Return a key as it was at a revision, or None if it did not exist."""
         answer, _ = await self._range(self.link.slots, (key, b""), revision, keys_only=keys_only)
@@ -104,7 +116,7 @@ class PastReader:
             async with self._wide_slots:
                 # The request before this one may have shown it.
                 if not self._is_narrow(span):
-                    if self._stalled_seconds() >= self.max_stall:
+                    if self.has_stalled:
                         raise TimeoutError
                     # A remembered count is not sent again.
                     is_sent = "count_only" not in options or (span, revision) not in self._counts

@@ -267,6 +267,10 @@ def _describe_unexplained(space: SpaceAnalysis) -> str:
             "not known. These may be free pages that a defragmentation gives back: history is compacted, and "
             "etcd counts its pages as in use until it writes again."
         )
+    if space.facts.old_is_partial:
+        return (
+            "not known. These may be old revisions of deleted keys, which the sample has left out."
+        )
     return "not known."
 
 
