@@ -72,7 +72,7 @@ def test_an_uninstall_leaves_no_finalizer_no_right_and_no_claim_to_protect(plane
     assert release.get(run)["metadata"]["finalizers"] == ["example.com/other"]
     plane.api.request("PATCH", run, {"metadata": {"finalizers": None}})
     listed = only_row(plane.kubectl("get", "ec", "--namespace=team-a").stdout)
-    assert listed["COMPACTING"] == "Unknown"
+    assert listed["PROTECTED"] == "Unknown"
     own = release.get(path_of("etcdconnections", "team-a", "etcd"))
     assert condition(own, "Protected")["reason"] == "OperatorStopped"
     assert own["status"]["message"] == condition(own, "Protected")["message"]

@@ -17,6 +17,7 @@ from tests.cluster.compressing import OBJECT, PATHS, Compressing, charts_operato
 from tests.cluster.objects import CRDS, apply, condition, connect, create
 from tests.cluster.operators import until
 from tests.cluster.storing import WIDGETS
+from tests.cluster.tables import only_row
 from tests.controlplane.apiserver import ControlPlane
 from tests.controlplane.gateway import UNANSWERED
 from tests.controlplane.kubeapi import ApiError
@@ -89,6 +90,7 @@ class User(Compressing):
                 self.take(step)
         except TimeoutError:
             pytest.fail(f"a dead end after {steps}: {last}")
+        until(lambda: self.column("STATUS") == "Ready", "the table shows that it works")
         return steps
 
     def take(self, step):
@@ -122,9 +124,8 @@ class User(Compressing):
             (self.folder / "edited").replace(self.pod.manifest)
         assert command.returncode == 0, command.said
 
-    def saved_column(self):
-        head, row = self.plane.kubectl("get", "scconf", "-nkube-system").stdout.splitlines()
-        return row[head.index("SAVED") :].split()[0]
+    def column(self, title):
+        return only_row(self.plane.kubectl("get", "scconf", "-nkube-system").stdout)[title]
 
 
 @contextmanager
@@ -146,13 +147,13 @@ def there_and_back(user, spec):
     there = user.follow(lambda saved: bool(saved and saved > size / 2))
     saved = size - user.size("configmaps")
     assert saved > size / 2
-    assert parse_bytes(user.saved_column()) == pytest.approx(saved, abs=64 << 10)
+    assert parse_bytes(user.column("SAVED")) == pytest.approx(saved, abs=64 << 10)
     user.operator.wait_metric('form="deflate"')
 
     user.request("PATCH", OBJECT, {"spec": {"resources": [], "gateway": None}})
     back = user.follow(lambda saved: saved == 0)
     assert (user.contents("configmaps"), user.size("configmaps")) == (contents, size)
-    assert user.saved_column() == "0B"
+    assert user.column("SAVED") == "0B"
     return there, back
 
 

@@ -119,6 +119,8 @@ def test_the_category_lists_a_policy_that_cannot_work_with_the_reason(
     spec = {"clusterRef": {"kind": "EtcdConnection", "name": "none"}, "schedule": schedule}
     create(plane, namespace, "EtcdDefragPolicy", "nightly", spec)
     start_operator()
+    # kubectl looks a category up only in its cache, which may be older than the CRDs.
+    plane.kubectl("api-resources")
 
     def row():
         tables = plane.kubectl("get", "etcdmaint", "-n", namespace).stdout.split("\n\n")
