@@ -15,8 +15,9 @@ from typing import Final
 from etcdmaint.api.connection import Absence, ConnectionMember
 from etcdmaint.api.fields import format_time
 from etcdmaint.api.vocabulary import Severity
-from etcdmaint.errors import ConnectionLost, EtcdError, MemberUnreachable, RPCTimeout
+from etcdmaint.errors import ConnectionLost, EtcdError, MemberUnreachable, RPCTimeout, TLSFailed
 from etcdmaint.etcd.discovery import endpoint_faults
+from etcdmaint.etcd.reachability import Unreachable, why_unreachable
 from etcdmaint.etcd.types import format_id
 from etcdmaint.health._defragmenting import may_be_blocked
 from etcdmaint.health.measurement import Measurement
@@ -24,8 +25,16 @@ from etcdmaint.quantities import format_duration
 
 _MOST_ABSENCES: Final = 10
 _STEADY: Final = timedelta(minutes=10)
-_SILENCE: Final = (MemberUnreachable, ConnectionLost, RPCTimeout)
-"""The errors of a member that does not answer. A refused login, for example, is an answer."""
+
+
+def _is_silence(error: EtcdError) -> bool:
+    """Return whether the error is that of a member that does not answer.
+
+    A refused login or certificate is an answer. A handshake that just ends is none: a proxy may have ended it.
+    """
+    if isinstance(error, TLSFailed):
+        return why_unreachable(error) is Unreachable.TLS_FAILED
+    return isinstance(error, MemberUnreachable | ConnectionLost | RPCTimeout)
 
 
 class AbsenceLog:
@@ -58,14 +67,14 @@ class AbsenceLog:
         if found.cluster_id is not None:
             self.expect(found.members)
             self._note_removals({each.member_id for each in found.members}, now)
-        elif isinstance(found.error, _SILENCE):
+        elif isinstance(found.error, EtcdError):
             faults = dict.fromkeys(self._names, found.error)
         answering = {each.member_id for each in found.members if each.role is not None}
         for member_id in self._names:
             fault = faults.get(member_id)
             if member_id in answering:
                 self._note_answer(member_id, now)
-            elif isinstance(fault, _SILENCE):
+            elif fault and _is_silence(fault):
                 has_timed_out = any(map(may_be_blocked, (fault, *endpoint_faults(fault))))
                 if not (has_timed_out and is_in_turn(member_id)):
                     self._note_silence(member_id, fault, now)

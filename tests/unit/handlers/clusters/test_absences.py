@@ -11,8 +11,10 @@ from etcdmaint.errors import (
     CredentialsUnavailable,
     MemberUnreachable,
     RPCTimeout,
+    TLSFailed,
 )
 from etcdmaint.etcd.discovery import why_no_list
+from etcdmaint.etcd.reachability import Unreachable
 from etcdmaint.handlers.clusters._absences import AbsenceLog
 from etcdmaint.handlers.clusters.connection import wanted_status
 from etcdmaint.health.measurement import measured, unreachable
@@ -98,6 +100,8 @@ def test_a_member_is_not_lost_while_it_defragments_unless_it_stops():
     ("error", "lost"),
     [
         (MemberUnreachable("refused"), 3),
+        (TLSFailed("it closes the connection"), 3),
+        (why_no_list([TLSFailed("expired", observed=Unreachable.CLIENT_CERTIFICATE)] * 3), 0),
         (AuthenticationFailed("no"), 0),
         (CredentialsUnavailable("no"), 0),
     ],
