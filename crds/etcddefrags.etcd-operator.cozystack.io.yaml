@@ -275,12 +275,12 @@ spec:
                   description: reclaimedBytes as a quantity, such as 1.2Gi.
                   type: string
                 blockedSeconds:
-                  description: The sum of the members' blockedSeconds.
+                  description: The sum of the members' blockedSeconds. Absent while blocked is unknown.
                   type: number
                 blocked:
                   description: >-
-                    blockedSeconds as a duration, such as 1.2s. It begins with > if a member's time was not
-                    measured, and is unknown if none was.
+                    blockedSeconds as a duration, such as 1.2s. It begins with > if it is a lower bound, and
+                    is unknown if no member's time was measured.
                   type: string
                 summary:
                   description: >-

@@ -70,6 +70,12 @@ class MemberRow:
         """Whether a Defragment may have been sent and its outcome is not known yet."""
         return self.outcome is Outcome.PENDING and self.reason == IN_FLIGHT
 
+    @property
+    def is_timed(self) -> bool:
+        """Whether `blocked_seconds` is the whole time. Only the message says that the call was answered."""
+        is_answered = stored_text.seconds_of_turn(self.message) is not None
+        return is_answered and self.blocked_seconds is not None
+
     def ended(self, outcome: Outcome, reason: str, message: str, now: datetime) -> MemberRow:
         """Return the row with its final outcome."""
         return replace(self, outcome=outcome, reason=reason, message=message, finished_at=now)
@@ -152,9 +158,12 @@ class RunState:
         return sum(max(0, row.reclaimed_bytes or 0) for row in self.rows)
 
     @property
-    def blocked_seconds(self) -> float:
-        """The sum over the members whose time was measured."""
-        return round(sum(row.blocked_seconds or 0.0 for row in self.rows), 3)
+    def blocked_seconds(self) -> float | None:
+        """The sum over the members whose time was measured, or None if no turn that has begun was measured."""
+        measured = [row.blocked_seconds for row in self.rows if row.blocked_seconds is not None]
+        if not measured and any(row.started_at for row in self.rows):
+            return None
+        return round(sum(measured, 0.0), 3)
 
 
 class Ending(StrEnum):

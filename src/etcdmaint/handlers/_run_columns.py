@@ -14,11 +14,10 @@ _NOT_WITHHELD = frozenset({"BelowThreshold", "Learner", "NotSelected", WOULD_DEF
 
 
 def blocked_of(state: RunState) -> str:
-    """Return how long the members were blocked in all. `>` marks a sum that lacks a member's time."""
+    """Return how long the members were blocked in all. `>` marks a lower bound."""
     seconds = state.blocked_seconds
     text = rough_duration(max(seconds, 0.01) if seconds else 0)
-    ended = (row for row in state.rows if row.started_at and row.outcome is not Outcome.PENDING)
-    if all(row.blocked_seconds is not None for row in ended):
+    if all(row.is_timed for row in state.rows if row.started_at):
         return text
     return f">{text}" if seconds else "unknown"
 

@@ -226,8 +226,10 @@ class TerminalRun:
 
 
 def took(row: MemberRow) -> str:
-    """Return how long a member's defragmentation blocked it, as text; "" if that was not measured."""
-    return "" if row.blocked_seconds is None else rough_duration(max(row.blocked_seconds, 0.01))
+    """Return how long a member's defragmentation blocked it, or "" if unknown. `>` marks a lower bound."""
+    if row.blocked_seconds is None:
+        return ""
+    return f"{'' if row.is_timed else '>'}{rough_duration(max(row.blocked_seconds, 0.01))}"
 
 
 def _describe_start(turn: MemberTurn) -> str:

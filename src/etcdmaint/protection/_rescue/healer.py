@@ -353,12 +353,12 @@ class Healer:
             if not rescued.disarmed:
                 raise
         finally:
+            self.blocked_seconds += rescue.blocked_seconds
             # An attempt that the health check refuses costs no ticket, and is soon repeated.
             self._failures += self._tickets.taken > taken
             # 8 s after the first failure, then doubling up to 15 minutes.
             backoff = min(_LONGEST_BACKOFF, 2.0 ** min(self._failures + 2, 10))
             self._retry_at = deps.clock.monotonic() + backoff
-        self.blocked_seconds += sum(run.state.blocked_seconds for run in rescued.sweeps)
         self._live.defragmented = rescued.ending is Ending.ALARM_LEFT and not rescued.disarmed
         # Another attempt would take a member down again, so none is made in this outage.
         if rescue.harms:

@@ -206,6 +206,11 @@ class Rescue:
         """The last status of each member that has answered since `look` or `carry_out` began."""
         return tuple(self._presence.seen.values())
 
+    @property
+    def blocked_seconds(self) -> float:
+        """For how long its runs were seen to block members, also if `carry_out` has raised."""
+        return sum(run.state.blocked_seconds or 0.0 for run in self._runs)
+
     async def look(self) -> Findings:
         """Return the state of the cluster and its alarms, and a dry run's rows. Change nothing.
 

@@ -43,6 +43,7 @@ TURN = MemberTurn(
 DONE = replace(
     ROW,
     outcome=Outcome.DEFRAGMENTED,
+    message="240Mi reclaimable; done in 2.4 s",
     db_size_after=240 << 20,
     reclaimed_bytes=240 << 20,
     finished_at=NOON + timedelta(seconds=5.3),

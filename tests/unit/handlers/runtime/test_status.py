@@ -127,7 +127,7 @@ def test_a_member_that_grew_is_recorded_as_it_is_and_an_unknown_size_stays_away(
 
 def done(name: str, seconds: float | None) -> MemberRow:
     row = MemberRow(name=name, member_id=1, started_at=NOW, blocked_seconds=seconds)
-    return row.ended(Outcome.DEFRAGMENTED, "", "", LATER)
+    return row.ended(Outcome.DEFRAGMENTED, "", f"due; done in {seconds or 9:.1f} s", LATER)
 
 
 def skipped(name: str, reason: str) -> MemberRow:
@@ -170,7 +170,7 @@ WORKING = MemberRow(name="b", member_id=2, reason=IN_FLIGHT, started_at=NOW)
         ({"phase": Phase.FAILED, "reason": "TurnTooLong"}, None, "TurnTooLong"),
         (
             {"phase": Phase.RUNNING, "reason": "Running", "rows": (done("a", 2), WORKING)},
-            "2s",
+            ">2s",
             "defragmenting b",
         ),
     ],
@@ -180,6 +180,12 @@ def test_the_table_says_what_was_done_and_how_long_members_were_blocked(
 ) -> None:
     status = write_state(obj(), RunState(**{"phase": Phase.COMPLETE, **fields}), NOW)
     assert (status.get("blocked"), status["summary"]) == (blocked, summary)
+
+
+@pytest.mark.parametrize("row", [WORKING, done("a", None)], ids=["in flight", "not measured"])
+def test_a_time_that_is_not_known_is_no_zero(row: MemberRow) -> None:
+    status = write_state(obj(), RunState(phase=Phase.RUNNING, rows=(row,)), NOW)
+    assert (status.get("blockedSeconds"), status["blocked"]) == (None, "unknown")
 
 
 def test_rows_of_the_older_crd_get_their_ids_by_name_and_strangers_one_that_nobody_has() -> None:

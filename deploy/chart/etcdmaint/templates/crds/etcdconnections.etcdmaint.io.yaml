@@ -725,7 +725,9 @@ spec:
                         description: What was done, or why nothing was. Absent if another client acted.
                         type: string
                       blockedSeconds:
-                        description: For how long the rescue's defragmentations blocked members, in all.
+                        description: >-
+                          For how long the rescue's defragmentations blocked members, in all. It is a lower bound
+                          if an answer was lost, or if several processes took part.
                         type: number
                       historyKeptSeconds:
                         description: The least history that a compaction of this incident kept.
