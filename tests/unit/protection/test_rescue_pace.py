@@ -1,5 +1,6 @@
 """What a rescue does between etcd's own work. Time is virtual, and a call takes a millisecond."""
 
+import asyncio
 from dataclasses import replace
 from unittest.mock import patch
 
@@ -126,3 +127,44 @@ def test_before_it_waits_for_a_member_it_says_how_long_and_how_to_go_on(stopped,
     assert first.startswith("waiting up to 1m, since a member may be restarting: ")
     assert rest == way_out
     assert max(said.values()) < 1
+
+
+def test_it_offers_no_way_past_a_member_that_may_be_defragmenting():
+    """Without /metrics, --accept-down would let the rescue block a second member."""
+
+    async def main():
+        world = full(live=True)
+        world.tells = False
+        world.members[3].busy = asyncio.Event()
+        asyncio.get_running_loop().call_later(30, world.restart, world.members[3])
+        rescue = by_a_person(world)
+        assert (await rescue.look()).full
+        return rescue.reporter.said
+
+    (said,) = timeless(main())
+    assert said.startswith("waiting up to 1m")
+
+
+def test_a_member_that_returns_with_fewer_keys_after_the_compaction_ends_the_rescue(monkeypatch):
+    """The run has begun with the count from before the compaction, and waits for that member."""
+    read = PretendedClient.range
+
+    async def lacking(self, *arguments, **options):
+        found = await read(self, *arguments, **options)
+        is_whole = not self._member.started
+        return replace(found, count=9 + is_whole) if options.get("count_only") else found
+
+    async def main():
+        world = full(live=True)
+        rescue = by_a_person(world)
+
+        def say(text):
+            if text.startswith("defragmenting every member") and not world.working:
+                world.working.append(asyncio.create_task(world.power_cut(world.members[3], 3)))
+
+        rescue.reporter.say = say
+        rescued = await rescue.carry_out(0)
+        return rescued.reason, [member.asked for member in world.members.values()]
+
+    monkeypatch.setattr(PretendedClient, "range", lacking)
+    assert timeless(main()) == ("MembersDiffer", [0, 0, 0])

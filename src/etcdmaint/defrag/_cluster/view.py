@@ -275,6 +275,9 @@ class ClusterView(ClusterConnection):
         if presence := self._deps.presence:
             presence.note(observation.statuses)
             presence.note_backups(observation)
+            # A member that has come back may have other data.
+            if presence.changed_at > self.counted_at:
+                self.counted_at = -math.inf
         self.down = frozenset(member.id for member in observation.down)
         self.observed = observation
         if any(observation.status(member.id) for member in observation.members):

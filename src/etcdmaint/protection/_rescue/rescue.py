@@ -60,7 +60,7 @@ from etcdmaint.errors import (
 from etcdmaint.etcd.client import MemberClient
 from etcdmaint.etcd.cluster import ClusterClient
 from etcdmaint.etcd.types import AlarmKind, MemberStatus
-from etcdmaint.health._defragmenting import DEFRAGMENTING
+from etcdmaint.health._defragmenting import DEFRAGMENTING, may_be_blocked
 from etcdmaint.health._disk import Disk, disk_of
 from etcdmaint.health.availability import ArmedAlarm
 from etcdmaint.health.consistency import MembersDiffer
@@ -366,9 +366,10 @@ class Rescue:
                 # no outage to end: no member reports NOSPACE, and this rescue has not disarmed it.
                 if is_lasting or self.harms or not (full or _disarmed(self._runs)):
                     raise
+                silent: dict[int, EtcdError] = {}
                 with suppress(EtcdError):
                     await connection.connect(await self.deps.environment.look())
-                    await self._ask_members(connection)
+                    silent = await self._ask_members(connection)
                 now = clock.monotonic()
                 if len(self._cut.done) + len(self._finished) > progress:
                     advanced_at = now
@@ -385,7 +386,8 @@ class Rescue:
                     if logged_reason == DEFRAGMENTING:
                         why = f": {failure}"
                     self.reporter.say(f"waiting{limit}{why}")
-                    if awaited and logged_reason != DEFRAGMENTING:
+                    # A member whose call times out may be defragmenting, even if no /metrics show that.
+                    if awaited and silent and not any(map(may_be_blocked, silent.values())):
                         self._offer_to_go_on(connection)
             self.on_wait()
             if await wait_for_event(clock, 2 * timing.queue_interval, self.deps.stop):
@@ -395,7 +397,7 @@ class Rescue:
 
     def _offer_to_go_on(self, connection: ClusterConnection) -> None:
         """Say how to go on without the members that have never answered, if the others are a majority."""
-        members = connection.cluster.members if connection.connected else ()
+        members = connection.cluster.members
         seen = self._presence.seen
         voters = [member for member in members if not member.is_learner]
         accepted = self.deps.request.accept_down
@@ -625,16 +627,16 @@ class Rescue:
             deps, break_lock=break_lock, connect=self.connect, tickets=self._tickets
         ).run()
 
-    async def _ask_members(self, connection: ClusterConnection) -> set[int]:
-        """Return the members that do not answer, and set `connection.down` to those that the rescue skips."""
+    async def _ask_members(self, connection: ClusterConnection) -> dict[int, EtcdError]:
+        """Return each silent member's error, and set `connection.down` to those that the rescue skips."""
         await connection.cluster.refresh()
         # A member whose disk hangs keeps its connection.
         statuses = await connection.cluster.statuses(self.deps.timing.rpc_timeout)
         self._presence.note(statuses)
         accepted = self.deps.request.accept_down | self._presence.left_out(statuses)
         named = (member.id for member in connection.cluster.members if member.is_among(accepted))
-        silent = {i for i, answer in statuses.items() if isinstance(answer, EtcdError)}
-        connection.down = frozenset(silent.intersection(named))
+        silent = {i: answer for i, answer in statuses.items() if isinstance(answer, EtcdError)}
+        connection.down = frozenset(silent.keys() & named)
         return silent
 
     async def _members_with_nospace(self, connection: ClusterConnection) -> tuple[str, ...]:
