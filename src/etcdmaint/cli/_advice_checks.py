@@ -182,6 +182,7 @@ async def _check_defrag(
     if call.after_compaction and not (call.rule and call.rule.members):
         call = replace(call, rule=Rule(all=True))
     deps = TerminalRun(connection, {}, quiet=True).dependencies(_request(call, dry_run=True))
+    deps = replace(deps, has_counted_keys=True)
     if live is not None:
 
         async def copy_size(
@@ -217,7 +218,7 @@ async def _check_rescue(connection: ConnectionOptions, call: AdvisedCall) -> str
     terminal = TerminalRun(connection, {}, quiet=True)
     timeout = connection.command_timeout
     findings = await Rescue(
-        terminal.dependencies(_request(call)),
+        replace(terminal.dependencies(_request(call)), has_counted_keys=True),
         history=ManualCompaction(timeout, timeout),
         reporter=terminal,
         connect=connection.connect,

@@ -273,6 +273,8 @@ class RunDependencies:
     tell_connection: Callable[[bool], None] | None = None
     """Takes whether a member's liveness probes are unknown. It is set if the cluster has an EtcdConnection.
     That says what cannot be checked, so the run does not."""
+    has_counted_keys: bool = False
+    """Whether the caller of a dry run has just compared the members' numbers of keys, which delays writes."""
 
     @property
     def is_rescue(self) -> bool:

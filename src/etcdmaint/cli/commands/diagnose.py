@@ -171,7 +171,15 @@ class _DiagnoseCommand:
             self._show(diagnosis, facts)
         if any(cannot_start(facts)):
             return ExitCode.CORRUPT
-        return _code_of(state) if self.exit_code else ExitCode.DONE
+        if not self.exit_code:
+            return ExitCode.DONE
+        code = _code_of(state)
+        lacks_quota = not facts.file and any(each.quota is None for each in facts.measured)
+        if code is ExitCode.DONE and lacks_quota:
+            raise click.ClickException(
+                "etcd may be nearly full: its quota is not known. Give --quota-backend-bytes or --metrics-port"
+            )
+        return code
 
     async def _examine(self, exited: set[int], *, deep: bool, max_turn: float | None) -> Facts:
         """Return the facts of the file or the cluster. Adds the members that exit meanwhile to `exited`."""

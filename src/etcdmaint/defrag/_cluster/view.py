@@ -179,6 +179,8 @@ class ClusterView(ClusterConnection):
         if presence := self._deps.presence:
             # The runs of one rescue follow each other at once, and share their comparisons.
             self.counted_at = presence.counted_at
+        if self._deps.has_counted_keys:
+            self.counted_at = self._began
         for row in self._record.state.rows:
             self.allow(row.member_id, row.db_size_in_use_before or row.db_size_before or 0)
 
