@@ -218,8 +218,8 @@ class Timing:
     """The age from which a run fails, and no longer waits, if its cluster's object does not exist."""
     commit_interval: float = 0.45
     """The least time for the three writes that make the members update their size in use."""
-    lockless_pause: float = 3.0
-    """The longest random sleep before the first turn without a lock. The shortest is a third of it."""
+    lockless_pause: float = 4.0
+    """The longest random sleep before the first turn without a lock. The shortest is a quarter of it."""
     lock_margin: float = 60.0
     """By how much the lock's lease outlasts the timeout of a turn."""
     absence_limit: float = 60.0

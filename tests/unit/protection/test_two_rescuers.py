@@ -142,12 +142,23 @@ def test_two_rescues_that_begin_together_never_block_two_members(monkeypatch):
 
 
 def test_the_pause_separates_two_rescues_that_begin_with_different_members(monkeypatch):
-    """Their pauses differ by 0.4 s or more."""
+    """Their pauses differ by 0.6 s or more."""
     for seed, shares in enumerate(itertools.permutations((0.0, 0.2, 0.5, 1.0), 2)):
         draw_pauses(monkeypatch, itertools.cycle(shares))
         outage = Outage(seed)
         endings = {each.ending for each in timeless(outage.two_at_once(Contrarian))}
         assert (outage.etcd.clashes, endings) == ([], {Ending.DONE, Ending.HELD}), seed
+
+
+def test_the_pauses_are_spread_over_three_seconds(monkeypatch):
+    """The narrower their range, the more often two rescues draw the same time."""
+    began = []
+    for share in (0.0, 1.0):
+        draw_pauses(monkeypatch, [share])
+        outage = Outage(0)
+        timeless(outage.rescue(outage.person("ann")))
+        began.append(outage.etcd.turns[0][1])
+    assert began[1] - began[0] == pytest.approx(3.0)
 
 
 def test_without_the_pause_they_would_block_two_members():
@@ -175,7 +186,7 @@ def test_a_rescue_pauses_only_before_its_first_member(seed, monkeypatch):
     assert timeless(outage.rescue(outage.person("ann"))).ending is Ending.DONE
     gaps = [later[1] - earlier[2] for earlier, later in itertools.pairwise(outage.etcd.turns)]
     assert len(gaps) == 2
-    assert max(gaps) < Timing().lockless_pause / 3
+    assert max(gaps) < Timing().lockless_pause / 4
 
 
 def test_a_run_whose_members_do_not_shrink_pauses_before_each(monkeypatch):
@@ -185,4 +196,4 @@ def test_a_run_whose_members_do_not_shrink_pauses_before_each(monkeypatch):
     timeless(outage.person("ann").sweep(rule=Rule(all=True)).run())
     gaps = [later[1] - earlier[2] for earlier, later in itertools.pairwise(outage.etcd.turns)]
     assert len(gaps) == 2
-    assert min(gaps) > Timing().lockless_pause / 3
+    assert min(gaps) > Timing().lockless_pause / 4

@@ -130,7 +130,7 @@ async def pause_without_lock(context: CheckContext) -> RunCheckResult:
     deps = context.deps
     if deps.request.defragment and not (context.lock.held or context.lock.is_noticed):
         longest = deps.timing.lockless_pause
-        seconds = random.uniform(longest / 3, longest)  # noqa: S311 - no secret
+        seconds = random.uniform(longest / 4, longest)  # noqa: S311 - no secret
         await wait_for_event(deps.clock, seconds, deps.stop)
     return GO
 
