@@ -21,7 +21,7 @@ from tests.unit.cli.compressed_pods import (
     REWRITTEN,
     compress,
 )
-from tests.unit.cli.fake_operator import FakeOperator, deflate
+from tests.unit.cli.fake_operator import FakeOperator, deflate, report
 from tests.unit.cli.fake_plane import ENCRYPTED, FakePlane, key_of
 from tests.unit.cli.fake_servers import servers
 from tests.unit.compression.encryption import files
@@ -234,6 +234,8 @@ def test_no_resource_is_written_back_while_the_policy_compresses_any_of_them(
 ):
     operator = FakeOperator(etcdmaint, monkeypatch)
     operator.configure(name="other", clusterRef={"name": "other"}, gateway={})
+    operator.configure()
+    operator.reports = [report("Converged")]
     etcd = operator.etcd
     etcd.write(KEY, FRAME)
     etcd.write(POD, FRAME)
