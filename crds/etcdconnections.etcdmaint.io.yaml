@@ -674,7 +674,7 @@ spec:
                         description: Why it did not answer then, in CamelCase.
                         type: string
                       returnedAt:
-                        description: When it answered again. Absent while it is lost.
+                        description: When a measurement found it back. Absent while it is lost.
                         type: string
                         format: date-time
                       removedAt:
@@ -682,7 +682,9 @@ spec:
                         type: string
                         format: date-time
                       duration:
-                        description: The time from lostAt to returnedAt or removedAt.
+                        description: >-
+                          The time from lostAt to returnedAt or removedAt. Measurements are 30 s apart, so the
+                          member can have been away for a longer or a shorter time.
                         type: string
                       losses:
                         description: How often it was lost. A loss within ten minutes of a return joins that entry.
@@ -712,7 +714,9 @@ spec:
                         type: string
                         format: date-time
                       duration:
-                        description: The time from firstSeenAt to lastSeenAt.
+                        description: >-
+                          The time from firstSeenAt to lastSeenAt. For NoSpace, it is a lower bound of the time
+                          for which etcd refused writes.
                         type: string
                       action:
                         description: What was done, or why nothing was. Absent if another client acted.

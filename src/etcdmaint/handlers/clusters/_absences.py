@@ -111,10 +111,11 @@ class AbsenceLog:
                 return
         elif not self._has_settled(member_id, now):
             return
-        span = f"{last.losses} times in" if last.losses > 1 else "for"
+        # Only the times of the measurements are known, and not for how long the member was away.
+        found = f"{last.losses} times, first at" if last.losses > 1 else "at"
         message = (
-            f"Member {self._names[member_id]} answers again. It was lost {span} {last.duration}, from "
-            f"{format_time(last.lost_at)}."
+            f"Member {self._names[member_id]} answers again. It was found lost {found} "
+            f"{format_time(last.lost_at)}, and found back at {format_time(last.returned_at or now)}."
         )
         self._post(Severity.NORMAL, "MemberReturned", message)
 

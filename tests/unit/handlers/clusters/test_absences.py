@@ -49,7 +49,8 @@ def test_a_member_that_is_lost_and_returns_leaves_one_event_each_time_and_an_ent
         ("MemberLost", "Member m2 does not answer: refused"),
         (
             "MemberReturned",
-            "Member m2 answers again. It was lost for 30m, from 2026-01-01T00:00:30Z.",
+            "Member m2 answers again. It was found lost at 2026-01-01T00:00:30Z, "
+            "and found back at 2026-01-01T00:30:30Z.",
         ),
     ]
     assert obj(replace(WELL, absences=night.log.absences))["status"]["absences"] == [
@@ -73,6 +74,15 @@ def test_a_member_that_flaps_all_night_leaves_four_events_and_one_entry(end, las
     assert night.see(*[end] * 100) == [*flapping, last]
     (absence,) = night.log.absences
     assert (absence.losses, absence.is_open) == (480 + (end is DOWN), end is DOWN)
+
+
+def test_the_late_event_of_a_member_that_flapped_has_the_time_of_its_last_return():
+    night = Night()
+    night.see(*[DOWN, WELL] * 3, *[WELL] * 30)
+    assert night.events[-1][1] == (
+        "Member m2 answers again. It was found lost 3 times, first at 2026-01-01T00:00:00Z, "
+        "and found back at 2026-01-01T00:02:30Z."
+    )
 
 
 def test_the_last_ten_absences_stay_and_so_does_one_that_goes_on():
