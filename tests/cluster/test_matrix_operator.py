@@ -128,7 +128,7 @@ def test_each_fault_of_tls_is_told_with_its_detail_and_heals_with_its_secret(
         "expired": (expired, late, b"", "TLSFailed", "certificate has expired"),
         "wrong-name": (misnamed, elsewhere, b"", "TLSFailed", "not valid for '127.0.0.1'"),
         "no-client": (etcd, good, b"", "TLSFailed", "it refuses our client certificate"),
-        "no-tls-there": (secure_bare, good, b"", "TLSFailed", "does this port speak TLS"),
+        "no-tls-there": (secure_bare, good, b"", "TLSFailed", "port does not speak TLS"),
         "in-the-clear": (in_the_clear, None, b"", "TLSFailed", "this port speaks TLS"),
         "half": (half.client_urls[:1], good, b"", "TLSFailed", ": http:// is not dialled"),
     }

@@ -328,9 +328,11 @@ def _judge_majority(facts: Facts) -> tuple[State, str]:
     more = (
         f"{spare} more member{'s' if spare > 1 else ''} may fail"
         if spare
-        else "one more loss ends it"
+        else "losing one more member ends the majority"
     )
-    return State.AT_RISK, f"{counted}: there is a majority, and if the rest is down, {more}."
+    names = ", ".join(member.name for member in facts.silent)
+    verb = "is" if len(facts.silent) == 1 else "are"
+    return State.AT_RISK, f"{counted}: there is a majority. If {names} {verb} down, {more}."
 
 
 def _source_flag(facts: Facts) -> str:

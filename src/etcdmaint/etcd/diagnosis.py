@@ -32,7 +32,7 @@ _SETTINGS = re.compile(rb".{3}\x04.\x00{4}", re.DOTALL)
 _ALERT_SECONDS = 0.5
 _CLOSED = (
     "the connection was closed in the TLS handshake: "
-    "does this port speak TLS, and with this client certificate?"
+    "either this port does not speak TLS and needs http://, or it refuses this client certificate"
 )
 # A DNS lookup can hang for long, and cannot be cancelled. In asyncio's own threads it would block other work,
 # and the end of the loop would wait for it.
@@ -190,7 +190,7 @@ def _handshake_fault(fault: ssl.SSLError) -> tuple[Unreachable, str]:
             f"it refuses our client certificate, or the lack of one: {what}",
         )
     if reason in {"WRONG_VERSION_NUMBER", "RECORD_LAYER_FAILURE", "PACKET_LENGTH_TOO_LONG"}:
-        return Unreachable.TLS_NOT_SERVED, "this port does not speak TLS"
+        return Unreachable.TLS_NOT_SERVED, "this port does not speak TLS: use http://"
     if isinstance(fault, ssl.SSLEOFError):
         return Unreachable.TLS_FAILED, _CLOSED
     return (

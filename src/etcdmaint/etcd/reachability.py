@@ -124,7 +124,8 @@ _ADVICE = {
     Unreachable.TLS_REQUIRED: "Use https:// endpoints, and give the CA with --cacert.",
     Unreachable.TLS_NOT_SERVED: "Use an address at which the member serves TLS, or use http:// without "
     "--cacert, --cert and --key.",
-    Unreachable.TLS_FAILED: "Check --cacert, --cert and --key. The member's log names what it refused.",
+    Unreachable.TLS_FAILED: "Check --cacert, --cert and --key. The member's log names what it refused. "
+    "If the member serves no TLS, use http:// without those flags.",
     Unreachable.AUTH: "Give --user and the password of a user with the role root.",
     Unreachable.POD_NOT_RUNNING: "Read the Pod's events, and its log with `kubectl logs --previous`. "
     "If etcd is full, a probe may restart it: `etcdmaint rescue` waits for such Pods.",

@@ -115,6 +115,7 @@ def test_a_terminal_is_told_the_alarm_once_and_the_members_only_if_one_is_specia
     told = "".join(capsys.readouterr())
     assert (told.count("NOSPACE"), "OUTCOME" in told) == (1, bool(reason))
     assert "The sum\nA warning\n" in told
+    assert ("has kept the history" in told) is (ending is Ending.DONE)
     _finish(result, "wide")
     assert {"OUTCOME", "NOSPACE"} <= set(capsys.readouterr().out.split())
 
@@ -283,3 +284,16 @@ def test_a_file_above_its_quota_is_not_said_to_take_writes(file, quota, takes) -
     told = _not_armed(Findings(rows=(row,)), "--profile=k3s")
     assert ("takes writes" in told, "diagnose --profile=k3s" in told) == (takes, not takes)
     assert ("The next write arms it" in told) == (file > 128 and not takes)
+
+
+@pytest.mark.parametrize(
+    ("sizes", "first"),
+    [((73, 73), "1. disarm NOSPACE and keep the history"), ((73, 95), "1. drop history")],
+)
+def test_the_plan_begins_with_the_alarm_if_all_files_have_room(capsys, sizes, first):
+    rows = tuple(
+        MemberRow(name=f"m{size}", member_id=size, db_size_before=size << 20, quota_bytes=100 << 20)
+        for size in sizes
+    )
+    show_plan(Findings(full=("m73",), head=54, compacted=1, rows=rows), 0.0)
+    assert first in capsys.readouterr().out

@@ -67,7 +67,7 @@ CASES = {
     ),
     "one of three down": (
         diagnosed(member(), down("m1"), member("m2"), live=MIB), State.AT_RISK,
-        "2 of 3 members answer: there is a majority, and if the rest is down, one more loss ends it.", [],
+        "answer: there is a majority. If m1 is down, losing one more member ends the majority.", [],
     ),
     "one of five down": (
         diagnosed(*map(member, "abcd"), down("e"), live=MIB), State.AT_RISK, "1 more member may fail", [],

@@ -34,7 +34,8 @@ def verbs(facts):
 
 def test_a_week_of_history_stays_if_a_defragmentation_makes_room():
     found = conclude(KEPT_ON_PURPOSE, 1.0)
-    assert (found.state, found.findings[0].cause) == (State.AT_RISK, "free pages.")
+    assert found.state is State.AT_RISK
+    assert found.findings[0].cause.startswith("free pages and old revisions.")
     assert found.plan.steps[0].command == "etcdmaint defrag"
     assert not re.search("etcdmaint compact|retention|quota-backend|writes", str(found.plan.steps))
 

@@ -1,12 +1,14 @@
 """When `diagnose` advises deleting, and how it divides a file between its parts."""
 
 from dataclasses import replace
+from types import SimpleNamespace
 
 import pytest
 
 from etcdmaint.api.brake import INSTALL_POLICY
-from etcdmaint.diagnosis.findings import Role, State
+from etcdmaint.diagnosis.findings import Evidence, Facts, Role, State
 from etcdmaint.etcd.reachability import Unreachable
+from etcdmaint.etcd.types import AlarmKind
 from etcdmaint.storage.footprint import ByteRange
 from tests.unit.diagnosis.diagnosing import (
     EVENTS,
@@ -333,3 +335,40 @@ def test_the_others_quota_is_the_only_cure_of_a_member_with_a_smaller_one():
     members = (member(name, 2000, 1995, quota=size) for name, size in (("a", 2048), ("b", 4096)))
     steps = diagnosed(*members, live=1700 * MIB, old=290 * MIB).findings[0].steps
     assert [step.raises_quota for step in steps if step.role is Role.CURE] == [True]
+
+
+@pytest.mark.parametrize("alarms", [FULL, frozenset()], ids=["read-only", "writable"])
+@pytest.mark.parametrize(("percent", "is_named"), [(0, False), (4, False), (20, True)])
+def test_a_group_that_explains_almost_nothing_is_not_blamed(capsys, alarms, percent, is_named):
+    """As in etcd#11947, which has many small binary keys."""
+    group = Evidence("\\xff*", objects=10, bytes=percent * MIB + 10_000, percent=percent)
+    diagnosed(FILLED, alarms=alarms, live=99 * MIB, old=0, largest=(group,)).tell(wide=False)
+    told = capsys.readouterr().out
+    assert "Cause: live data." in told
+    assert ("xff" in told) is is_named
+
+
+@pytest.mark.parametrize(
+    ("live", "old", "cause"),
+    [(1, 59, "free pages and old revisions. "), (55, 5, "free pages.")],
+)
+def test_free_pages_are_not_the_only_cause_beside_more_history(live, old, cause):
+    diagnosis = diagnosed(member(size=90, in_use=60, quota=100), live=live * MIB, old=old * MIB)
+    assert diagnosis.findings[0].cause.startswith(cause)
+    assert not any("compact" in each for each in commands(diagnosis))
+
+
+@pytest.mark.parametrize(("size", "is_kept"), [(73, True), (100, False)])
+def test_a_rescue_that_only_disarms_is_said_to_keep_the_history(size, is_kept):
+    """As in etcd#11309, where the alarm has outlived a defragmentation."""
+    members = [member(name, size, size, quota=100) for name in ("m0", "m1", "m2")]
+    finding = diagnosed(*members, alarms=FULL, live=MIB, old=70 * MIB).findings[0]
+    step = next(each for each in finding.steps if "rescue" in each.command)
+    assert ("history is kept" in step.text) is is_kept
+
+
+def test_the_members_with_an_alarm_are_listed_with_commas():
+    members = [replace(FILLED, name=f"m{n}", member_id=n + 1, alarms=tuple(FULL)) for n in range(3)]
+    alarms = tuple(SimpleNamespace(owner=each.name, alarm=each.alarms[0]) for each in members)
+    facts = Facts(members=tuple(members), armed_alarms=alarms)
+    assert facts.armed(AlarmKind.NOSPACE).endswith("for m0, m1, m2")

@@ -76,7 +76,7 @@ class ClusterReport(ClusterSummary, CommandResult):
         print_line()
         for kind in self.alarms:
             owners = (a.owner for a in self.armed_alarms if a.alarm is kind and a.member is None)
-            print_line(f"Alarm {kind} is armed for {' and '.join(owners) or 'the cluster'}.")
+            print_line(f"Alarm {kind} is armed for {', '.join(owners) or 'the cluster'}.")
         for check in self.checks:
             if check.has_failed and check.name not in _SHOWN_ELSEWHERE:
                 print_line(f"Check {check.name} failed: {check.message}.")

@@ -18,6 +18,7 @@ from typing import Any
 
 from etcdmaint.cli import console
 from etcdmaint.diagnosis._planning.plan import CALM_STATES, Plan, PlanPart, plan_of
+from etcdmaint.diagnosis._remedies.writers import worth_naming
 from etcdmaint.diagnosis.conclusions import findings_of, unknown_of
 from etcdmaint.diagnosis.findings import Evidence, Facts, Finding, State
 from etcdmaint.diagnosis.members import not_connected
@@ -90,7 +91,7 @@ class Diagnosis(console.CommandResult):
         """Print the bar of the file, and the largest resources unless this finding has named them."""
         if self.space:
             self._print_bar()
-        rows = self.largest[:1]
+        rows = worth_naming(self.largest)[:1]
         if finding and _only_lists_contents(finding):
             rows = finding.evidence
         elif finding and finding.evidence[:1] == rows:

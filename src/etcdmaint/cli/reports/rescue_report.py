@@ -102,6 +102,8 @@ class RescueResult(CommandResult):
             print_line(self.brake)
         if self.compacted_revision:
             print_line(f"History was dropped up to revision {self.compacted_revision}.")
+        elif self.runs and self.exit_code == ExitCode.DONE:
+            print_line("This rescue has kept the history.")
         for number, run_result in enumerate(self.runs, start=1):
             state = run_result.run.state
             none_was_due = all(row.reason in _NOT_DUE for row in state.rows)
@@ -356,6 +358,14 @@ def _live_data_advice(rescued: Rescued, profile: str, *, with_brake: bool, kuber
     return advice
 
 
+def _all_have_headroom(findings: Findings) -> bool:
+    """Return whether every file is known to be small enough for NOSPACE to be disarmed."""
+    return bool(findings.rows) and all(
+        row.db_size_before and row.db_size_before <= HEADROOM_LIMIT * (row.quota_bytes or 0)
+        for row in findings.rows
+    )
+
+
 def plan_steps(
     findings: Findings, keep: float, share: Fraction, brake_step: str, *, without_alarm: bool
 ) -> list[str]:
@@ -377,6 +387,11 @@ def plan_steps(
     steps = []
     if any(row.reason == "WouldDefragment" for row in findings.rows):
         steps.append("defragment the members marked above, whose copies fit their volumes")
+    elif kept_revisions and not without_alarm and _all_have_headroom(findings):
+        steps.append(
+            "disarm NOSPACE and keep the history, because the files have room; the next steps are for an "
+            "alarm that stays armed"
+        )
     steps.append(history)
     if unsafe := findings.unsafe_versions:
         advice = _unsafe_advice(unsafe)

@@ -90,15 +90,17 @@ def cause_of(space: SpaceAnalysis) -> SpaceCause:
     """Return the first cause that applies. A writer that floods etcd is named in addition to any other."""
     cause = next(filter(None, (each(space) for each in _CAUSES)), None) or _by_part(space)
     growing = space.facts.growing
+    is_of_present_writes = cause.evidence is growing
+    cause = replace(cause, evidence=writers.worth_naming(cause.evidence))
     # `is_flooded`: the watched writes fill etcd soon. `growing` has their groups, the largest first.
-    if not (space.is_flooded and growing) or cause.evidence is growing:
+    if not (space.is_flooded and growing) or is_of_present_writes:
         return cause
     already_named = cause.evidence[:1] if writers.describe_main_source(cause.evidence, "in") else ()
     if (growing[0].resource, growing[0].writer) not in [
         (each.resource, each.writer) for each in already_named
     ]:
         text = f"{cause.text} Besides, {writers.describe_present_writes(space.facts)}"
-        return replace(cause, text=text, evidence=cause.evidence or growing)
+        return replace(cause, text=text, evidence=cause.evidence or writers.worth_naming(growing))
     return cause
 
 
@@ -191,7 +193,12 @@ def _free_pages(space: SpaceAnalysis) -> SpaceCause | None:
     """Blame free pages, if a defragmentation alone makes enough room."""
     if space.blamed_part == SURPLUS or not defragmentation_suffices(space):
         return None
-    return SpaceCause(f"{FREE}.", part=FREE) if space.member.role != "learner" else None
+    text = f"{FREE}."
+    if space.parts[OLD] > space.parts[FREE]:
+        text = (
+            f"{FREE} and {OLD}. Giving back the free pages makes enough room, so history can stay."
+        )
+    return SpaceCause(text, part=FREE) if space.member.role != "learner" else None
 
 
 def _unknown_quota(space: SpaceAnalysis) -> SpaceCause | None:

@@ -72,6 +72,12 @@ def rescue_steps(facts: Facts, flood: Evidence | None, gain: int | None = None) 
     lost = "Only old revisions are lost"
     if not facts.kubernetes:
         lost = "Current values stay, but old revisions can no longer be read"
+    # The rescue first tries to disarm the alarm, and compacts only if that fails.
+    if not facts.file and all(has_room(each.db_size, each.quota) for each in facts.members):
+        lost = (
+            "Every member has room, so history is kept. Only if the alarm stays armed, it is dropped, and old "
+            "revisions can no longer be read"
+        )
     yield replace(facts.step(f"{lead}. {lost}:", call), gain=gain)
     yield from (Step(text, role=Role.NOTE) for text in _notes(facts))
     yield from without_alarm(facts)
