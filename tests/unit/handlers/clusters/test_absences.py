@@ -49,8 +49,10 @@ def test_a_member_that_is_lost_and_returns_leaves_one_event_each_time_and_an_ent
         ("MemberLost", "Member m2 does not answer: refused"),
         (
             "MemberReturned",
-            "Member m2 answers again. It was found lost at 2026-01-01T00:00:30Z, "
-            "and found back at 2026-01-01T00:30:30Z.",
+            (
+                "Member m2 answers again. It was found lost at 2026-01-01T00:00:30Z, "
+                "and found back at 2026-01-01T00:30:30Z."
+            ),
         ),
     ]
     assert obj(replace(WELL, absences=night.log.absences))["status"]["absences"] == [
