@@ -55,6 +55,9 @@ def compact(
     command takes part in one such election. Where one compaction could fill the quota or a disk, it takes
     steps. It refuses if no step fits.
     `etcdmaint status` shows how far history is compacted.
+
+    A compaction alone does not let a full etcd take writes again: use `etcdmaint rescue`. This command exits
+    with 0 after it has compacted such an etcd, although NOSPACE is still armed.
     """
     if watch and dry_run:
         raise InvalidInput("--dry-run", "cannot be combined with --watch, which changes nothing")

@@ -245,6 +245,7 @@ class StepsBeforeRound:
         self._cluster = cluster
         self._state = state
         self._timeout = connection.command_timeout
+        self._flags = connection.flags
         self._rescue = rescue_command(connection, interval)
         self._disks = _DiskGuard(connection, cluster, state.revision)
         self._store = _HurriedStore(connection, cluster, state.revision)
@@ -254,6 +255,16 @@ class StepsBeforeRound:
     def compacted(self) -> int:
         """The revision that the steps have reached; 0 without any."""
         return self._compaction.stepped_to
+
+    async def tell_if_full(self) -> None:
+        """Say that a compaction does not end NOSPACE, if that alarm is armed."""
+        with suppress(EtcdmaintError):
+            if await self._compaction.is_full():
+                rescue = f"etcdmaint rescue {self._flags}".strip()
+                print_note(
+                    "etcd is full: NOSPACE is armed. A compaction alone does not let it take writes again. "
+                    f"For that, run `{rescue}`"
+                )
 
     async def rehearse(self, *, always_scan: bool = False) -> RoomVerdict | None:
         """Return how far the first step would go now, or None if that cannot be measured. It only reads.

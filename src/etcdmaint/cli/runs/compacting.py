@@ -55,6 +55,7 @@ async def hold_round(connection: ConnectionOptions, interval: float) -> CompactR
     async with await connection.open() as cluster:
         state = await state_before_round(cluster, timeout)
         steps = StepsBeforeRound(connection, cluster, state, interval)
+        await steps.tell_if_full()
         try:
             await steps.rehearse()
             print_note(
@@ -102,6 +103,7 @@ async def rehearse_round(connection: ConnectionOptions, interval: float) -> Comp
         state = await state_before_round(cluster, timeout)
         await require_same_data(cluster, timeout=timeout)
         steps = StepsBeforeRound(connection, cluster, state, interval)
+        await steps.tell_if_full()
         try:
             verdict = await steps.rehearse(always_scan=True)
         except CompactionRefused as refusal:

@@ -7,7 +7,7 @@ from unittest.mock import AsyncMock
 import pytest
 
 from etcdmaint.cli.runs import _stepping
-from etcdmaint.cli.runs.compacting import compact_until_now, hold_round
+from etcdmaint.cli.runs.compacting import compact_until_now, hold_round, rehearse_round
 from etcdmaint.compaction.election import KEY
 from etcdmaint.errors import ClusterNotHealthy, MemberUnreachable, PermissionDenied, RPCTimeout
 from etcdmaint.etcd._local_disk import MeasuredDisk
@@ -57,6 +57,23 @@ def test_where_the_whole_fits_nothing_but_the_round_is_sent_before_it(monkeypatc
     compact(stage)
     assert stage.writes[0] == "compact"
     assert "probe" not in stage.world.awaited[: stage.world.awaited.index("election")]
+
+
+@pytest.mark.parametrize("command", [hold_round, rehearse_round])
+@pytest.mark.parametrize("state", ["NOSPACE", "room"])
+def test_on_a_full_etcd_it_names_the_rescue_first(monkeypatch, said, command, state):
+    stage = Stage(monkeypatch, STATES[state])
+
+    async def main():
+        await stage.grow()
+        return await command(stage.connection, INTERVAL)
+
+    assert timeless(main()).exit_code == 0
+    note = (
+        "etcdmaint: etcd is full: NOSPACE is armed. A compaction alone does not let it take writes again. "
+        "For that, run `etcdmaint rescue --profile=k3s`"
+    )
+    assert said().startswith(note) is (state == "NOSPACE")
 
 
 def test_a_deleted_key_ends_the_steps_and_the_result_counts_them(stage):
