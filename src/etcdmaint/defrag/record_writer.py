@@ -121,8 +121,10 @@ class RecordWriter:
             if state.phase is Phase.COMPLETE:
                 # Only a dry run has `obstacles`: what would stop the real run.
                 severity = Severity.WARNING if state.obstacles else Severity.NORMAL
-                # A rescue checks by dry runs. Their summary would read as if it changed nothing.
-                if not (state.dry_run and self._deps.is_rescue):
+                # A rescue checks by dry runs, and by runs that only try to disarm NOSPACE. The summary of
+                # one that changes nothing would read as the result of the rescue.
+                is_check = state.dry_run or (self.alarm_left and not self._deps.request.defragment)
+                if not (is_check and self._deps.is_rescue):
                     self._deps.recorder.event(severity, "Complete", state.message)
             else:
                 message = f"{state.reason}: {state.message}"

@@ -262,3 +262,13 @@ def test_its_log_has_the_result_and_speaks_of_no_dry_run(caplog) -> None:
         timeless(main())
     assert "3 of 3 members defragmented" in caplog.text
     assert "dry run" not in caplog.text
+    assert "stays armed" not in caplog.text
+
+
+@pytest.mark.parametrize("was_compacted", [False, True])
+def test_it_speaks_of_compacting_only_where_history_is_left(was_compacted) -> None:
+    world = full(live=True)
+    seen = FakeHistory(world, cut=HEAD * was_compacted)
+    assert timeless(heal(world, seen)).ending is Ending.DONE
+    assert (f"history is compacted to revision {HEAD} already" in seen.said) is was_compacted
+    assert (f"compacting to revision {HEAD}, on every member" in seen.said) is not was_compacted

@@ -75,13 +75,15 @@ class RescueCompaction:
         self._tickets = tickets
         self._timeout = deps.timing.rpc_timeout
         self._head = 0
+        self._was_compacted = False
 
     async def announce(self, client: MemberClient, keep: float) -> None:
         """Choose the newest revision, once, and give its readers `keep` seconds."""
         if self._head:
             return
         head = (await client.range(b"\0", timeout=self._timeout)).header.revision
-        if await self._history.compacted(client) >= head:
+        self._was_compacted = await self._history.compacted(client) >= head
+        if self._was_compacted:
             # It is asked for again: the members may still be freeing its pages.
             self._reporter.say(f"history is compacted to revision {head} already")
         elif keep:
@@ -109,7 +111,10 @@ class RescueCompaction:
             if self._deps.stop.is_set():
                 message = "stopped before any history was dropped"
                 raise RunOver(Ending.STOPPED, StopRequested.reason, message)
-            self._reporter.say(f"compacting to revision {self._head}, on every member")
+            if self._was_compacted:
+                self._reporter.say("waiting until that compaction has finished on every member")
+            else:
+                self._reporter.say(f"compacting to revision {self._head}, on every member")
             await Retry(self._deps.clock, self._deps.timing)(lambda: self._tickets.renew(client))
         head = self.revision = self._head
         version = parse_version((await client.status(timeout=self._timeout)).version)
