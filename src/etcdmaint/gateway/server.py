@@ -18,6 +18,7 @@ import os
 import signal
 import socket
 import ssl
+import sys
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from pathlib import Path
@@ -44,6 +45,8 @@ CONNECT_TIMEOUT: Final = 5.0
 DRAIN_TIMEOUT: Final = 5.0
 HANDSHAKES: Final = 16
 """The most at a time with one member. API servers open hundreds of connections, and all would time out."""
+TCP_USER_TIMEOUT: Final = 18
+"""Linux's number of this socket option. A Python built with old headers, such as conda's, lacks the name."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -221,12 +224,10 @@ async def dial(member: Endpoint) -> socket.socket:
             with contextlib.ExitStack() as cleanup:
                 sock = cleanup.enter_context(socket.socket(family))
                 sock.setblocking(False)
-                if hasattr(socket, "TCP_USER_TIMEOUT"):
+                if sys.platform == "linux":
                     # A host that has lost power sends no reset. So give up on data that is not acknowledged in
                     # time, as kube-apiserver's client does.
-                    sock.setsockopt(
-                        socket.IPPROTO_TCP, socket.TCP_USER_TIMEOUT, int(PING_TIMEOUT * 1000)
-                    )
+                    sock.setsockopt(socket.IPPROTO_TCP, TCP_USER_TIMEOUT, int(PING_TIMEOUT * 1000))
                 await loop.sock_connect(sock, address)
                 cleanup.pop_all()
                 return sock

@@ -7,7 +7,7 @@ import socket
 import pytest
 
 from etcdmaint.etcd.endpoint import Endpoint
-from etcdmaint.gateway.server import dial, server_tls
+from etcdmaint.gateway.server import TCP_USER_TIMEOUT, dial, server_tls
 from etcdmaint.gateway.tls import TlsTransport, handshake
 from tests.controlplane.tls import ClusterTls
 
@@ -96,4 +96,4 @@ async def test_a_member_with_another_name_is_refused(connect):
 async def test_the_kernel_gives_up_a_silent_member_after_ten_seconds(connect):
     """The keepalive timeout of kube-apiserver's client."""
     sock = (await connect())[0].get_extra_info("socket")
-    assert sock.getsockopt(socket.IPPROTO_TCP, socket.TCP_USER_TIMEOUT) == 10_000
+    assert sock.getsockopt(socket.IPPROTO_TCP, TCP_USER_TIMEOUT) == 10_000
