@@ -44,13 +44,18 @@ def member_sizes(target: Target, observation: Observation, member_id: int) -> Me
     return MemberSizes(status.db_size, status.db_size_in_use, quota)
 
 
+def answering_sizes(target: Target, observation: Observation) -> list[MemberSizes]:
+    """Return the sizes of the members that have answered."""
+    answering = (each.id for each in observation.members if observation.status(each.id))
+    return [member_sizes(target, observation, each) for each in answering]
+
+
 def sizes_for_fill(target: Target, observation: Observation) -> list[MemberSizes]:
     """Return the sizes of the members that have answered, to work out how much fills etcd.
 
     Under NOSPACE, the largest file stands for a quota that is not known, as in 3.5 without /metrics.
     """
-    answering = (each.id for each in observation.members if observation.status(each.id))
-    sizes = [member_sizes(target, observation, each) for each in answering]
+    sizes = answering_sizes(target, observation)
     if not observation.is_full:
         return sizes
     full = max(each.db_size for each in sizes)
