@@ -125,7 +125,10 @@ def defragment_only_the_leader(outage, person):
 def draw_pauses(monkeypatch, shares):
     """Each pause takes the next of these shares of its range."""
     shares = iter(shares)
-    uniform = lambda low, high: low + next(shares) * (high - low)  # noqa: E731 - one expression
+
+    def uniform(low, high):
+        return low + next(shares) * (high - low)
+
     monkeypatch.setattr(cluster, "random", SimpleNamespace(uniform=uniform))
 
 
