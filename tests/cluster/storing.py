@@ -12,9 +12,10 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
+from etcdmaint.api.vocabulary import CompressionStage as Stage
 from etcdmaint.compression.encryption.chain import EncryptionChain
 from etcdmaint.compression.encryption.configuration import EncryptionConfiguration
-from etcdmaint.compression.policy import Policy, Stage
+from etcdmaint.compression.policy import Policy
 from etcdmaint.compression.resources import Keyspace, Location
 from etcdmaint.compression.transformer import Transformers
 from etcdmaint.etcd.access import Access

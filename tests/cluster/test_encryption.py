@@ -7,9 +7,10 @@ from collections.abc import Iterator
 
 import pytest
 
+from etcdmaint.api.vocabulary import CompressionStage as Stage
 from etcdmaint.compression.encryption.chain import ResourceChain
 from etcdmaint.compression.frame import describe, is_framed
-from etcdmaint.compression.policy import Policy, Stage
+from etcdmaint.compression.policy import Policy
 from etcdmaint.compression.transformer import Transformers
 from etcdmaint.errors import DecryptionFailed, EncryptionKeyMissing
 from tests.cluster.encrypted import RESOURCES, Encrypted, Resource, configuration

@@ -9,7 +9,8 @@ import pytest
 from etcdmaint import errors
 from etcdmaint.etcd._last_seen import LastSeen, addresses_of
 from etcdmaint.etcd.access import Access
-from etcdmaint.etcd.client import MemberClient, MemberIdentity
+from etcdmaint.etcd.calls import MemberIdentity
+from etcdmaint.etcd.client import MemberClient
 from etcdmaint.etcd.cluster import ClusterClient
 from etcdmaint.etcd.endpoint import Endpoint
 from etcdmaint.etcd.known_cluster import KnownCluster

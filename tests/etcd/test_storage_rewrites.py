@@ -14,11 +14,12 @@ from contextlib import asynccontextmanager
 
 import pytest
 
+from etcdmaint.api.vocabulary import CompressionStage as Stage
 from etcdmaint.compression import frame
 from etcdmaint.compression.encryption.chain import EncryptionChain
 from etcdmaint.compression.encryption.configuration import EncryptionConfiguration
 from etcdmaint.compression.metrics import Family
-from etcdmaint.compression.policy import Policy, Stage
+from etcdmaint.compression.policy import Policy
 from etcdmaint.compression.resources import Keyspace
 from etcdmaint.compression.transformer import Transformers
 from etcdmaint.errors import MessageTooLarge

@@ -9,8 +9,9 @@ import asyncio
 import contextlib
 from collections.abc import Callable
 
+from etcdmaint.api.vocabulary import CompressionStage as Stage
 from etcdmaint.compression import frame, protobuf
-from etcdmaint.compression.policy import Policy, Stage, problems
+from etcdmaint.compression.policy import Policy, problems
 from etcdmaint.compression.resources import Keyspace
 from etcdmaint.compression.stored_value import identify
 from etcdmaint.errors import InvalidInput

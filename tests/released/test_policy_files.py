@@ -7,7 +7,8 @@ from collections import Counter
 import pytest
 import yaml
 
-from etcdmaint.compression.policy import Stage, convert, judge
+from etcdmaint.api.vocabulary import CompressionStage as Stage
+from etcdmaint.compression.policy import convert, judge
 from etcdmaint.compression.policy_file import API_VERSION, KIND
 from etcdmaint.errors import InvalidInput
 from etcdmaint.rollout.policy import read_policy

@@ -2,7 +2,8 @@
 
 import pytest
 
-from etcdmaint.compression.policy import Policy, Stage, convert
+from etcdmaint.api.vocabulary import CompressionStage as Stage
+from etcdmaint.compression.policy import Policy, convert
 from etcdmaint.errors import InvalidInput
 from tests.cluster.draft_policy import DRAFT
 

@@ -15,9 +15,9 @@ from collections.abc import Callable, Generator, Iterator
 from contextlib import suppress
 from typing import Final
 
-from etcdmaint.compression.frame import ChecksumMismatch, plaintext_length, varint
+from etcdmaint.compression.frame import plaintext_length, varint
 from etcdmaint.compression.protobuf import Span, spans
-from etcdmaint.errors import FrameError
+from etcdmaint.errors import ChecksumMismatch, FrameError
 
 Places = dict[int, "Places"]
 """The fields of a message that may contain stored values, by their numbers. A KeyValue has an empty dict."""

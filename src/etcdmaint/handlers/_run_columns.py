@@ -5,8 +5,9 @@ A CRD's column can only name one field, so these fields repeat other parts of th
 
 from __future__ import annotations
 
+from etcdmaint.api.vocabulary import Outcome, Phase
 from etcdmaint.defrag._dry_run_result import WOULD_DEFRAGMENT, plan_of
-from etcdmaint.defrag.record import ALARM_KEPT, Outcome, Phase, RunState
+from etcdmaint.defrag.record import ALARM_KEPT, RunState
 from etcdmaint.quantities import format_part, rough_duration
 
 _NOT_WITHHELD = frozenset({"BelowThreshold", "Learner", "NotSelected", WOULD_DEFRAGMENT})

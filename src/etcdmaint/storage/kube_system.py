@@ -5,9 +5,10 @@ from __future__ import annotations
 import hashlib
 from collections.abc import Iterable
 
-from etcdmaint.compression.frame import FrameError, decode
+from etcdmaint.compression.frame import decode
 from etcdmaint.compression.resources import Keyspace, Location
 from etcdmaint.compression.stored_value import ENCRYPTED_MAGIC, identify
+from etcdmaint.errors import FrameError
 from etcdmaint.etcd import discovery
 from etcdmaint.etcd.client import MemberClient
 

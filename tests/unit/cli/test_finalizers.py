@@ -12,7 +12,8 @@ from click.testing import CliRunner
 
 from etcdmaint.api.names import Resource
 from etcdmaint.cli.commands import finalizers
-from etcdmaint.cli.commands.finalizers import ObjectName, wait_for_release
+from etcdmaint.cli.commands.finalizers import wait_for_release
+from etcdmaint.cli.options import ObjectName
 from etcdmaint.kube.client import NotFound
 from etcdmaint.kube.resources import PODS
 from tests.unit.clock import FakeClock

@@ -7,7 +7,8 @@ from unittest.mock import AsyncMock
 
 import pytest
 
-from etcdmaint.cli.commands.rescue import _not_armed, refused, result_of
+from etcdmaint.cli.commands.rescue import _not_armed
+from etcdmaint.cli.reports.rescue_report import refused, result_of
 from etcdmaint.cli.source.connection import ConnectionOptions
 from etcdmaint.defrag.record import Ending, RunOver
 from etcdmaint.errors import TLSFailed

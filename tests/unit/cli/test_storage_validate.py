@@ -7,7 +7,8 @@ from pathlib import Path
 
 import pytest
 
-from etcdmaint.compression.policy import Policy, Stage
+from etcdmaint.api.vocabulary import CompressionStage as Stage
+from etcdmaint.compression.policy import Policy
 
 from .commandline import CommandLine, one_sentence
 

@@ -10,7 +10,8 @@ from hypothesis import strategies as st
 
 from etcdmaint.compaction import _steps
 from etcdmaint.compaction._decision import decide_room
-from etcdmaint.compaction._steps import Backlog, SteppedCompaction
+from etcdmaint.compaction._step_size import Backlog
+from etcdmaint.compaction._steps import SteppedCompaction
 from etcdmaint.etcd.metrics import MemberMetrics
 from etcdmaint.health.room import QuotaUsage, ValueSizes, copied_by_compaction
 from etcdmaint.storage._adjacent_values import AdjacentValues

@@ -9,8 +9,9 @@ from typing import Any
 
 import pytest
 
+from etcdmaint.api.vocabulary import CompressionStage as Stage
 from etcdmaint.compression.document import Problem
-from etcdmaint.compression.policy import Policy, Stage, problems
+from etcdmaint.compression.policy import Policy, problems
 from etcdmaint.errors import InvalidInput
 
 from .vectors import for_each

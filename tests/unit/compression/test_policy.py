@@ -11,8 +11,9 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from etcdmaint.api.vocabulary import CompressionStage as Stage
 from etcdmaint.compression.document import Problem
-from etcdmaint.compression.policy import Policy, Stage, problems
+from etcdmaint.compression.policy import Policy, problems
 from etcdmaint.compression.rule import FIRST_READER, CompressionAlgorithm, Rewrite
 from etcdmaint.errors import InvalidInput
 

@@ -1,6 +1,7 @@
 """Every vector of the policy file, with the results that the library of Kubernetes 1.38 gave."""
 
-from etcdmaint.compression.policy import Stage, judge
+from etcdmaint.api.vocabulary import CompressionStage as Stage
+from etcdmaint.compression.policy import judge
 
 from .vectors import for_each
 

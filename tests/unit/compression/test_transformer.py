@@ -14,10 +14,11 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from etcdmaint.api.vocabulary import CompressionStage as Stage
 from etcdmaint.compression import frame
 from etcdmaint.compression.inflation import InflationLimiter
 from etcdmaint.compression.metrics import BUCKETS, LABELS, Family, ValueOutcome
-from etcdmaint.compression.policy import Policy, Stage
+from etcdmaint.compression.policy import Policy
 from etcdmaint.compression.rule import CompressionAlgorithm, CompressionRule, Rewrite
 from etcdmaint.compression.transformer import Delegate, Identity, Transformer, Transformers
 from tests.fuzz.mutation import sealed

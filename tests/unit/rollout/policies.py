@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from etcdmaint.compression.policy import Policy, Stage
+from etcdmaint.api.vocabulary import CompressionStage as Stage
+from etcdmaint.compression.policy import Policy
 from etcdmaint.compression.policy_file import PolicyEntry, render
 
 V1_37 = {

@@ -14,7 +14,8 @@ from hypothesis import strategies as st
 
 from etcdmaint.api.compression import COMPRESSIONS, ApiServerStatus
 from etcdmaint.api.conditions import Condition
-from etcdmaint.compression.policy import Policy, Stage, problems
+from etcdmaint.api.vocabulary import CompressionStage as Stage
+from etcdmaint.compression.policy import Policy, problems
 from etcdmaint.kube.resources import ObjectRef
 from etcdmaint.rollout.policy import (
     PolicyFile,

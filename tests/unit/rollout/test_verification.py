@@ -4,8 +4,9 @@ from __future__ import annotations
 
 import pytest
 
+from etcdmaint.api.vocabulary import CompressionStage as Stage
 from etcdmaint.compression import resources as module
-from etcdmaint.compression.policy import Policy, Stage
+from etcdmaint.compression.policy import Policy
 from etcdmaint.compression.resources import OTHERS, Keyspace
 from etcdmaint.etcd.types import KeyValue
 from etcdmaint.rollout.verification import ApiServer, DowngradeFinding, fleet_faults, judge

@@ -9,8 +9,9 @@ from pathlib import Path
 
 import pytest
 
+from etcdmaint.api.vocabulary import CompressionStage as Stage
 from etcdmaint.compression import resources
-from etcdmaint.compression.policy import Policy, Stage
+from etcdmaint.compression.policy import Policy
 from etcdmaint.compression.resources import OTHERS, Keyspace
 from etcdmaint.compression.stored_value import Content
 from etcdmaint.etcd.types import Chunk, KeyValue

@@ -179,9 +179,10 @@ def _check_file(data: bytes, kind: str, stage: str | None, oldest: str, render: 
 
 def _check_policy(source: bytes | Field, stage: str | None, oldest: str, render: bool) -> _Checked:
     """Check the bytes of a policy file, or the root of a custom resource."""
+    from etcdmaint.api.vocabulary import CompressionStage as Stage
     from etcdmaint.compression import policy_file
     from etcdmaint.compression.document import Problem, Problems
-    from etcdmaint.compression.policy import UNRELEASED, Policy, Stage
+    from etcdmaint.compression.policy import UNRELEASED, Policy
 
     if isinstance(source, bytes):
         reader = policy_file.PolicyReader(Stage(stage or "alpha"), oldest)

@@ -15,10 +15,10 @@ from etcdmaint._chart.writes import retry_on_conflict
 from etcdmaint.cli import console
 from etcdmaint.cli.connect.measure import Measurement, measure
 from etcdmaint.cli.source.connection import ConnectionOptions
-from etcdmaint.errors import EtcdError
+from etcdmaint.errors import EtcdError, KubeError
 from etcdmaint.etcd.cluster import ClusterClient
 from etcdmaint.etcd.types import format_id
-from etcdmaint.kube.client import KubeApi, KubeError, NotFound
+from etcdmaint.kube.client import KubeApi, NotFound
 from etcdmaint.kube.resources import SECRETS, ObjectRef
 from etcdmaint.kube.targets.host_record import (
     ANNOTATION,

@@ -179,7 +179,8 @@ with_prefix_and_keys = grouped("scope", _scope, storage_prefix, *_decryption)
 
 def read_policy(path: Path) -> Policy:
     """Read a policy file with every feature allowed. Raises InvalidInput."""
-    from etcdmaint.compression.policy import Policy, Stage
+    from etcdmaint.api.vocabulary import CompressionStage as Stage
+    from etcdmaint.compression.policy import Policy
     from etcdmaint.compression.rule import FIRST_READER
 
     major, minor = max(FIRST_READER.values())

@@ -15,7 +15,8 @@ import aiohttp
 
 from etcdmaint.api.names import Resource
 from etcdmaint.clock import Clock
-from etcdmaint.kube.client import KubeApi, KubeError, NotFound
+from etcdmaint.errors import KubeError
+from etcdmaint.kube.client import KubeApi, NotFound
 
 log = logging.getLogger(__name__)
 

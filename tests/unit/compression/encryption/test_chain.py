@@ -9,9 +9,10 @@ import pytest
 from hypothesis import assume, given
 from hypothesis import strategies as st
 
+from etcdmaint.api.vocabulary import CompressionStage as Stage
 from etcdmaint.compression.encryption.chain import EncryptionChain
 from etcdmaint.compression.encryption.configuration import EncryptionConfiguration
-from etcdmaint.compression.policy import Policy, Stage
+from etcdmaint.compression.policy import Policy
 from etcdmaint.compression.transformer import Transformer
 from etcdmaint.errors import DecryptionFailed, EncryptionKeyMissing
 
