@@ -49,6 +49,7 @@ async def test_etcd_heals_although_a_member_crashes_before_its_turn(
         recorder=world,
         clock=SystemClock(),
         timing=replace(QUICK, absence_limit=3.0, rpc_timeout=10.0),
+        sample_copy=None,
     )
     reporter = SimpleNamespace(say=print)
     done = await Rescue(deps, history=ManualCompaction(30, 60), reporter=reporter).carry_out(0)

@@ -51,16 +51,15 @@ def why_kept(
     quotas: Mapping[int, int | None],
     *,
     quota_field: str = "quotaBackendBytes",
-    full_size: int = 0,
-    share: Fraction = HEADROOM_LIMIT,
+    full_size: int,
 ) -> str:
     """Return why NOSPACE must stay armed, or "" if it may be disarmed.
 
-    Each file must be at most `share` of its member's quota, and a voter that does not answer counts as too
-    large. If a quota is unknown, the file must be at most half of `full_size`: the size of the file that raised
-    the alarm, which is about the quota. `quota_field` is the setting in which a person can state the quota.
+    Each file must be at most `HEADROOM_LIMIT` of its member's quota, and a voter that does not answer counts
+    as too large. If a quota is unknown, the file must be at most half of `full_size`: the size of the file that
+    raised the alarm, which is about the quota. `quota_field` is the setting in which a person can state it.
     """
-    obstacles = _obstacles(alarms, observation, quotas, quota_field, full_size, share)
+    obstacles = _obstacles(alarms, observation, quotas, quota_field, full_size, HEADROOM_LIMIT)
     return next((each.text for each in obstacles), "")
 
 
@@ -80,7 +79,10 @@ def _obstacles(
     full_size: int,
     share: Fraction,
 ) -> Iterator[_Obstacle]:
-    """Yield each reason why NOSPACE must stay armed. `why_kept` explains the rules and the parameters."""
+    """Yield each reason why NOSPACE must stay armed. `why_kept` explains the rules and the parameters.
+
+    `share` is how much of its quota a file may take.
+    """
     if any(alarm.kind is AlarmKind.CORRUPT for alarm in {*alarms, *observation.alarms}):
         yield _Obstacle(Blocker.DAMAGED, "CORRUPT is armed too")
     for member in observation.members:

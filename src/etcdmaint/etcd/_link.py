@@ -51,13 +51,14 @@ class Link:
         return cls() if member.endpoint.is_local else await cls.measured(member)
 
     @classmethod
-    async def measured(cls, member: MemberClient, quickest: float = _PROBE_SECONDS) -> Link:
-        """Return a link with the quickest of a few round trips, or with `quickest` if that is lower.
+    async def measured(cls, member: MemberClient) -> Link:
+        """Return a link with the quickest of a few round trips.
 
         The requests need neither raft nor the database. A member that fails one of them may be struggling, and
         counts as nearby.
         """
         clock = asyncio.get_running_loop().time
+        quickest = _PROBE_SECONDS
         for _ in range(_PROBES):
             began = clock()
             try:

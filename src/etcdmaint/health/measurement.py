@@ -5,7 +5,7 @@ The operator reports it in its metrics, and in the status of an EtcdConnection.
 
 from __future__ import annotations
 
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from datetime import datetime
 
@@ -16,7 +16,6 @@ from etcdmaint.api.vocabulary import Role
 from etcdmaint.errors import ClusterNotHealthy, EtcdError, EtcdmaintError, SpaceExceeded
 from etcdmaint.etcd.host import Host
 from etcdmaint.etcd.known_cluster import Fingerprint
-from etcdmaint.etcd.metrics import MemberMetrics
 from etcdmaint.etcd.types import AlarmKind, Member
 from etcdmaint.health._restore_detection import answers_in, earliest_revision
 from etcdmaint.health.availability import armed_alarms
@@ -104,31 +103,6 @@ def unreachable(error: EtcdmaintError) -> Measurement:
         Condition(False, error.reason, str(error)),
         Condition(None, "NotMeasured", f"No member could be asked: {error}"),
         error=error,
-    )
-
-
-def measured(
-    cluster_id: int,
-    observation: Observation,
-    *,
-    quota_bytes: int | None,
-    defragmenting: Collection[int] = (),
-    probe_error: EtcdmaintError | None = None,
-) -> Measurement:
-    """Return the measurement for an observation. `quota_bytes` applies to members that report no quota.
-
-    `defragmenting` are the members that do not answer because they defragment. `probe_error` is why no
-    linearizable read was answered.
-    """
-    busy = dict.fromkeys(defragmenting, MemberMetrics(defrag_inflight=1))
-    with_busy = replace(observation, metrics={**observation.metrics, **busy})
-    return measurement_of(
-        Survey(
-            cluster_id=cluster_id,
-            observation=with_busy,
-            read_error=probe_error,
-            quota_bytes=quota_bytes,
-        )
     )
 
 

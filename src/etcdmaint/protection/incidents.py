@@ -24,8 +24,8 @@ _SKEW = timedelta(minutes=1)
 """By how much the clocks of two replicas may differ."""
 
 
-def _is_misdated(incident: Incident, now: datetime | None) -> bool:
-    return now is not None and incident.last_seen_at > now + _SKEW
+def _is_misdated(incident: Incident, now: datetime) -> bool:
+    return incident.last_seen_at > now + _SKEW
 
 
 def _outage_start(known: Sequence[Incident], now: datetime) -> datetime:
@@ -45,9 +45,7 @@ def overlaps(one: Incident, other: Incident) -> bool:
     return one.type is other.type and gap <= allowed
 
 
-def with_incident(
-    known: Sequence[Incident], news: Incident, now: datetime | None = None
-) -> tuple[Incident, ...]:
+def with_incident(known: Sequence[Incident], news: Incident, now: datetime) -> tuple[Incident, ...]:
     """Return the last five incidents, with `news` added or merged into those that it overlaps.
 
     Adding the same twice changes nothing. An incident that is dated after `now` comes from a clock that was

@@ -92,12 +92,15 @@ def test_a_namespace_that_has_every_place_gives_the_next_one_to_another() -> Non
     first, second, third = (queue.arrive(f"a/{n}", "2026", f"ref{n}") for n in range(3))
     queue.start(first, 1)
     queue.start(second, 2)
-    assert (queue.has_room("a", ()), queue.has_room("b", ["a"] * 50)) == (False, True)
+    assert (queue.has_room("a", (), full=False), queue.has_room("b", ["a"] * 50, full=False)) == (
+        False,
+        True,
+    )
     other = queue.arrive("b/now", "2027", "ref")
     for waiting in (third, other):
         with pytest.raises(LockHeld, match="limit"):
             queue.check(waiting)
-    assert not queue.has_room("c", ())
+    assert not queue.has_room("c", (), full=False)
     queue.leave(first)
     with pytest.raises(LockHeld, match="limit"):
         queue.start(third, 3)

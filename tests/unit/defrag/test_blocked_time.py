@@ -10,7 +10,7 @@ from etcdmaint.errors import MemberUnreachable
 from etcdmaint.handlers._run_columns import blocked_of
 from etcdmaint.protection._rescue.healer import Healer
 from tests.unit.defrag.pretended import QUOTA, Fault, PretendedClient, Process, World, timeless
-from tests.unit.protection.healers import Replica, client
+from tests.unit.protection.healers import Replica, client, heal
 from tests.unit.protection.healers import prepared as prepared
 
 
@@ -44,9 +44,9 @@ def test_a_rescue_that_ends_with_an_error_has_blocked_its_members_too(prepared, 
 
     async def main():
         process = Replica(await prepared(), "a", holder="a")
-        healer = Healer(process.dependencies(patience=0.0), process.connect)
+        healer = Healer(process.dependencies(patience=0.0), process.connect, lambda: None)
         with pytest.raises(MemberUnreachable):
-            await healer.heal(client(process), MemberSizes(QUOTA, 0, QUOTA))
+            await heal(healer, client(process), MemberSizes(QUOTA, 0, QUOTA))
         return healer.blocked_seconds
 
     monkeypatch.setattr(Replica, "record", record)

@@ -10,11 +10,12 @@ import pytest
 from etcdmaint.defrag._locking.lock import LockValue
 from etcdmaint.defrag._member.evidence import Resolution, weigh
 from etcdmaint.defrag.record import IN_FLIGHT, MemberRow
-from etcdmaint.defrag.rule import MIB, MemberSizes, Rule
+from etcdmaint.defrag.rule import MemberSizes, Rule
 from etcdmaint.etcd.metrics import MemberMetrics
 
 from .pretended import Process, World, timeless
 
+MIB = 1 << 20
 ASKED_AT = datetime(2026, 1, 1, tzinfo=UTC)
 STARTED = ASKED_AT.timestamp() - 1000
 ROW = MemberRow(
@@ -51,32 +52,36 @@ def test_etcds_own_count_goes_before_the_size_of_the_file(
     sizes: MemberSizes,
     resolution: Resolution,
 ) -> None:
-    assert weigh(ROW, before, metrics, sizes, Rule(), marked=True).resolution is resolution
+    assert (
+        weigh(ROW, before, metrics, sizes, Rule(), marked=True, failure=None).resolution
+        is resolution
+    )
 
 
 def test_a_file_that_has_shrunk_refutes_a_lock_that_names_nobody() -> None:
     """NOSPACE may have kept the lock from being marked, and be gone by now."""
-    found = weigh(ROW, UNMARKED, counting(5), SHRUNK, Rule(all=True), marked=True)
+    found = weigh(ROW, UNMARKED, counting(5), SHRUNK, Rule(all=True), marked=True, failure=None)
     assert found.resolution is Resolution.INFERRED
 
 
 def test_a_file_that_has_shrunk_counts_although_pages_are_free_again() -> None:
     """A member that was defragmented is not asked again, nor called failed."""
     again = MemberSizes(300 * MIB, 100 * MIB, None)
-    found = weigh(ROW, MARKED, None, again, Rule(all=True), marked=True)
+    found = weigh(ROW, MARKED, None, again, Rule(all=True), marked=True, failure=None)
     assert found.resolution is Resolution.INFERRED
 
 
 def test_a_lock_that_could_not_be_marked_proves_nothing() -> None:
     metrics = counting(0, restarted=True)
     assert (
-        weigh(ROW, UNMARKED, metrics, FULL, Rule(), marked=False).resolution is Resolution.RESTARTED
+        weigh(ROW, UNMARKED, metrics, FULL, Rule(), marked=False, failure=None).resolution
+        is Resolution.RESTARTED
     )
 
 
-def test_the_restart_is_dated() -> None:
-    found = weigh(ROW, MARKED, counting(0, restarted=True), FULL, Rule(), marked=True)
-    assert found.restarted_at == ASKED_AT.timestamp() + 60
+def test_a_restart_after_the_mark_is_seen() -> None:
+    found = weigh(ROW, MARKED, counting(0, restarted=True), FULL, Rule(), marked=True, failure=None)
+    assert found.resolution is Resolution.RESTARTED
 
 
 def test_without_metrics_a_smaller_file_shows_another_clients_defragmentation() -> None:

@@ -78,7 +78,11 @@ class Absence:
 def test_another_etcd_gets_the_place_and_the_run_needs_one_to_go_on(moment, way):
     async def main():
         it = await Absence(moment, way).begin()
-        assert (it.queue.free, it.queue.has_room("a", ()), it.queue.running) == (1, True, 1)
+        assert (it.queue.free, it.queue.has_room("a", (), full=False), it.queue.running) == (
+            1,
+            True,
+            1,
+        )
         _, other = await it.crowd()
         assert it.world.lock()
         assert (await other).state.defragmented == 2

@@ -104,8 +104,8 @@ def test_room_on_the_disk_counts_the_copy_and_a_reserve() -> None:
     """dbSize + 1.1 x inUse + min(512 MiB, 10 %) must fit."""
     member = MemberSizes(4 * GIB, 4 * GIB, None)
     needed = 4 * GIB + 4 * GIB * 11 // 10 + 512 * MIB
-    assert lacking_room(member, needed) is None
-    lacking = lacking_room(member, needed - 1)
+    assert lacking_room(member, needed, urgent=False, wal=0, copy=0) is None
+    lacking = lacking_room(member, needed - 1, urgent=False, wal=0, copy=0)
     assert lacking is not None
     assert "4Gi" in lacking
 

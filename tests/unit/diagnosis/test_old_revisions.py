@@ -23,7 +23,7 @@ from etcdmaint.diagnosis.examination import _judge_by_old_bytes
 from etcdmaint.diagnosis.findings import Facts, Role
 from etcdmaint.etcd._link import Link
 from etcdmaint.etcd.types import KeyValue
-from etcdmaint.health.configuration import judge_compaction
+from etcdmaint.health._compacted import judge_history
 from etcdmaint.storage.groups import By, Grouper
 from tests.sampling import soak
 from tests.unit.compression import objects
@@ -534,7 +534,7 @@ def test_history_that_was_not_searched_does_not_pass_for_none(keys):
     member = replaced(3000 if keys == "slow to count" else 22_000, 3000)
     if keys == "slow to count":
         past_counts(member, cycle([1]))
-    failed = judge_compaction(300_000, 86_400, never=False)
+    failed = judge_history(300_000, 86_400, never_compacted=False)
     facts = examine(member, known=filled_to(0.6, member, checks=(failed,))).facts
     assert _judge_by_old_bytes(failed, facts).has_failed
 

@@ -20,7 +20,7 @@ from etcdmaint.diagnosis.members import not_connected
 from etcdmaint.diagnosis.summary import ClusterSummary
 from etcdmaint.errors import RPCTimeout
 from etcdmaint.etcd.types import KeyValue
-from etcdmaint.health.configuration import judge_compaction
+from etcdmaint.health._compacted import judge_history
 from etcdmaint.health.result import CheckName
 from tests.unit.diagnosis.diagnosing import EVENTS, FULL, MIB, commands, diagnosed, down, member
 from tests.unit.diagnosis.paces import DAY, Stopwatch, seen
@@ -137,8 +137,8 @@ def test_a_policy_is_advised_for_free_pages_unless_there_is_one(policy):
 
 
 def test_keys_that_were_written_once_are_no_history():
-    assert not judge_compaction(105_000, None, never=True, keys=105_000).has_failed
-    check = judge_compaction(105_000, None, never=True)
+    assert not judge_history(105_000, None, never_compacted=True, keys=105_000).has_failed
+    check = judge_history(105_000, None, never_compacted=True)
     for live, old, told in (
         (100, 0, (False, False)),
         (1, 20, (True, False)),

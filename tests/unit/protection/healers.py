@@ -48,13 +48,22 @@ def prepared(monkeypatch):
     return prepare
 
 
+async def no_obstacle(*_):
+    return None
+
+
+async def heal(one, member, sizes, find_obstacle=no_obstacle, find_remaining=no_obstacle):
+    """Let a healer make one attempt, without a brake."""
+    return await one.heal(member, sizes, find_obstacle, None, find_remaining)
+
+
 async def keep_healing(world, name, until=3000):
     process = Replica(world, name, holder=name)
-    one = healer.Healer(process.dependencies(patience=0.0), process.connect)
+    one = healer.Healer(process.dependencies(patience=0.0), process.connect, lambda: None)
     outcomes = []
     while world.nospace and now() < until:
         with contextlib.suppress(EtcdmaintError):
-            outcomes.append(await one.heal(client(process), MemberSizes(QUOTA, 0, QUOTA)))
+            outcomes.append(await heal(one, client(process), MemberSizes(QUOTA, 0, QUOTA)))
         await process.sleep(30)
     return [each.reason for each in outcomes if each]
 

@@ -9,6 +9,7 @@ import pytest
 from etcdmaint.compaction.election import Result, State, run_round
 from etcdmaint.errors import NoDiskSpace, RPCTimeout
 from etcdmaint.etcd.metrics import MemberMetrics
+from etcdmaint.health.quota import HEADROOM_LIMIT
 from etcdmaint.health.room import ValueSizes
 from etcdmaint.protection._recent_writes import PastWrites
 from etcdmaint.protection._rescue import copies
@@ -56,7 +57,7 @@ async def test_the_copies_of_the_compaction_and_the_defragmentation_are_not_adde
     target = replace(TARGET, volume_size=11 * GIB)
     judge, cluster = await judge_of(monkeypatch, 8, target)
     live, counts = AsyncMock(return_value=LARGE.bytes), [AsyncMock(return_value=LARGE)]
-    assert await judge.now(cluster, None, target, live, counts=counts) is None
+    assert await judge.now(cluster, None, target, live, share=HEADROOM_LIMIT, counts=counts) is None
 
 
 def test_a_rescue_waits_until_the_large_values_are_gone_whatever_the_estimate_says(monkeypatch):

@@ -96,7 +96,8 @@ async def test_a_flood_is_told_once_live_data_takes_half_of_the_quota(
     store = Store(objects)
     store.history = history
     watch = (await store.flood()).watch
-    assert (store.reads.called, bool(watch.condition), watch.is_growing) == (
+    is_growing = any(watch.grows(resource) for resource in watch.floods)
+    assert (store.reads.called, bool(watch.condition), is_growing) == (
         is_read,
         is_told,
         is_told,
@@ -108,7 +109,7 @@ async def test_a_flood_that_pauses_is_still_told_but_does_not_grow():
     store = await Store().flood()
     await store.step(20)
     assert store.watch.flood
-    assert not store.watch.is_growing
+    assert not store.watch.grows(store.watch.flood.source.resource)
 
 
 @pytest.mark.parametrize(

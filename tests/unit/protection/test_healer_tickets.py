@@ -13,7 +13,7 @@ from etcdmaint.errors import MemberUnreachable
 from etcdmaint.protection._rescue.healer import Healer
 from tests.unit.defrag.lost_calls import LOST, writes
 from tests.unit.defrag.pretended import QUOTA, Fault, PretendedClient, Rival, now, timeless
-from tests.unit.protection.healers import TAKEOVER, Replica, client, hold, keep_healing
+from tests.unit.protection.healers import TAKEOVER, Replica, client, heal, hold, keep_healing
 from tests.unit.protection.healers import prepared as prepared
 
 FULL, SMALL = MemberSizes(QUOTA, 0, QUOTA), MemberSizes(0, 0, QUOTA)
@@ -21,7 +21,7 @@ FULL, SMALL = MemberSizes(QUOTA, 0, QUOTA), MemberSizes(0, 0, QUOTA)
 
 def healer_of(world):
     process = Replica(world, "a", holder="a")
-    return process, Healer(process.dependencies(patience=0.0), process.connect)
+    return process, Healer(process.dependencies(patience=0.0), process.connect, lambda: None)
 
 
 @LOST
@@ -30,7 +30,7 @@ def test_the_first_attempt_heals_whichever_move_is_lost_but_the_answer_to_its_ta
         world = await prepared()
         world.faults = faults
         process, healer = healer_of(world)
-        await healer.heal(client(process), FULL)
+        await heal(healer, client(process), FULL)
         assert world.nospace == waits
         await keep_healing(world, "b")
         assert [member.asked for member in world.members.values()] == [1, 1, 1]
@@ -58,11 +58,11 @@ def test_a_ticket_that_could_not_be_released_goes_at_the_next_step(
         world = await prepared()
         process, healer = healer_of(world)
         monkeypatch.setattr(PretendedClient, "txn", until_disarmed)
-        assert (await healer.heal(client(process), FULL)).status
+        assert (await heal(healer, client(process), FULL)).status
         assert world.ticket_holder is process
         monkeypatch.setattr(PretendedClient, "txn", txn)
         world.nospace, member = full_again, client(process)
-        await (healer.heal(member, FULL) if full_again else healer.prepare(member, 1, SMALL))
+        await (heal(healer, member, FULL) if full_again else healer.prepare(member, 1, SMALL))
         assert (world.nospace, world.ticket_holder, healer.unreported()) == (False, None, "")
 
     timeless(main())
@@ -74,7 +74,7 @@ def test_a_paused_rescue_gives_its_ticket_back_after_its_member(prepared):
         process, healer = healer_of(world)
         paused = replace(process.target, paused="an annotation pauses it")
         process.on_turn = lambda _: setattr(process, "target", paused)
-        assert (await healer.heal(client(process), FULL)).reason == "Paused"
+        assert (await heal(healer, client(process), FULL)).reason == "Paused"
         assert world.ticket_holder is None
         assert now() < 2 * world.members[1].takes
 
@@ -87,12 +87,12 @@ async def reports(prepared, releases_after, sizes=SMALL):
     other, (process, healer) = Rival(world, "other"), healer_of(world)
     lock = TicketLock(other, Timing())
     await lock.take(client(other), await lock.read(client(other)))
-    assert await healer.heal(client(process), FULL) is None
+    assert await heal(healer, client(process), FULL) is None
     world.nospace = False
 
     async def release():
         await asyncio.sleep(releases_after)
-        await lock.release(client(other))
+        await lock.release_once(client(other))
 
     releasing, said = asyncio.create_task(release()), []
     for each in (SMALL, sizes, sizes):
@@ -128,7 +128,7 @@ def test_the_ticket_is_released_through_another_member_if_the_first_stops(prepar
 
         monkeypatch.setattr(TicketLock, "release_once", stopping)
         process, healer = healer_of(world)
-        assert (await healer.heal(client(process), FULL)).status
+        assert (await heal(healer, client(process), FULL)).status
         assert sum(member.stopped for member in world.members.values()) == 1
         assert world.ticket_holder is None
 
@@ -161,7 +161,7 @@ def test_a_healer_that_another_overtakes_during_its_checks_reports_no_refusal(
                 return Condition(False, "NoDiskSpace", "Not rescued: a copy takes the room.")
             return None
 
-        outcome = await healer.heal(client(process), FULL, find_obstacle)
+        outcome = await heal(healer, client(process), FULL, find_obstacle)
         assert (outcome, healer.is_overtaken) == (None, True)
         assert await others[0] == ["Rescued"]
 
@@ -173,9 +173,9 @@ def test_tickets_that_another_rescue_is_using_up_are_no_refusal(prepared):
         world = await prepared(HOLD_MARK + RESERVE + 5)
         await hold(world)
         process, healer = healer_of(world)
-        assert await healer.heal(client(process), FULL) is None
+        assert await heal(healer, client(process), FULL) is None
         await process.sleep(TAKEOVER)
-        assert (await healer.heal(client(process), FULL)).reason == "NoTickets"
+        assert (await heal(healer, client(process), FULL)).reason == "NoTickets"
 
     timeless(main())
 
@@ -186,8 +186,8 @@ def test_its_own_ticket_for_a_member_in_flight_does_not_overtake_a_healer(prepar
         for member in world.members.values():
             member.takes = 100 * TAKEOVER
         process, healer = healer_of(world)
-        refusal = await healer.heal(client(process), FULL)
+        refusal = await heal(healer, client(process), FULL)
         assert (refusal.status, world.ticket_holder) == (False, process), refusal
-        assert (await healer.heal(client(process), FULL), healer.is_overtaken) == (None, False)
+        assert (await heal(healer, client(process), FULL), healer.is_overtaken) == (None, False)
 
     timeless(main())

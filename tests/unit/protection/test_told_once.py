@@ -50,7 +50,7 @@ async def test_the_rescuer_has_time_to_report_before_the_refusal_is_told(refused
     )
     (ours,) = refused.protector.incidents
     recorded = (ours.model_copy(update={"action": "Rescued: disarmed NOSPACE."}),)
-    assert news_in(with_incident(recorded, ours), recorded) == []
+    assert news_in(with_incident(recorded, ours, ours.last_seen_at), recorded) == []
 
 
 async def test_its_own_rescue_is_the_last_word(refused):

@@ -79,7 +79,7 @@ def check_compaction(inputs: MemberInputs) -> RunCheckResult:
 
 
 def check_open_read(
-    inputs: MemberInputs, wait_left: float | None, *, is_shown: bool = True
+    inputs: MemberInputs, wait_left: float | None, *, is_shown: bool
 ) -> RunCheckResult:
     """Wait for a read that may be a backup, for at most `wait_left` more seconds. Then go on with a warning.
 

@@ -29,7 +29,7 @@ from etcdmaint.defrag._locking.lock import delete_if
 from etcdmaint.defrag._locking.retry import Retry
 from etcdmaint.defrag.rule import MemberSizes
 from etcdmaint.defrag.run import Timing
-from etcdmaint.errors import EtcdError, LockHeld, LockLost
+from etcdmaint.errors import LockHeld, LockLost
 from etcdmaint.etcd.client import MemberClient
 from etcdmaint.etcd.types import Compare, DeleteOp, PutOp
 from etcdmaint.quantities import format_duration
@@ -320,11 +320,6 @@ class TicketLock:
         self.abandoned = self._number or self.abandoned
         self._held = False
         self._number = None
-
-    async def release(self, client: MemberClient) -> None:
-        """Release the lock if it is ours. If etcd does not answer, a later call tries again."""
-        with contextlib.suppress(EtcdError):
-            await self._retry(lambda: self.release_once(client))
 
     async def release_once(self, client: MemberClient) -> None:
         """Try once to release the lock. This sends nothing if the lock cannot be ours."""

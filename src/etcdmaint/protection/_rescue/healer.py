@@ -65,6 +65,7 @@ _OBSTACLE_INTERVAL = 3.0
 _LONGEST_COMPACTION = 3600.0
 """Seconds. Giving up earlier would only queue another walk of the keys behind this one."""
 
+_FindObstacle = Callable[[LiveSize], Awaitable[Condition | None]]
 _FindRemaining = Callable[[ClusterClient, MemberClient, LiveSize], Awaitable[Condition | None]]
 
 _NO_TICKETS = Condition(
@@ -106,7 +107,7 @@ class Healer:
     """
 
     def __init__(
-        self, deps: RunDependencies, connect: Connect, on_wait: Callable[[], None] = lambda: None
+        self, deps: RunDependencies, connect: Connect, on_wait: Callable[[], None]
     ) -> None:
         self.is_overtaken = False
         """Whether the last call of `heal` found that another client has taken a ticket."""
@@ -235,9 +236,9 @@ class Healer:
         self,
         member: MemberClient,
         sizes: MemberSizes,
-        find_obstacle: Callable[[LiveSize], Awaitable[Condition | None]] | None = None,
-        brake: LateBrake | None = None,
-        find_remaining: _FindRemaining | None = None,
+        find_obstacle: _FindObstacle,
+        brake: LateBrake | None,
+        find_remaining: _FindRemaining,
     ) -> Condition | None:
         """Under NOSPACE: rescue if that may help now, and say how it ended. None while it waits.
 
@@ -273,9 +274,9 @@ class Healer:
         member: MemberClient,
         sizes: MemberSizes,
         tickets: Tickets,
-        find_obstacle: Callable[[LiveSize], Awaitable[Condition | None]] | None,
+        find_obstacle: _FindObstacle,
         brake: LateBrake | None,
-        find_remaining: _FindRemaining | None,
+        find_remaining: _FindRemaining,
     ) -> Condition | None:
         """Start a rescue, unless live data is too large, the back-off lasts, or there is an obstacle."""
         deps = self._deps
@@ -289,12 +290,11 @@ class Healer:
         await self._check_cut_off()
         if deps.clock.monotonic() < self._retry_at:
             return None
-        if find_obstacle is not None:
-            self._check_rights_at = -math.inf
-            await self.check_rights(member)
-            if blocked := await find_obstacle(lambda: self._live.measure(member)):
-                self._retry_at = deps.clock.monotonic() + _OBSTACLE_INTERVAL
-                return replace(blocked, message=blocked.message + self._dropped_history_note)
+        self._check_rights_at = -math.inf
+        await self.check_rights(member)
+        if blocked := await find_obstacle(lambda: self._live.measure(member)):
+            self._retry_at = deps.clock.monotonic() + _OBSTACLE_INTERVAL
+            return replace(blocked, message=blocked.message + self._dropped_history_note)
         return await self._rescue(brake, find_remaining)
 
     async def _require_no_obstacle(
@@ -326,9 +326,7 @@ class Healer:
             self._failures = 0
             self._retry_at = -math.inf
 
-    async def _rescue(
-        self, brake: LateBrake | None, find: _FindRemaining | None
-    ) -> Condition | None:
+    async def _rescue(self, brake: LateBrake | None, find: _FindRemaining) -> Condition | None:
         """Run one rescue, set the back-off, and return the new condition, or None if it is unchanged."""
         deps = self._deps
         taken = self._tickets.taken
@@ -340,7 +338,7 @@ class Healer:
             connect=self._connect,
             tickets=self._tickets,
             brake=brake,
-            check=partial(self._require_no_obstacle, find) if find else None,
+            check=partial(self._require_no_obstacle, find),
             on_wait=self._on_wait,
         )
         self._live.end_rest()

@@ -8,8 +8,10 @@ from typing import Any
 import pytest
 
 from etcdmaint.cli.runs.run_options import rule_from
-from etcdmaint.defrag.rule import MIB, Rule
+from etcdmaint.defrag.rule import Rule
 from etcdmaint.errors import InvalidInput
+
+MIB = 1 << 20
 
 
 @pytest.mark.parametrize(

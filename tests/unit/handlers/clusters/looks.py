@@ -2,15 +2,18 @@
 
 from __future__ import annotations
 
+from collections.abc import Collection
 from dataclasses import replace
 from datetime import UTC, datetime
 from typing import Any
 
-from etcdmaint.errors import EtcdError
+from etcdmaint.errors import EtcdError, EtcdmaintError
+from etcdmaint.etcd.metrics import MemberMetrics
 from etcdmaint.etcd.types import Header, Member, MemberStatus
 from etcdmaint.handlers.clusters.connection import wanted_status
-from etcdmaint.health.measurement import Measurement, measured
+from etcdmaint.health.measurement import Measurement, measurement_of
 from etcdmaint.health.observation import Observation
+from etcdmaint.health.survey import Survey
 from tests.unit.members import figures
 
 NOW = datetime(2026, 1, 1, tzinfo=UTC)
@@ -31,6 +34,31 @@ def status(number: int, **changes: Any) -> MemberStatus:
         **figures(number, 100 * MIB, 60 * MIB, QUOTA)._asdict(),
     )
     return replace(base, **changes)
+
+
+def measured(
+    cluster_id: int,
+    observation: Observation,
+    *,
+    quota_bytes: int | None,
+    defragmenting: Collection[int] = (),
+    probe_error: EtcdmaintError | None = None,
+) -> Measurement:
+    """Return the measurement for an observation. `quota_bytes` applies to members that report no quota.
+
+    `defragmenting` are the members that do not answer because they defragment. `probe_error` is why no
+    linearizable read was answered.
+    """
+    busy = dict.fromkeys(defragmenting, MemberMetrics(defrag_inflight=1))
+    with_busy = replace(observation, metrics={**observation.metrics, **busy})
+    return measurement_of(
+        Survey(
+            cluster_id=cluster_id,
+            observation=with_busy,
+            read_error=probe_error,
+            quota_bytes=quota_bytes,
+        )
+    )
 
 
 def look(

@@ -17,9 +17,9 @@ from etcdmaint.etcd.discovery import why_no_list
 from etcdmaint.etcd.reachability import Unreachable
 from etcdmaint.handlers.clusters._absences import AbsenceLog
 from etcdmaint.handlers.clusters.connection import wanted_status
-from etcdmaint.health.measurement import measured, unreachable
+from etcdmaint.health.measurement import unreachable
 from etcdmaint.health.observation import Observation
-from tests.unit.handlers.clusters.looks import MEMBERS, NOW, look, obj, status
+from tests.unit.handlers.clusters.looks import MEMBERS, NOW, look, measured, obj, status
 
 WELL = look()
 DOWN = look({2: MemberUnreachable("refused")})

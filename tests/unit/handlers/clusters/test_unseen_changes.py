@@ -36,7 +36,7 @@ async def test_protection_reads_its_object_first_and_needs_no_answer(change, mon
     monkeypatch.setattr(world, "find", AsyncMock(return_value=it.etcd.target))
     CHANGES[change](world.api, world.api.objects[KEY])
     sampler = Mock(sizes={0: Mock()})
-    early = prevention.Prevention(it.protector._deps, sampler)
+    early = prevention.Prevention(it.protector._deps, sampler, it.protector._fuse)
     early.compactor = Mock(hold_round=AsyncMock(return_value=False))
     await early._run(Mock(members=()), it.etcd.target, 5, 0)
     rescues = not (await it.protector._deps.environment.look()).paused
