@@ -196,7 +196,9 @@ async def test_a_value_that_does_not_survive_compression_is_reported_in_etcd(
 
     async def record(holds):
         while True:
-            for each in filter(holds, (await read_from(client, "/registry")).records):
+            for each in filter(
+                holds, (await read_from(client, "/registry", serializable=False)).records
+            ):
                 return each
 
     async with (

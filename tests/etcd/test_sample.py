@@ -8,8 +8,8 @@ from typing import Any
 import pytest
 
 from etcdmaint.compression.resources import Keyspace
-from etcdmaint.storage.sample import sample
 from tests.controlplane.fixtures import EtcdClusterFactory
+from tests.resource_samples import sample
 
 from .planting import client_of, plant
 

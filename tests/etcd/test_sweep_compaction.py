@@ -63,5 +63,10 @@ async def test_the_wait_is_bounded_and_the_result_says_so(etcd_cluster_factory):
 
 async def test_a_dry_run_names_no_upper_limit_during_a_compaction(etcd_cluster_factory, capsys):
     world = sweeping.World(sweeping.target(compacting(etcd_cluster_factory, 3000)))
-    advise(await sweeping.run(world, sweeping.request(dry_run=True)), sweeping.SMALL)
+    advise(
+        await sweeping.run(world, sweeping.request(dry_run=True)),
+        sweeping.SMALL,
+        full=False,
+        waited=False,
+    )
     assert "known only after the compaction" in capsys.readouterr().err

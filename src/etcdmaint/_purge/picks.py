@@ -89,7 +89,7 @@ class ValueSample:
         decrypt = self._decrypt_for(location.group, location.resource) if is_our_cluster else None
         return examine(pick.entry.value, pick.entry.key, decrypt)[1]
 
-    def kin(self, resource: str, namespace: str, writer: str = "") -> Kin | None:
+    def kin(self, resource: str, namespace: str, writer: str) -> Kin | None:
         """Return the subgroup with most bytes of a resource, in a namespace or in all. Raises KmsUnavailable.
 
         The `writer` narrows only Events and custom resources. Other objects are written by several parts of

@@ -71,8 +71,8 @@ class Inventory:
         in_use: int,
         keyspace: Keyspace,
         decrypt_for: Callable[[str, str], Decrypt | None],
-        link: Link | None = None,
-        compacted: int = 0,
+        link: Link,
+        compacted: int,
     ) -> None:
         self.live = Usage(keyspace, decrypt_for)
         self.live_size = Footprint().estimate()
@@ -98,7 +98,7 @@ class Inventory:
         """Whether that sample is precise enough to tell who wrote most."""
         self.was_compacted = False
         """Whether a compaction has dropped the history before it was sampled."""
-        self._link = link or Link()
+        self._link = link
         self._sampling = Sampling(RangeSampler(client, keep_values=True, link=self._link))
         self._client = client
         self._in_use = in_use

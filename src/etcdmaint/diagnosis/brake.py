@@ -93,16 +93,14 @@ def _run_scope(cause: Evidence) -> BrakeScope | None:
     return None
 
 
-def brake_in_rescue(
-    facts: Facts, cause: Evidence, *flags: str, rescue: AdvisedCall | None = None
-) -> Iterator[Step]:
+def brake_in_rescue(facts: Facts, cause: Evidence, *, rescue: AdvisedCall) -> Iterator[Step]:
     """Yield the step for a rescue with a brake, if the policy is there: NOSPACE prevents its installation."""
     cause = reported_flood(facts) or cause  # The largest group may be a bystander.
     # `reaches_both`: one command can reach etcd, and also the API server that sets the brake.
     if facts.brake_policy and facts.route.reaches_both and (scope := _scope_of(facts, cause)):
         text = "If the writer is not stopped, or NOSPACE stays armed, rescue with a brake on its new objects."
-        call = replace(rescue or AdvisedCall(Verb.RESCUE), brake=scope)
-        command = facts.command(call.verb, *call.run_flags, *flags)
+        call = replace(rescue, brake=scope)
+        command = facts.command(call.verb, *call.run_flags)
         yield Step(
             (text + _REPLACE_USER if scope.lacks_user else text)[:-1] + ":",
             command,

@@ -43,7 +43,7 @@ from etcdmaint.diagnosis.fragmentation import is_due
 from etcdmaint.diagnosis.gateways import with_gateways
 from etcdmaint.diagnosis.overload import loads_behind
 from etcdmaint.diagnosis.summary import ClusterSummary
-from etcdmaint.diagnosis.time_left import _deadline
+from etcdmaint.diagnosis.time_left import time_left
 from etcdmaint.errors import ClusterNotHealthy, EtcdError, EtcdmaintError
 from etcdmaint.etcd._link import Link
 from etcdmaint.etcd.client import MemberClient
@@ -121,8 +121,8 @@ class Examination:
 
     async def facts(
         self,
-        compare_hashes: Callable[[], Awaitable[Comparison]] | None = None,
-        compare_cache: Callable[[], Awaitable[Comparison]] | None = None,
+        compare_hashes: Callable[[], Awaitable[Comparison]] | None,
+        compare_cache: Callable[[], Awaitable[Comparison]],
     ) -> Facts:
         """Return what could be measured. What could not is listed in `Facts.unknown`.
 
@@ -138,7 +138,7 @@ class Examination:
         )
         if (member_id := self._member_to_read()) is not None:
             facts = await self._measure_member(facts, member_id)
-        if compare_cache is not None and facts.kubernetes and facts.majority:
+        if facts.kubernetes and facts.majority:
             self.survey = replace(self.survey, cache=await compare_cache())
         if compare_hashes is not None:
             # Last, so that the members' latencies do not include it.
@@ -162,7 +162,6 @@ class Examination:
             ),
             loads=loads_behind(self.survey),
             slow_disk=slowest_disk(self.survey),
-            taken_at=self.survey.latest.at,
             deep=compare_hashes is not None,
             unknown=tuple(self._unknown),
         )
@@ -390,7 +389,7 @@ class Examination:
             may_be_protected=facts.protected is not False,
         )
         pace = pace_of(self.report, activity, signs)
-        full_in, full_by = _deadline(self.report, pace, activity.seconds)
+        full_in, full_by = time_left(self.report, pace, activity.seconds)
         # Without /metrics, only the statuses show the growth.
         measured = MeasuredWrites(seconds=elapsed, put=None, in_use=by_status.in_use)
         if before and after and before.put_bytes is not None and after.put_bytes is not None:

@@ -95,7 +95,7 @@ async def has_no_leader(error: EtcdError, access: Access, metrics_port: int | No
     return any(await asyncio.gather(*map(leaderless, metrics_endpoints)))
 
 
-def serves_nothing(error: EtcdError, *, leaderless: bool = False) -> Finding | None:
+def serves_nothing(error: EtcdError, *, leaderless: bool) -> Finding | None:
     """Return the finding for endpoints that accept connections and do not answer.
 
     Return None if there is none, or if another endpoint fails in a way that a stopped member does not.

@@ -136,9 +136,7 @@ def damaged(facts: Facts) -> Iterator[Finding]:
         yield Finding(State.DAMAGED, f"{facts.file_fault}.", steps=(step,))
 
 
-def not_connected(
-    error: EtcdmaintError, *, leaderless: bool = False, login: bool = False, way: str = ""
-) -> Finding:
+def not_connected(error: EtcdmaintError, *, leaderless: bool, login: bool, way: str) -> Finding:
     """Return the finding for endpoints that do not lead to one cluster, from the `error` of connecting.
 
     - `leaderless`: the metrics of one endpoint say that it has no leader.

@@ -168,7 +168,7 @@ async def read_summary(
     timeout: float,
     quota_bytes: int | None,
     count_keys: bool = False,
-    volumes: Volumes | None = None,
+    volumes: Volumes,
 ) -> tuple[Survey, ClusterSummary]:
     """Take a survey, and read the lock and the history meanwhile. The arguments are `take_survey`'s."""
 
@@ -198,8 +198,7 @@ async def read_summary(
         )
     if isinstance(history := history_task.result(), History):
         survey = replace(survey, compacted_revision=history.compacted_revision)
-    if volumes is not None:
-        survey = survey.with_disks(volumes)
+    survey = survey.with_disks(volumes)
     endpoints = {}
     for member in cluster.members:
         with contextlib.suppress(EtcdError):

@@ -11,9 +11,8 @@ from collections.abc import Sequence
 from datetime import UTC, datetime
 from typing import TYPE_CHECKING
 
-from etcdmaint.diagnosis._model.pace import FAR_SECONDS, USUAL_INTERVAL, GrowthSigns, Pace, pace_of
+from etcdmaint.diagnosis._model.pace import FAR_SECONDS, USUAL_INTERVAL, Pace
 from etcdmaint.diagnosis.summary import ClusterSummary, MemberReport
-from etcdmaint.storage.activity import Activity
 
 if TYPE_CHECKING:
     from etcdmaint.api.connection import ForecastStatus
@@ -25,16 +24,6 @@ HISTORY_SECONDS = 2 * USUAL_INTERVAL
 
 
 def time_left(
-    report: ClusterSummary, now: Activity, growth: float = 0.0
-) -> tuple[float | None, str]:
-    """Return the seconds until etcd is full and what says so; None if that is not known, or not soon.
-
-    `growth` is that of the size in use, in bytes a second. It includes what no watch shows, such as leases.
-    """
-    return _deadline(report, pace_of(report, now, GrowthSigns(in_use_growth=growth)), now.seconds)
-
-
-def _deadline(
     report: ClusterSummary, pace: Pace | None, watched: float
 ) -> tuple[float | None, str]:
     """Return the seconds until etcd is full, or None, and what they rest on, as the end of a sentence.

@@ -42,7 +42,7 @@ _DROPPED_FINALIZERS: Final = (
 _JOB_LABELS: Final = ("controller-uid", "batch.kubernetes.io/controller-uid")
 
 
-def to_manifest(document: Document, *, keep_status: bool = False) -> Document:
+def to_manifest(document: Document, *, keep_status: bool) -> Document:
     """Return the manifest of an object. This modifies `document`.
 
     `keep_status` is for a custom resource without the status subresource, whose clients write its status.

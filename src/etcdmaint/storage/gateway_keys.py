@@ -80,9 +80,7 @@ def stored_name(name: str) -> str:
     return named(*stored_resource(name))
 
 
-async def read_from(
-    member: MemberClient, prefix: str, *, serializable: bool = False
-) -> GatewayKeys:
+async def read_from(member: MemberClient, prefix: str, *, serializable: bool) -> GatewayKeys:
     """Read the keys from one member."""
     key = policy_key(prefix)
     markers = markers_prefix(prefix)

@@ -111,7 +111,7 @@ class Scanner:
         *,
         clock: Clock,
         lock: LockObserver,
-        bytes_per_second: float | None = None,
+        bytes_per_second: float | None,
         patience: float = MOST_FAILURES,
     ) -> None:
         self._patience = patience

@@ -384,7 +384,7 @@ def test_new_pods_are_advised_only_if_time_is_short_and_the_data_stays(
     hosting.statefulset(livenessProbe=HEALTH | {"initialDelaySeconds": 60}, mounts=mounts)
     found = reached("--context=x")
     row = MemberRow(member_id=1, name="etcd-0", db_size_in_use_before=in_use)
-    CrashLoop(found, found.pods, ()).advise_before([row])
+    CrashLoop(found, found.pods, ()).advise_before([row], recorded=())
     said = capsys.readouterr().err
     assert ("warning: a probe" in said) is warned
     assert ("kubectl --context=x --namespace=apps delete pod" in said) is deletes
@@ -427,7 +427,7 @@ def test_no_command_is_printed_where_new_pods_could_do_harm(hosting, capsys, ris
     if risk == "not rolled out":
         hosting.objects["statefulsets", "etcd"]["status"] = {"updateRevision": "newer"}
     found = reached()
-    CrashLoop(found, found.pods, ["etcd-1"] * (risk == "is down")).advise_before([])
+    CrashLoop(found, found.pods, ["etcd-1"] * (risk == "is down")).advise_before([], recorded=())
     said = capsys.readouterr().err
     assert risk in said
     assert "kubectl" not in said
@@ -464,7 +464,7 @@ def test_only_the_empty_hook_of_milvus_allows_new_pods(hosting, capsys, image, c
     (status,) = hosting.objects["pods", "etcd-2"]["status"]["containerStatuses"]
     status["image"] = change.get("runs", image)
     found = reached()
-    CrashLoop(found, found.pods, ()).advise_before([])
+    CrashLoop(found, found.pods, ()).advise_before([], recorded=())
     said = capsys.readouterr().err
     assert ("risky here: their preStop" in said) is (advice == "none")
     assert ("delete pod" in said) is ('"preStop":null' in said) is (advice != "none")

@@ -93,7 +93,7 @@ async def purge(stage):
 async def advice(stage):
     await stage.grow()
     why = await obstacle_to_compact(
-        stage.connection, await stage.connect(), State(0, stage.goal), 5.0
+        stage.connection, await stage.connect(), State(0, stage.goal), 5.0, live=None
     )
     assert not COMMITS & set(stage.world.awaited)
     return "warns" if why else "silent"

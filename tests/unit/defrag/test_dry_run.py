@@ -106,7 +106,7 @@ def test_it_asks_for_the_role_root(answer, rule, words, advice, monkeypatch, cap
     monkeypatch.setattr(PretendedClient, "hash_kv", AsyncMock(side_effect=answer("no")))
     scene, events = Scene(), []
     scene.event = lambda *told: events.append(told)
-    advise(result := scene.run(dry_run=True, rule=rule), rule)
+    advise(result := scene.run(dry_run=True, rule=rule), rule, full=False, waited=False)
     assert (result.ending, words in result.state.message) == (Ending.DONE, True)
     assert events == [("Warning" if advice else "Normal", "Complete", result.state.message)]
     assert advice in capsys.readouterr().err

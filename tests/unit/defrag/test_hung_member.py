@@ -29,7 +29,7 @@ def test_a_refusal_names_the_defragmentation_and_not_accept_down(backup, done, c
     scene.before(
         "refresh", lambda: block(scene, backup), when=lambda: scene.state.defragmented == done
     )
-    advise(result := scene.run(), Rule())
+    advise(result := scene.run(), Rule(), full=False, waited=False)
     told = capsys.readouterr().err
     assert (result.state.reason, result.state.defragmented) == ("DefragmentationInFlight", done)
     assert ("A backup is reading" in told, "--accept-down" in told) == (backup, False)

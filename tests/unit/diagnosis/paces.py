@@ -4,7 +4,7 @@ from etcdmaint.compaction.manual import History
 from etcdmaint.compression.resources import Keyspace
 from etcdmaint.diagnosis._model.pace import GrowthSigns, TurnoverActivity, pace_of
 from etcdmaint.diagnosis.summary import ClusterSummary
-from etcdmaint.diagnosis.time_left import _deadline
+from etcdmaint.diagnosis.time_left import time_left
 from etcdmaint.etcd.metrics import MemberMetrics
 from etcdmaint.etcd.types import KeyValue
 from tests.unit.diagnosis.diagnosing import EVENTS, MIB, diagnosed, member
@@ -49,7 +49,7 @@ def seen(
         may_be_protected=facts.get("protected", False) is not False,
     )  # fmt: skip
     pace = pace_of(report, now, signs)
-    full_in, full_by = _deadline(report, pace, 5)
+    full_in, full_by = time_left(report, pace, 5)
     found = diagnosed(
         etcd, pace=pace, full_in=full_in, full_by=full_by, live=500 * MIB, old=old * MIB,
         growing=(EVENTS,), rewriting=True, kubernetes=kubernetes, **facts,

@@ -263,7 +263,7 @@ def test_members_that_advertise_the_address_of_another() -> None:
 @pytest.mark.parametrize("leaderless", [False, True])
 def test_a_member_that_serves_nothing_may_have_no_file_left(leaderless: bool) -> None:
     hanging = RPCTimeout("no answer", endpoint="http://a:2379")
-    finding = not_connected(hanging, leaderless=leaderless)
+    finding = not_connected(hanging, leaderless=leaderless, login=False, way="")
     assert ("majority" in finding.summary.split(". ")[0]) is leaderless
     assert ("limit of open files" in finding.summary) is not leaderless
     assert ("--dial-timeout" in finding.summary) is not leaderless

@@ -233,7 +233,9 @@ def test_the_quota_of_a_member_that_answers_does_not_lower_one_that_waits_for_a_
 
 
 def beside_silence(file):
-    silence = without_connection(MemberUnreachable("no answer"), 1.0)
+    silence = without_connection(
+        MemberUnreachable("no answer"), 1.0, leaderless=False, login=False, way=""
+    )
     return with_file(silence, Facts(members=()), file)[0]
 
 

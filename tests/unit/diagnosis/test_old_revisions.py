@@ -583,7 +583,9 @@ def test_a_recount_that_is_cut_short_gives_no_namespace_the_keys_of_others(
 def test_a_second_recount_keeps_what_the_first_has_read():
     member = replaced(12_000, 0)
     member.apply((b"/registry/secrets/web/%d" % n, bytes(100_000)) for n in range(50))
-    inventory = Inventory(member, member.in_use, Keyspace(), lambda *_: None)
+    inventory = Inventory(
+        member, member.in_use, Keyspace(), lambda *_: None, link=Link(), compacted=0
+    )
 
     async def count_often():
         await inventory.count_live()
@@ -601,7 +603,7 @@ def test_a_deletion_counts_for_the_writer_of_the_deleted_value():
     reading = Keyspace(), lambda *_: None
     rounds = Rounds(Grouper(reading[0], By.WRITER, reading[1]))
     rounds.add([(value, 10), (deletion, 10)])
-    rows = evidence.of_old(rounds.sample, rounds.bytes, *reading)
+    rows = evidence.of_old(rounds.sample, rounds.bytes, *reading, is_of_deletion=lambda _: False)
     assert [(each.writer, each.percent) for each in rows] == [("amber", 100)]
     assert rounds._bytes_by_writer[0].keys() == {"amber"}
 

@@ -185,7 +185,12 @@ def test_steps_that_lose_data_need_more_than_a_timeout():
     hanging = RPCTimeout("no answer", endpoint="http://a:2379")
     one_down = diagnosed(member(), member("m1"), down("m2"), majority=False)
     led = diagnosed(member(), down("m1"), down("m2"), majority=False, has_leader=True)
-    for found in (not_connected(hanging), not_connected(hanging, login=True), one_down, led):
+    for found in (
+        not_connected(hanging, leaderless=False, login=False, way=""),
+        not_connected(hanging, login=True, leaderless=False, way=""),
+        one_down,
+        led,
+    ):
         assert "--force-new-cluster" not in str(found)
     assert "--force-new-cluster" in str(diagnosed(member(), down("m1"), down("m2"), majority=False))
 

@@ -385,7 +385,9 @@ def test_a_few_runs_that_make_most_pods_are_stopped_and_nothing_is_braked(examin
 def test_two_runs_that_are_rewritten_for_ever_are_not_blamed_on_their_submission(writer, words):
     runs = flood(creator="importer", writer=writer, is_over=False)[:2]
     old = [(each, 10) for each in runs * 50]
-    assert stop_in(with_history(*evidence.of_old(old, 90 * MIB, *READING))).startswith(words)
+    assert stop_in(
+        with_history(*evidence.of_old(old, 90 * MIB, *READING, is_of_deletion=lambda _: False))
+    ).startswith(words)
 
 
 def test_the_few_new_runs_that_a_short_watch_sees_are_a_flood(examined):
@@ -436,7 +438,9 @@ def test_one_run_that_makes_all_pods_is_named_instead_of_its_submitter(examined)
 def test_a_client_that_keeps_changing_its_one_run_is_stopped():
     run = stored("Workflow", "run-1", writer="importer")
     old = [(run._replace(value=run.value.replace(b"f:status", b"f:spec")), 1000)]
-    text = stop_in(with_history(*evidence.of_old(old, 90 * MIB, *READING)))
+    text = stop_in(
+        with_history(*evidence.of_old(old, 90 * MIB, *READING, is_of_deletion=lambda _: False))
+    )
     assert text == "Stop importer, or etcd fills again."
 
 
@@ -452,7 +456,9 @@ def with_history(*rewritten):
 
 def test_runs_that_only_leave_history_are_slowed_down():
     old = [(each, 10) for each in flood(creator="importer", is_over=False)]
-    text = stop_in(with_history(*evidence.of_old(old, 90 * MIB, *READING)))
+    text = stop_in(
+        with_history(*evidence.of_old(old, 90 * MIB, *READING, is_of_deletion=lambda _: False))
+    )
     assert text.startswith(
         "Slow down the client that creates workflows in namespace etl as importer,"
     )

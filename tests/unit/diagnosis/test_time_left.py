@@ -6,6 +6,7 @@ import pytest
 
 from etcdmaint.api.connection import ForecastStatus
 from etcdmaint.compression.resources import Keyspace
+from etcdmaint.diagnosis._model.pace import GrowthSigns, pace_of
 from etcdmaint.diagnosis.summary import ClusterSummary
 from etcdmaint.diagnosis.time_left import BY_OPERATOR, time_left
 from etcdmaint.storage.activity import Activity
@@ -21,7 +22,8 @@ def left(size, in_use, **hours):
         cluster_id=1, members=(member(size=size, in_use=in_use),), alarms=(), lock=None, lock_error=None,
         read_error=None, history=None, compacted_at=None, compaction="", forecast=forecast,
     )  # fmt: skip
-    return time_left(report, Activity(Stopwatch(), Keyspace(), lambda *_: None))
+    idle = Activity(Stopwatch(), Keyspace(), lambda *_: None)
+    return time_left(report, pace_of(report, idle, GrowthSigns()), idle.seconds)
 
 
 def test_a_time_that_has_passed_is_ignored_below_the_limit():

@@ -27,7 +27,9 @@ def diagnosed(values, decrypt_for=none_for, *, beside=WRITTEN, **facts):
     usage = Usage(Keyspace(), decrypt_for)
     for key, value in {b"/registry/pods/shop/other": beside, **values}.items():
         usage.add(objects.entry(key, value))
-    return conclude(with_live(Facts(members=(member(),), flags=FLAGS, **facts), usage, ()), 1.0)
+    return conclude(
+        with_live(Facts(members=(member(),), flags=FLAGS, **facts), usage, (), size=None), 1.0
+    )
 
 
 @pytest.fixture

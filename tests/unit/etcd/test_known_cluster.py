@@ -212,7 +212,7 @@ async def test_diagnose_does_not_take_a_refused_etcd_for_a_member_that_is_down(s
     scene.etcd = Etcd(8, **ELSEWHERE)
     with pytest.raises(ClusterNotHealthy) as refusal:
         await scene.connect()
-    finding = not_connected(refusal.value, way="--connection")
+    finding = not_connected(refusal.value, way="--connection", leaderless=False, login=False)
     assert "birch=http://birch:2380" in finding.cause
     assert not finding.steps
 

@@ -55,7 +55,7 @@ def test_what_the_control_plane_set_is_removed(kind, stored, wanted):
     def parsed(text):
         return {"apiVersion": "v1", "kind": kind, "metadata": {}} | yaml.safe_load(f"{{{text}}}")
 
-    assert to_manifest(parsed(stored)) == parsed(wanted)
+    assert to_manifest(parsed(stored), keep_status=False) == parsed(wanted)
 
 
 @pytest.mark.parametrize(

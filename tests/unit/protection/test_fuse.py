@@ -528,7 +528,7 @@ def test_a_person_is_warned(scene, monkeypatch, version, sizes, counted, entry, 
     scene.use(1)
 
     async def main():
-        return await log_warning(await scene.connect(), scene.target)
+        return await log_warning(await scene.connect(), scene.target, is_held=False)
 
     warning = timeless(main())
     assert told in warning
@@ -548,7 +548,7 @@ def test_a_warning_takes_only_a_full_file_for_a_quota_that_is_not_known(
     monkeypatch.setattr(_log_warning, "read_entry", AsyncMock(return_value=MIB))
 
     async def main():
-        return await log_warning(await scene.connect(), scene.target)
+        return await log_warning(await scene.connect(), scene.target, is_held=False)
 
     assert ("member m1 could run out of its 4Gi" in timeless(main())) is is_full
 
@@ -561,7 +561,7 @@ def test_the_smallest_quota_ends_a_fill_for_a_warning_as_for_a_hold(scene, count
     scene.use(1)
 
     async def main():
-        warning = await log_warning(await scene.connect(), scene.target)
+        warning = await log_warning(await scene.connect(), scene.target, is_held=False)
         return "could fill its volume" in warning, await fill(scene) == "NoDiskSpace"
 
     assert timeless(main()) == (is_held, is_held)

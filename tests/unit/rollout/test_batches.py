@@ -193,7 +193,12 @@ async def test_a_rewriter_that_has_found_no_room_goes_on_with_the_same_progress(
     etcd = FakeEtcd()
     etcd.write(KEY, FRAME)
     etcd.fill(0.1, file=0.96)
-    scanner = Scanner(ClusterSource(etcd), clock=SystemClock(), lock=Alone())
+    scanner = Scanner(
+        ClusterSource(etcd),
+        clock=SystemClock(),
+        lock=Alone(),
+        bytes_per_second=None,
+    )
     rewriter = Rewriter(etcd, scanner, SystemClock(), None, AsyncMock())
     progress = ScanProgress()
     with pytest.raises(ClusterNotHealthy):

@@ -88,6 +88,6 @@ def test_the_heavier_names_are_kept_and_nothing_is_lost() -> None:
         counts.add(f"light-{number}", 1, 1)
         counts.add("heavy", 1, 50)
     assert len(counts.counts) <= 100
-    assert counts.sorted()[0][0] == "heavy"
+    assert max(counts.counts, key=lambda name: counts.counts[name].bytes) == "heavy"
     assert counts.counts["heavy"].values == 1_000
     assert (counts.total.values, counts.total.bytes) == (2_000, 51_000)

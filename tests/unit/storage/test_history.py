@@ -46,7 +46,7 @@ def test_a_keys_old_revisions_follow_from_its_two_versions(
 async def history(
     etcd: MemoryEtcd, keep: int = 0, progress: ScanProgress | None = None
 ) -> RevisionHistory:
-    scanner = Scanner(etcd, clock=etcd.clock, lock=Alone())
+    scanner = Scanner(etcd, clock=etcd.clock, lock=Alone(), bytes_per_second=None)
     group_of = Grouper(Keyspace(), By.RESOURCE, none_for).group
     return await compare(scanner, progress or ScanProgress(), group_of, keep=keep)
 
@@ -81,7 +81,8 @@ async def test_every_key_is_compared_with_itself_however_the_chunks_fall() -> No
     assert len(found.busiest) == 2
     assert found.complete
     assert found.groups.total.values == 7
-    assert found.groups.sorted()[0][0].resource == "leases.coordination.k8s.io"
+    heaviest, _ = max(found.groups.counts.items(), key=lambda each: each[1].bytes)
+    assert heaviest.resource == "leases.coordination.k8s.io"
 
 
 async def test_a_member_that_fails_does_not_cost_the_history() -> None:

@@ -8,7 +8,7 @@ import pytest
 from etcdmaint.compression.resources import Keyspace
 from etcdmaint.storage._sampling.live_sample import sample_live
 from etcdmaint.storage.footprint import ByteRange
-from etcdmaint.storage.sample import sample
+from tests.resource_samples import sample
 from tests.sampling import soak
 
 from .stores import Ranges, cluster_store, drawn_store, ordinary_store, packed, platform_store

@@ -17,7 +17,7 @@ def sizes(member_id, in_use, file, quota):
 @pytest.mark.parametrize("order", [(1, 2, 3), (3, 1, 2), (2, 3, 1)])
 async def test_the_fullest_member_and_the_least_room_in_any_file_count(order):
     found = {1: sizes(1, 60, 60, 100), 2: sizes(2, 10, 95, 100), 3: sizes(3, 90, 90, 200)}
-    usage = await usage_of(Mock(), {each: found[each] for each in order}, None)
+    usage = await usage_of(Mock(), {each: found[each] for each in order}, None, volumes=None)
     assert (usage.in_use, usage.quota, usage.spare) == (60, 100, 5)
 
 
@@ -27,7 +27,9 @@ async def test_the_fullest_member_and_the_least_room_in_any_file_count(order):
 )
 async def test_a_member_without_metrics_does_not_get_the_quota_of_another(page, stated, quota):
     cluster = Mock(metrics=AsyncMock(return_value=page))
-    measuring = usage_of(cluster, {1: sizes(1, 60, 60, 100), 2: sizes(2, 60, 60, 0)}, stated)
+    measuring = usage_of(
+        cluster, {1: sizes(1, 60, 60, 100), 2: sizes(2, 60, 60, 0)}, stated, volumes=None
+    )
     if quota:
         assert (await measuring).quota == quota
     else:

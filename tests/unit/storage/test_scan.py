@@ -275,6 +275,8 @@ async def test_what_fails_at_an_entry_ends_the_scan_there(etcd: MemoryEtcd) -> N
 
     progress = ScanProgress()
     with pytest.raises(KmsUnavailable):
-        await Scanner(etcd, clock=etcd.clock, lock=Alone()).feed(progress, take)
+        await Scanner(etcd, clock=etcd.clock, lock=Alone(), bytes_per_second=None).feed(
+            progress, take
+        )
     assert taken == ALL[:3]
     assert progress.keys == 2

@@ -195,7 +195,9 @@ async def test_an_audit_of_many_keys_takes_no_more_memory_than_one_of_a_tenth() 
     """By the reader that the command line and the operator share; the keys alone would be 7 MB."""
     etcd = Endless(100_000)
     statistics, progress = StorageStatistics(Keyspace(), keep=100), ScanProgress()
-    await Scanner(etcd, clock=etcd.clock, lock=Alone()).feed(progress, statistics.add)
+    await Scanner(etcd, clock=etcd.clock, lock=Alone(), bytes_per_second=None).feed(
+        progress, statistics.add
+    )
     assert progress.consistent
     assert statistics.total.values == progress.keys == 100_000
     assert len(statistics.rows) == 5_001

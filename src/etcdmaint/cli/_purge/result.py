@@ -96,7 +96,7 @@ class Purged(console.CommandResult):
             return ExitCode.CORRUPT
         return ExitCode.NO_KEY if self.encrypted else ExitCode.DONE
 
-    def announce(self, where: str = "") -> None:
+    def announce(self, where: str) -> None:
         """Say what is about to be deleted, before the question."""
         names = ", ".join(self.examples) + (", …" if self.to_delete > len(self.examples) else "")
         matches = format_count(

@@ -37,13 +37,6 @@ UNREADABLE: Final = (
 )
 
 
-def api_server_flags(
-    resource: tuple[str, str], gateway: str, present: Mapping[str, str]
-) -> list[str]:
-    """Return `policy_flags` for a single resource, given as group and plural."""
-    return policy_flags([named(*resource)], gateway, present)
-
-
 def policy_flags(names: Iterable[str], gateway: str, present: Mapping[str, str]) -> list[str]:
     """Return the flags by which an API server reads all these resources through the gateway.
 

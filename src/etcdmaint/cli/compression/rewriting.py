@@ -98,10 +98,10 @@ async def rewrite_all(
     scope: Scope,
     form: str,
     *,
-    encrypted: bool = False,
-    history: float = HISTORY_SECONDS,
-    defragment: Callable[[], Awaitable[object]] | None = None,
-    found: RewritePass | None = None,
+    encrypted: bool,
+    history: float,
+    defragment: Callable[[], Awaitable[object]] | None,
+    found: RewritePass | None,
 ) -> Rewritten:
     """Rewrite until a pass finds nothing left to write, five times at most. Raises EtcdError.
 

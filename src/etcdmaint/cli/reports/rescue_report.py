@@ -411,10 +411,10 @@ def plan_steps(
 def show_plan(
     findings: Findings,
     keep: float,
-    share: Fraction = HEADROOM_LIMIT,
-    brake_step: str = "",
+    share: Fraction,
+    brake_step: str,
     *,
-    without_alarm: bool = False,
+    without_alarm: bool,
 ) -> None:
     """Print the members' sizes, the steps of the rescue, and its warnings.
 

@@ -211,7 +211,7 @@ class CrashLoop:
                     return await read_turns_for_advice(cluster, SystemClock().now())
         return ()
 
-    def advise_before(self, rows: Sequence[MemberRow], recorded: Sequence[Turn] = ()) -> None:
+    def advise_before(self, rows: Sequence[MemberRow], recorded: Sequence[Turn]) -> None:
         """Warn if a probe may restart the members before the rescue has ended."""
         # RESERVE is a safety factor: a prediction of 40 s counts as 60 s.
         defrag_seconds = [

@@ -207,7 +207,7 @@ async def obstacle_to_compact(
     cluster: ClusterClient,
     state: State,
     interval: float,
-    live: LiveSample | None = None,
+    live: LiveSample | None,
 ) -> str:
     """Return why `compact` may be refused for room, and what to do then, or "". It is for `diagnose`.
 

@@ -56,7 +56,7 @@ def members_with_snapshot(facts: Facts) -> list[MemberReport]:
     return list(filter(has_snapshot, facts.measured))
 
 
-def snapshot_findings(facts: Facts, *, excluded: MemberReport | None = None) -> Iterator[Finding]:
+def snapshot_findings(facts: Facts, *, excluded: MemberReport | None) -> Iterator[Finding]:
     """Report each snapshot that would fill its member within an hour, or harms one that is nearly full."""
     for member in members_with_snapshot(facts):
         full_in = facts.growth_of(member).full_in

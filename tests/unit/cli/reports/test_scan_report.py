@@ -46,7 +46,7 @@ def etcd(monkeypatch: pytest.MonkeyPatch) -> MemoryEtcd:
             client=lambda _: SimpleNamespace(lease_count=lease_count),
         )
         source: Any = memory
-        scanner = Scanner(source, clock=memory.clock, lock=Alone())
+        scanner = Scanner(source, clock=memory.clock, lock=Alone(), bytes_per_second=None)
         yield ClusterReading(cluster, scanner, 5.0)
 
     monkeypatch.setattr(storage_scan, "reading", opened)

@@ -1,0 +1,14 @@
+"""Samples a store and counts each of its resources, with the parts that `diagnose` uses."""
+
+from etcdmaint.storage._sampling.live_sample import sample_live
+from etcdmaint.storage.groups import By, Grouper
+from etcdmaint.storage.sample import ResourceSample
+
+
+async def sample(client, keyspace, decrypt_for):
+    """Return the counted sample of each resource, the largest first."""
+    grouper = Grouper(keyspace, By.WRITER, decrypt_for)
+    live = await sample_live(client, keyspace, keep_values=True)
+    resources = [ResourceSample.of(grouper, *each) for each in live.resources.items()]
+    resources = [await each.counted(client) for each in resources]
+    return sorted(resources, key=lambda each: -each.bytes)
