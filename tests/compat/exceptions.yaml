@@ -1,39 +1,73 @@
-# What a release had and the present code has not, by the parts of record/. Only two reasons count: a later
-# release contradicts it, or it was a wrong result. docs/how-to/upgrade.md tells users what to do.
+# What the last release had and the present code has not, by the parts of record/.
+# Each entry is one upgrade step in docs/how-to/upgrade.md.
 commands:
-  - why: 3008eea keeps no history by default.
-    gone: ["etcdmaint rescue | --keep:default=5m"]
-  - why: Not lost. The variable is read when the kubeconfig is loaded, no longer by the flag.
-    gone: ["etcdmaint operator | $KUBECONFIG"]
-exit_codes:
-  - why: 3008eea exits with 4, 3 and 1 in these cases, and calls code 3 NOT_NOW.
-    gone: ["exit | ALARM_LEFT=6", "exit | HELD=5", "exit | UNSAFE=4", "exit | DEFERRED=3"]
+  - step: Replace the deprecated commands with their successors.
+    gone:
+      - etcdmaint compact once
+      - etcdmaint compact status
+      - etcdmaint compact watch
+      - etcdmaint finalizers strip
+      - etcdmaint storage check-vectors
+      - etcdmaint storage decrypt
+      - etcdmaint storage encrypt
+      - etcdmaint storage frame
+      - etcdmaint storage identify
+      - etcdmaint storage render
+      - etcdmaint storage show
+      - etcdmaint storage unframe
+  - step: Replace the deprecated flags with their successors, and remove `--resume`.
+    gone:
+      - etcdmaint defrag | --rule-free-space-above
+      - etcdmaint defrag | --rule-min-reclaim
+      - etcdmaint defrag | --rule-quota-usage-above
+      - etcdmaint rescue | --rule-free-space-above
+      - etcdmaint rescue | --rule-min-reclaim
+      - etcdmaint rescue | --rule-quota-usage-above
+      - etcdmaint storage estimate | --prefix
+      - etcdmaint storage estimate | --quota
+      - etcdmaint storage scan | --prefix
+      - etcdmaint storage scan | --resume
 chart:
-  - why: A wrong default. It turned on protection for a profile alone. The chart still accepts the value.
-    gone: ["values.connect | policy=true"]
-  - why: 3008eea has other defaults.
-    gone: ["values | tolerations=[]", "values.image | registry=", "values.image | repository=etcdmaint"]
-  - why: 0.7.0 requests more CPU, so that the operator works on a saturated node.
-    gone: ["values.resources.requests | cpu=20m"]
-  - why: A wrong result. The default made alert rules that nothing fed. An explicit false renders as before.
-    gone: ["values.serviceMonitor | enabled=false"]
-crds:
-  - why: 3008eea reports this in the condition Published.
-    gone: ["StorageCompressionConfiguration/v1alpha1 | column=Supported"]
+  - step: With `connect.profile` and no mode, add `connect.mode=protect`.
+    gone:
+      - values.connect | policy=true
 json:
-  - why: A wrong default. `--policy` turned on compaction and quota protection, which `--protect` does.
+  - step: Replace `connect --policy` with `--protect`.
     gone:
       - connect --policy {etcd} {map} {cacert} {cert} {client_key} $.items[].spec | compaction:dict
       - connect --policy {etcd} {map} {cacert} {cert} {client_key} $.items[].spec.compaction
       - connect --policy {etcd} {map} {cacert} {cert} {client_key} $.items[].spec | quotaProtection:dict
       - connect --policy {etcd} {map} {cacert} {cert} {client_key} $.items[].spec.quotaProtection
-  - why: 3008eea writes an object with `items` instead of a list.
+  - step: Replace the deprecated commands with their successors.
     gone:
-      - storage get configmaps {etcd} $[]
-      - storage get configmaps a -n default --history {etcd} $[]
-  - why: In 3008eea, `stale` is a number and `history` a string.
+      - compact status {etcd} $
+      - storage identify {frame} $[]
+      - storage show {frame} $
+  - step: In the JSON of `status`, read `lock`, `lockError` and `readError`.
     gone:
-      - storage scan --policy={policy} {etcd} $.resources[] | stale:dict
-      - storage scan --policy={policy} {etcd} $.resources[].stale
-      - storage scan --top=2 --history {etcd} $ | history:dict
-      - storage scan --top=2 --history {etcd} $.history
+      - status {etcd} $ | reads:dict
+      - status {etcd} $ | slot:dict
+      - status {etcd} $.reads
+      - status {etcd} $.slot
+  - step: In the JSON of `storage scan`, read a key's `writes` and `revision`.
+    gone:
+      - storage scan --top=2 --encryption-config={aesgcm} {etcd} $.largest[] | modRevision:number
+      - storage scan --top=2 --encryption-config={aesgcm} {etcd} $.largest[] | version:number
+      - storage scan --top=2 --encryption-config={aesgcm} {etcd} $.mostWritten[] | modRevision:number
+      - storage scan --top=2 --encryption-config={aesgcm} {etcd} $.mostWritten[] | version:number
+      - storage scan --top=2 --history {etcd} $.largest[] | modRevision:number
+      - storage scan --top=2 --history {etcd} $.largest[] | version:number
+      - storage scan --top=2 --history {etcd} $.mostWritten[] | modRevision:number
+      - storage scan --top=2 --history {etcd} $.mostWritten[] | version:number
+  - step: In the JSON of `storage estimate`, read `file`, `medianSize`, `p99Size` and `savedBytes`. The other fields have no successor.
+    gone:
+      - storage estimate {etcd} $ | way:dict
+      - storage estimate {etcd} $.way
+      - storage estimate {etcd} $.minSizes[] | bytesNow:number
+      - storage estimate {etcd} $.minSizes[] | bytesThen:number
+      - storage estimate {etcd} $.minSizes[] | saved:number
+      - storage estimate {etcd} $.resources[] | minSizes:list
+      - storage estimate {etcd} $.resources[] | p50:number
+      - storage estimate {etcd} $.resources[] | p90:number
+      - storage estimate {etcd} $.resources[] | p99:number
+      - storage estimate {etcd} $.resources[].minSizes[]

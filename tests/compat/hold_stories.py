@@ -1,4 +1,4 @@
-"""Keeps what a release stores about a hold, the raft log, a file that is read first and keys of Secrets."""
+"""Keeps what a release stores about a hold, a file that is read first and keys of Secrets."""
 
 import contextlib
 import subprocess
@@ -15,7 +15,6 @@ from tests.controlplane.tls import ClusterTls
 from tests.etcd.aged_twins import AgedScene, renew
 from tests.etcd.commandline import endpoints
 
-RAFT_LOG = "etcdmaint.io/raft-log"
 PASSWORD = "not the default"
 
 # The real command with one hook: the member stands still when it is asked to read, as on a slow disk.
@@ -41,20 +40,6 @@ def _connection_with(plane, condition, **wanted):
     return wanted.items() <= objects.condition(found, condition).items() and found
 
 
-def counts_log(root):
-    """Releases up to 0.12.0 store a count of the raft log, and know no host's memory."""
-    return (root / "src/etcdmaint/health/_stored_log.py").exists()
-
-
-def _take_count(gateway):
-    """Return the key with the count, and delete it."""
-    (kv,) = gateway.post("/v3/kv/range", {"key": text(RAFT_LOG.encode())})["kvs"]
-    ttl = gateway.post("/v3/lease/timetolive", {"ID": kv["lease"]})["grantedTTL"]
-    value = gateway.get_value(RAFT_LOG.encode()).decode()
-    gateway.delete(RAFT_LOG.encode())
-    return {"key": RAFT_LOG, "value": value, "ttl": int(ttl)}
-
-
 def held(root, scratch, version):
     """The keys of an etcd that is left full, and three objects.
 
@@ -64,7 +49,6 @@ def held(root, scratch, version):
     with contextlib.ExitStack() as stack:
         plane = stack.enter_context(ControlPlane(scratch / f"holding-{version}"))
         etcd = scene.start(scratch / f"aged-{version}", stack)
-        gateway = etcd.members[0].gateway
 
         def is_over(refused):
             time.sleep(0.2)  # A client backs off.
@@ -81,7 +65,7 @@ def held(root, scratch, version):
 
         install_crds(root, plane)
         protection = {"rescue": True, "earlyCompaction": True, "minHistory": "2s"}
-        sizes = {"volumeSize": scene.volume} | ({} if counts_log(root) else {"memorySize": "1Ti"})
+        sizes = {"volumeSize": scene.volume, "memorySize": "1Ti"}
         objects.connect(plane, "default", etcd, quotaProtection=protection, **sizes)
         with operator(plane):
             wait_until(
@@ -90,8 +74,7 @@ def held(root, scratch, version):
             supply = len(tickets(etcd))
             scene.run_away(etcd, is_over)
             began = wait_until(told, "the hold", 180, pause=1)
-        # Without the count, and after a raft snapshot, only the tickets tell the successor of the hold.
-        count = {"log": _take_count(gateway)} if counts_log(root) else {}
+        # After a raft snapshot, only the tickets tell the successor of the hold.
         renew(etcd, scene.count)
         objects.ask(plane, "default")
         with operator(plane):
@@ -103,7 +86,7 @@ def held(root, scratch, version):
                 180,
                 pause=1,
             )
-        return {"tickets": tickets(etcd), **count}, [began, inherited, run]
+        return {"tickets": tickets(etcd)}, [began, inherited, run]
 
 
 def read_first(scratch):

@@ -1,12 +1,12 @@
-"""Reads and extends `record/`, which lists everything that any release has offered.
+"""Reads, writes and compares `record/`, which lists the interface that the last release offered.
 
 The record has one file for each *part*, such as the commands. A part maps each *subject* to its *facts*: a
-command to its flags, for example. A file has a section for each release, with what no section above it has:
+command to its flags, for example. The first line names the release:
 
-    # b230bc8f
+    # 0b170741
     etcdmaint connect | --values --values:default={}
 
-A default, a type or a signature is part of its fact. So a changed one is a new fact, and the old one stays.
+A default or a type is part of its fact. So a fact is gone if its default or type has changed.
 """
 
 from pathlib import Path
@@ -15,45 +15,33 @@ import yaml
 
 RECORD = Path(__file__).parent / "record"
 EXCEPTIONS = Path(__file__).parent / "exceptions.yaml"
+NO_EXCEPTIONS = """\
+# What the last release had and the present code has not, by the parts of record/.
+# Each entry is one upgrade step in docs/how-to/upgrade.md.
+"""
 
 
-def sections(part):
-    """Return the subjects and facts that each release has added, the first recorded release first."""
-    by_release = {}
-    for line in (RECORD / f"{part}.txt").read_text("utf-8").splitlines():
-        if line.startswith("# "):
-            section = by_release.setdefault(line.removeprefix("# "), {})
-        elif line:
-            subject, _, facts = line.partition(" |")
-            section.setdefault(subject, []).extend(facts.split())
-    return by_release
+def _lines(part):
+    return (RECORD / f"{part}.txt").read_text("utf-8").splitlines()
 
 
-def load(part, up_to=None):
-    """Return the subjects and facts of all releases, or of the release `up_to` and those before it."""
-    by_release = sections(part)
-    releases = list(by_release)
-    if up_to is not None:
-        releases = releases[: releases.index(up_to) + 1]
-    subjects = {}
-    for release in releases:
-        for subject, facts in by_release[release].items():
-            subjects.setdefault(subject, []).extend(facts)
-    return subjects
+def release():
+    """Return the name of the release that the record describes."""
+    return _lines("commands")[0].removeprefix("# ")
 
 
-def add(part, release, subjects):
-    """Append the subjects and facts that the record lacks. No line of the file is changed."""
-    known = load(part)
-    lines = []
-    for subject, facts in subjects.items():
-        new_facts = [fact for fact in dict.fromkeys(facts) if fact not in known.get(subject, ())]
-        if new_facts or subject not in known:
-            lines.append(" ".join([subject, "|", *new_facts]))
-    # A release that adds nothing still gets its heading, which shows that it was recorded.
-    if lines or release not in sections(part):
-        with (RECORD / f"{part}.txt").open("a", encoding="utf-8") as file:
-            print(f"# {release}", *lines, sep="\n", file=file)
+def load(part):
+    """Return the subjects of a part, each with its facts."""
+    rows = (line.partition(" |") for line in _lines(part)[1:])
+    return {subject: facts.split() for subject, _, facts in rows}
+
+
+def replace(name, parts):
+    """Make the record describe the release `name`, and remove the exceptions to the previous record."""
+    for part, subjects in parts.items():
+        lines = [" ".join([each, "|", *sorted({*subjects[each]})]) for each in sorted(subjects)]
+        (RECORD / f"{part}.txt").write_text("\n".join([f"# {name}", *lines, ""]), "utf-8")
+    EXCEPTIONS.write_text(NO_EXCEPTIONS, "utf-8")
 
 
 def vanished(then, now):
@@ -68,19 +56,9 @@ def vanished(then, now):
 
 def assert_explained(part, gone):
     """Fail unless exceptions.yaml lists exactly what is gone from this part."""
-    exceptions = yaml.safe_load(EXCEPTIONS.read_bytes()).get(part, ())
+    exceptions = (yaml.safe_load(EXCEPTIONS.read_bytes()) or {}).get(part, ())
     explained = {
-        entry for exception in exceptions if exception["why"] for entry in exception["gone"]
+        entry for exception in exceptions if exception["step"] for entry in exception["gone"]
     }
-    assert gone <= explained, "\n".join(["gone:", *_with_first_release(part, gone - explained)])
+    assert gone <= explained, "\n".join(["gone:", *sorted(gone - explained)])
     assert explained <= gone, "\n".join(["needless exceptions:", *sorted(explained - gone)])
-
-
-def _with_first_release(part, entries):
-    """Return a line for each subject or fact, with the release that first offered it."""
-    first_release = {}
-    for release, subjects in sections(part).items():
-        for subject, facts in subjects.items():
-            for entry in (subject, *(f"{subject} | {fact}" for fact in facts)):
-                first_release.setdefault(entry, release)
-    return [f"{entry} (first in {first_release[entry]})" for entry in sorted(entries)]

@@ -1,4 +1,4 @@
-"""Runs a release against real servers, and saves what it prints and stores."""
+"""Runs this checkout against real servers, and collects what it prints and stores."""
 
 import contextlib
 import os
@@ -15,7 +15,6 @@ from tests.compat import (
     hold_stories,
     kubernetes_outputs,
     member_stories,
-    offered,
     outputs,
     restart_stories,
     setup_stories,
@@ -28,64 +27,62 @@ from tests.controlplane.processes import wait_until
 KEYS = (b"etcdmaint.io/lock", b"etcdmaint.io/turns", b"/etcdmaint.io/gateway/registry/policy")
 
 
-def record(root, folder, scratch, *, migrations=True):
+def record(root, scratch, *, migrations):
+    """Return the fields of the JSON output, and the files for `releases/NAME/` by their names."""
     os.environ.update(PYTHONPATH=str(root / "src"), ETCDCTL_DIAL_TIMEOUT="20s")
     values = {}
     with outputs.scene(scratch) as places:
         run = partial(_run, places)
-        (folder / "scan.json").write_bytes(run("storage scan -o json {etcd}"))
+        scan = run("storage scan -o json {etcd}")
         fields = _fields(places, outputs.COMMANDS)
-        framed = run("storage encode --frame {value}") or run("storage frame {value}")
+        framed = run("storage encode --frame {value}")
         places["frame"].write_bytes(framed)
         values["frame"] = framed.hex()
         for provider in outputs.PROVIDERS:
             flags = f"{{frame}} --etcd-key={{key}} --encryption-config={{{provider}}}"
-            values[provider] = (
-                run(f"storage encode {flags}") or run(f"storage encrypt {flags}")
-            ).hex()
-    offered.add("json", folder.name, fields | kubernetes_fields(scratch) | connect_fields(scratch))
-    with ControlPlane(scratch / "plane") as plane:
-        stored = {"values": values, **_operated(root, plane)}
-    if any(root.glob("src/etcdmaint/defrag/**/tickets.py")):
-        stored["tickets"], connection = stories.protected(root, scratch)
-        # The unfinished run stays the last.
-        stored["objects"][-1:-1] = [connection]
-        if migrations:
-            stored["objects"][-1:-1] = stories.migrated(root, scratch)
-    if (root / "src/etcdmaint/api/brake.py").exists():
-        stored["brakes"], stored["objects"][-1:-1] = stories.braked(scratch)
-    if (root / "src/etcdmaint/etcd/_last_seen.py").exists():
-        stored["objects"].insert(-1, member_stories.replaced(root, scratch))
-        stored["restarts"] = member_stories.restarted(scratch)
-    if (root / "src/etcdmaint/health/_lease_sample.py").exists():
-        stored["transfer"], policy = setup_stories.transferred(root, scratch)
-        stored["objects"].insert(-1, policy)
-        stored["applied"] = setup_stories.applied(scratch)
-    if (root / "src/etcdmaint/kube/targets/_resolver.py").exists():
-        stored["objects"].insert(-1, setup_stories.without_a_kind(root, scratch))
-        stored["rewritten"] = setup_stories.rewritten(scratch, framed)
-    if migrations and (root / "src/etcdmaint/rollout/_selected.py").exists():
-        stored["objects"].insert(-1, stories.unverified(root, scratch))
-    if any(b".status.plan" in crd.read_bytes() for crd in root.glob("crds/*.yaml")):
-        stored["objects"].insert(-1, setup_stories.planned(root, scratch))
-    if hold_stories.counts_log(root) or (root / "src/etcdmaint/health/hosts.py").exists():
-        stored["holds"] = {}
-        # Before 3.6, the count of the raft log has two more numbers.
-        for version in ("3.7", "3.5"):
-            stored["holds"][version], found = hold_stories.held(root, scratch, version)
-            stored["objects"][-1:-1] = found
-        stored["read"] = hold_stories.read_first(scratch)
-        stored["objects"].insert(-1, hold_stories.with_key_names(root, scratch))
-    if (root / "src/etcdmaint/api/_flood.py").exists():
-        stored["objects"].insert(-1, flood_stories.of_objects(scratch))
-        stored["objects"].insert(-1, flood_stories.of_keys(scratch))
-    if (root / "src/etcdmaint/cli/compression/_unfinished.py").exists():
-        stored["objects"].insert(-1, restart_stories.awaiting(root, scratch))
-        stored["unfinished"] = restart_stories.unfinished(scratch)
+            values[provider] = run(f"storage encode {flags}").hex()
+    fields |= kubernetes_fields(scratch) | connect_fields(scratch)
+    stored = {"values": values, **_stories(root, scratch, framed, migrations=migrations)}
     for each in [*stored["objects"], *stored.get("brakes", ())]:
         del each["metadata"]["managedFields"]
     text = yaml.safe_dump(stored, default_flow_style=None, width=120)
-    (folder / "stored.yaml").write_text(text.replace(socket.gethostname(), "host"))
+    text = text.replace(socket.gethostname(), "host")
+    return fields, {"scan.json": scan, "stored.yaml": text.encode()}
+
+
+def _stories(root, scratch, framed, *, migrations):
+    """Play every story, and return what they have stored."""
+    with ControlPlane(scratch / "plane") as plane:
+        stored = _operated(root, plane)
+    stored["tickets"], connection = stories.protected(root, scratch)
+    found = [connection]
+    if migrations:
+        found += stories.migrated(root, scratch)
+    stored["brakes"], braked = stories.braked(scratch)
+    found += braked
+    found.append(member_stories.replaced(root, scratch))
+    stored["restarts"] = member_stories.restarted(scratch)
+    stored["transfer"], policy = setup_stories.transferred(root, scratch)
+    found.append(policy)
+    stored["applied"] = setup_stories.applied(scratch)
+    found.append(setup_stories.without_a_kind(root, scratch))
+    stored["rewritten"] = setup_stories.rewritten(scratch, framed)
+    if migrations:
+        found.append(stories.unverified(root, scratch))
+    found.append(setup_stories.planned(root, scratch))
+    stored["holds"] = {}
+    for version in ("3.7", "3.5"):
+        stored["holds"][version], holding = hold_stories.held(root, scratch, version)
+        found += holding
+    stored["read"] = hold_stories.read_first(scratch)
+    found.append(hold_stories.with_key_names(root, scratch))
+    found.append(flood_stories.of_objects(scratch))
+    found.append(flood_stories.of_keys(scratch))
+    found.append(restart_stories.awaiting(root, scratch))
+    stored["unfinished"] = restart_stories.unfinished(scratch)
+    # The unfinished run stays the last.
+    stored["objects"][-1:-1] = found
+    return stored
 
 
 def kubernetes_fields(scratch):
@@ -103,16 +100,14 @@ def connect_fields(scratch):
 def _fields(places, commands):
     fields = {}
     for command in commands:
-        if output := _run(places, f"{command} -o json"):
-            fields |= outputs.fields(command, output)
+        fields |= outputs.fields(command, _run(places, f"{command} -o json"))
     return fields
 
 
 def _run(places, command):
     words = [sys.executable, "-m", "etcdmaint", *outputs.words(command, places)]
     done = subprocess.run(words, capture_output=True, check=False)
-    if not done.stdout:
-        print(f"not recorded: {command}: {done.stderr.decode().strip()}")
+    assert done.stdout, f"{command}: {done.stderr.decode()}"
     return done.stdout
 
 
@@ -131,10 +126,9 @@ def _operated(root, plane):
     objects.connect(
         plane, "default", plane.etcd, kubernetesStorage={}, compaction={"interval": "5m"}
     )
-    if (root / "src/etcdmaint/gateway").exists():
-        compression["gateway"] = {}
-        policy = {**ref, "schedule": {"cron": "0 3 * * *"}}
-        objects.create(plane, "default", "EtcdDefragPolicy", "nightly", policy)
+    compression["gateway"] = {}
+    policy = {**ref, "schedule": {"cron": "0 3 * * *"}}
+    objects.create(plane, "default", "EtcdDefragPolicy", "nightly", policy)
     objects.create(plane, "default", "StorageCompressionConfiguration", "etcd", compression)
 
     def listed():

@@ -1,18 +1,20 @@
-"""Reads the commands, exit codes, chart values, metrics and CRD fields of a checkout.
+"""Reads the commands, exit codes, chart values, metrics and CRD fields of this checkout.
 
-Each part is a mapping from a subject to its facts, which `offered.py` adds to the record.
+Each part is a mapping from a subject to its facts, which `offered.py` compares with the record.
 This file also reads the data that each release has stored.
 """
 
 import copy
 import functools
-import importlib
 import json
 import re
 from pathlib import Path
 
 import click
 import yaml
+
+from etcdmaint.cli import app
+from etcdmaint.cli.exits import ExitCode
 
 ROOT = Path(__file__).parents[2]
 RELEASES = Path(__file__).parent / "releases"
@@ -44,12 +46,10 @@ def leaves(node, path=()):
     return {leaf for key, each in below for leaf in leaves(each, (*path, key))}
 
 
-def commands(root, also=()):
-    """Every command that is listed or registered, and the hidden ones among `also`."""
-    name = "app" if (root / "src/etcdmaint/cli/app.py").exists() else "main"
-    app = importlib.import_module(f"etcdmaint.cli.{name}")
+def commands():
+    """Every command, also the hidden ones."""
     found = {}
-    paths = ["etcdmaint", *(f"etcdmaint {each}" for each in getattr(app, "COMMANDS", ())), *also]
+    paths = ["etcdmaint", *(f"etcdmaint {each}" for each in app.COMMANDS)]
     for path in paths:
         command = app.etcdmaint
         for word in path.split()[1:]:
@@ -76,12 +76,11 @@ def _parameters(command):
             yield f"{flag}:default={_word(option.default)}"
 
 
-def exit_codes(root):
-    codes = importlib.import_module("etcdmaint.cli.exits").ExitCode
-    return {"exit": [f"{code.name}={code.value}" for code in codes]}
+def exit_codes():
+    return {"exit": [f"{code.name}={code.value}" for code in ExitCode]}
 
 
-def chart(root):
+def chart():
     def fact(key, value):
         # `defaultsVersion` is the chart's own version, so its value is no promise.
         if isinstance(value, dict) or key == "defaultsVersion":
@@ -94,26 +93,24 @@ def chart(root):
             if isinstance(value, dict) and value:
                 yield from walk(f"{path}.{key}", value)
 
-    values = root / "deploy/chart/etcdmaint/values.yaml"
+    values = ROOT / "deploy/chart/etcdmaint/values.yaml"
     return dict(walk("values", _parsed(values)))
 
 
-def metrics(root):
+def metrics():
     """From the reference page, which another test holds equal to the declarations."""
-    page = (root / "docs/reference/metrics.md").read_text("utf-8")
+    page = (ROOT / "docs/reference/metrics.md").read_text("utf-8")
     rows = []
     for section in page.split("\n## "):
         shared = "".join(re.findall(r"^All have the labels ([^.]*)", section, re.MULTILINE))
         entries = re.findall(r"^\| `(\w+)` \| (\w+) \|([^|]*)\|", section, re.MULTILINE)
-        # The page of 0.8.0 has lists.
-        entries += re.findall(r"^- `(\w+)` \((\w+)([^)]*)\):", section, re.MULTILINE)
         rows += [(name, kind, shared + own) for name, kind, own in entries]
     return {name: [kind, *re.findall(r"`(\w+)`", labels)] for name, kind, labels in rows}
 
 
-def crds(root):
+def crds():
     found = {}
-    for path in sorted((root / "crds").glob("*.yaml")):
+    for path in sorted((ROOT / "crds").glob("*.yaml")):
         spec = _parsed(path)["spec"]
         for version in spec["versions"]:
             kind = f"{spec['names']['kind']}/{version['name']}"
