@@ -79,7 +79,6 @@ nav:
       - how-to/gitops.md
       - how-to/run-beside-cozystack.md
       - how-to/upgrade.md
-      - how-to/upgrade-from-earlier-releases.md
       - how-to/uninstall.md
   - Investigate and recover:
       - how-to/what-fills-my-etcd.md

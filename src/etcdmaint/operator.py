@@ -325,8 +325,7 @@ class Operator:
 
     def _show_state(self) -> None:
         """Have all controllers set their gauges. This is called at each scrape."""
-        standing_by = () if self._term.begun else self._contenders
-        for controller in (*self._protections, *standing_by, *self._term.controllers):
+        for controller in (*self._protections, *self._term.controllers):
             controller.show_metrics()
         show_compactors(self._compactors)
         export_failures((each.failing, len(tuple(each))) for each in self._controllers())

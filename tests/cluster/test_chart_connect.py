@@ -7,7 +7,6 @@ import yaml
 
 from tests.cluster.chart import CHART, ROOT, helm, named, of_kind, pods, rendered, template
 from tests.cluster.chart_rights import rights
-from tests.compat import offered
 
 pytestmark = pytest.mark.cluster
 
@@ -116,14 +115,8 @@ def test_every_mode_has_the_same_roles_and_none_may_change_a_job(tmp_path):
     assert [rule["verbs"] for rule in rules if "batch" in rule.get("apiGroups", [])] == [["list"]]
 
 
-def test_the_image_of_the_last_release_gets_only_values_that_it_knows(tmp_path):
-    found = rendered(tmp_path, f"{KUBEADM},connect.mode=off,image.tag=0.3.0-abc", "--no-hooks")
-    (pod,) = pods(of_kind(found, "Job"))
-    assert '--values={"mode":"off"}' in pod["containers"][0]["args"]
-
-
 @pytest.mark.parametrize("roles", ["false", "true"])
-def test_the_jobs_get_only_flags_and_fields_that_0_4_knows(tmp_path, roles):
+def test_the_jobs_get_only_flags_and_fields_that_0_12_knows(tmp_path, roles):
     """A pinned image of that release refuses any other."""
 
     def arguments(chart):
@@ -134,12 +127,7 @@ def test_the_jobs_get_only_flags_and_fields_that_0_4_knows(tmp_path, roles):
         found = pods(yaml.safe_load_all(text))
         return [re.sub(r'"hash":"\w+"', "", " ".join(p["containers"][0]["args"])) for p in found]
 
-    job, cron = arguments(CHART)
-    known = offered.load("commands", up_to="b230bc8f")["etcdmaint connect"]
-    for flag in ("--dial-timeout", "--command-timeout"):
-        assert flag in known
-        job, cron = (each.replace(f" {flag}=15s", "") for each in (job, cron))
-    assert [job, cron] == arguments(ROOT / "tests/compat/charts/b230bc8f.tgz")
+    assert arguments(CHART) == arguments(ROOT / "tests/compat/charts/0b170741.tgz")
 
 
 def test_the_cron_job_may_write_only_the_two_secrets(tmp_path):

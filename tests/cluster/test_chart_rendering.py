@@ -91,8 +91,6 @@ HOOK_OBJECTS = {
 HOOK_OWN = {
     ("batch", "jobs[x-etcdmaint-uninstall]"): {"get"},
     ("apps", "deployments[x-etcdmaint]"): {"get"},
-    ("apps", "deployments[x-etcdmaint-uninstall]"): {"get"},
-    ("apps", "deployments/scale[x-etcdmaint-uninstall]"): {"patch"},
     ("coordination.k8s.io", "leases[x-etcdmaint]"): {"get", "patch"},
     ("", "pods"): {"get"},
 }
@@ -441,8 +439,7 @@ def test_the_uninstall_hook_is_a_command_that_parses(rendered: Rendered, values:
     assert command == "finalizers"
     assert isinstance(finalizers, click.Command)
     given = finalizers.make_context("finalizers", flags).params
-    stops = job["metadata"]["annotations"]["helm.sh/hook"] == "pre-delete"
-    assert str(given["stop_deployment"]) == "sys/x-etcdmaint" + ("" if stops else "-uninstall")
+    assert str(given["stop_deployment"]) == "sys/x-etcdmaint"
     assert given["wait"] == 90
 
 
@@ -615,14 +612,12 @@ def test_the_defaults_are_those_that_work_on_a_saturated_node(rendered: Rendered
     assert {"--dial-timeout=15s", "--command-timeout=15s"} <= set(connect["args"])
 
 
-def test_the_log_level_is_passed_only_if_it_is_not_the_default(rendered: Rendered) -> None:
-    """An earlier image does not know the flag."""
-
+def test_the_log_level_is_info_unless_it_is_set(rendered: Rendered) -> None:
     def flags(*values: str) -> list[str]:
         pod = named(rendered(*values), "Deployment", "x-etcdmaint")["spec"]["template"]
         return [each for each in pod["spec"]["containers"][0]["args"] if "log-level" in each]
 
-    assert flags() == flags("--set=operator.logLevel=null") == []
+    assert flags() == flags("--set=operator.logLevel=null") == ["--log-level=info"]
     assert flags(*EVERYTHING) == ["--log-level=debug"]
 
 

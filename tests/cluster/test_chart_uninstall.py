@@ -9,6 +9,7 @@ import json
 import pytest
 import yaml
 
+from tests.cluster.chart import ROOT
 from tests.cluster.objects import condition, connect, path_of
 from tests.cluster.tables import only_row
 from tests.cluster.uninstalling import FINALIZER, HOOK, JOB, NOW, USER, Release
@@ -95,14 +96,16 @@ def test_a_wrong_image_can_be_corrected_and_its_late_hook_stops_nothing(plane, r
     release.create_hooks("helm")
     assert release.run_hook() == STAYS
 
-    # An image of 0.4.0 reads and scales what the flag names. It accepts NotFound, and no other error.
-    flags = dict(each.split("=") for each in release.arguments()[1:])
-    named = flags["--stop-deployment"].removeprefix("sys/")
-    assert release.get(DEPLOYMENT.replace("x-etcdmaint", named)) is None
-    assert plane.api.may(USER, "get", "apps", "deployments", "sys", named)
-    assert plane.api.may(USER, "patch", "apps", "deployments/scale", "sys", named)
     assert not plane.api.may(USER, "patch", "apps", "deployments/scale", "sys", "x-etcdmaint")
     assert release.get(DEPLOYMENT)["spec"]["replicas"] == 2
+
+
+def test_the_hook_of_0_12_finds_the_operator_although_its_flag_names_another(release):
+    release.source = ROOT / "tests/compat/charts/0b170741.tgz"
+    release.install()
+    release.create_hooks("helm")
+    assert f"--stop-deployment=sys/{HOOK}" in release.arguments()
+    assert release.run_hook() == STAYS
 
 
 @pytest.mark.parametrize("keep", ["true", "false"])

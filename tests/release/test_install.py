@@ -9,7 +9,6 @@ import shutil
 import subprocess
 import sys
 import sysconfig
-import tomllib
 from pathlib import Path
 
 import pytest
@@ -86,11 +85,6 @@ def assert_every_command(programs: Path, python: Path) -> None:
         assert etcdmaint.__version__ in run(programs / name, "--version")
     assert "--kubeconfig" in run(programs / "etcdmaint", "operator", "--help")
     assert run(python, "-I", "-c", IMPORT_EVERYTHING).startswith(str(python.parents[1]))
-
-
-def test_the_extras_of_earlier_releases_are_still_known() -> None:
-    project = tomllib.loads((ROOT / "pyproject.toml").read_text())["project"]
-    assert project["optional-dependencies"].keys() >= {"cli", "encryption", "operator"}
 
 
 def test_pip_installs_every_command_from_a_checkout(tmp_path: Path, checkout: Path) -> None:

@@ -157,13 +157,7 @@ async def _plan(
         notes.append(f"{title(obj)} stays absent. To create it, set connect.mode=protect")
 
     async def add_policy(manifest: Json) -> None:
-        try:
-            before = await stored(api, manifest)
-        except Forbidden:
-            # Earlier releases needed no right on policies with connect.policy=false.
-            if values.policy or values.mode or values.defrag_policy:
-                raise
-            return
+        before = await stored(api, manifest)
         candidate = WantedObject(
             header_of(manifest), before, flatten(manifest["spec"]), flatten(values.defrag_policy)
         )

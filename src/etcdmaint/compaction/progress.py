@@ -53,7 +53,6 @@ class Progress:
     outcome: AnnouncementTracker = field(init=False)
     _expected_from: float = field(init=False)
     """The monotonic time from which the gap until the next compaction counts."""
-    _swapped: bool = field(init=False, default=False)
     """Whether this compactor won its last round."""
 
     def __post_init__(self) -> None:
@@ -71,11 +70,6 @@ class Progress:
         """Whether nothing was compacted for more than two intervals."""
         gap = self.clock.monotonic() - self._expected_from
         return self.outcome.is_broken or gap > longest_gap(self.interval)
-
-    @property
-    def wins_in_vain(self) -> bool:
-        """Whether it has stalled although it won its last round. Only this replica knows why."""
-        return self.stalled and self._swapped
 
     def change_interval(self, interval: float) -> None:
         """Take a new interval, and count the gap until the next compaction from now."""
@@ -114,7 +108,6 @@ class Progress:
         """Record how a round of this compactor has ended. `held` is that round's outcome."""
         self.error = held.error
         self.nospace = held.nospace
-        self._swapped = held.swapped
         lost = held.result is Result.LOST
         if held.swapped:
             self.key_version = held.state.version

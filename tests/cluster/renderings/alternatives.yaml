@@ -752,6 +752,7 @@ spec:
         - operator
         - --listen-address=0.0.0.0:8080
         - --log-format=json
+        - --log-level=info
         - --lease-name=full
         - --lease-namespace=elsewhere
         - --lease-duration=137s
@@ -1438,7 +1439,6 @@ metadata:
     helm.sh/hook: pre-delete
     helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
     helm.sh/hook-weight: "0"
-    etcdmaint.io/operator-deployment: "full"
     etcdmaint.io/secrets-namespace: kube-system
 spec:
   backoffLimit: 2

@@ -1835,10 +1835,6 @@ metadata:
     helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
     helm.sh/hook-weight: "-5"
 rules:
-- apiGroups: [apps]
-  resources: [deployments/scale]
-  resourceNames: ["x-etcdmaint-uninstall"]
-  verbs: [patch]
 - apiGroups: [coordination.k8s.io]
   resources: [leases]
   resourceNames: ["etcd-maintenance"]
@@ -1851,7 +1847,7 @@ rules:
   verbs: [get]
 - apiGroups: [apps]
   resources: [deployments]
-  resourceNames: ["x-etcdmaint","x-etcdmaint-uninstall"]
+  resourceNames: ["x-etcdmaint"]
   verbs: [get]
 # Whether the Pod that holds the Lease is gone.
 - apiGroups: [""]
@@ -1963,7 +1959,6 @@ metadata:
     helm.sh/hook: 'post-delete '
     helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
     helm.sh/hook-weight: "0"
-    etcdmaint.io/operator-deployment: "x-etcdmaint"
     etcdmaint.io/secrets-namespace: kube-system
 spec:
   backoffLimit: 2
@@ -2003,7 +1998,7 @@ spec:
         args:
         - finalizers
         - --hook-job=sys/x-etcdmaint-uninstall
-        - --stop-deployment=sys/x-etcdmaint-uninstall
+        - --stop-deployment=sys/x-etcdmaint
         - --lease=sys/etcd-maintenance
         - --wait=2m
         env:

@@ -482,6 +482,7 @@ spec:
         - operator
         - --listen-address=0.0.0.0:8080
         - --log-format=json
+        - --log-level=info
         - --lease-name=x-etcdmaint
         - --lease-namespace=sys
         - --lease-duration=137s
@@ -659,10 +660,6 @@ metadata:
     helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
     helm.sh/hook-weight: "-5"
 rules:
-- apiGroups: [apps]
-  resources: [deployments/scale]
-  resourceNames: ["x-etcdmaint-uninstall"]
-  verbs: [patch]
 - apiGroups: [coordination.k8s.io]
   resources: [leases]
   resourceNames: ["x-etcdmaint"]
@@ -675,7 +672,7 @@ rules:
   verbs: [get]
 - apiGroups: [apps]
   resources: [deployments]
-  resourceNames: ["x-etcdmaint","x-etcdmaint-uninstall"]
+  resourceNames: ["x-etcdmaint"]
   verbs: [get]
 # Whether the Pod that holds the Lease is gone.
 - apiGroups: [""]
@@ -727,7 +724,6 @@ metadata:
     helm.sh/hook: 'post-delete '
     helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
     helm.sh/hook-weight: "0"
-    etcdmaint.io/operator-deployment: "x-etcdmaint"
 spec:
   backoffLimit: 2
   activeDeadlineSeconds: 390
@@ -755,7 +751,7 @@ spec:
         args:
         - finalizers
         - --hook-job=sys/x-etcdmaint-uninstall
-        - --stop-deployment=sys/x-etcdmaint-uninstall
+        - --stop-deployment=sys/x-etcdmaint
         - --lease=sys/x-etcdmaint
         - --wait=90s
         securityContext:

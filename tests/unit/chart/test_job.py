@@ -295,19 +295,16 @@ async def test_off_reaches_every_object_that_exists_also_if_its_etcd_is_away():
 
 async def test_without_a_policy_a_new_connection_does_not_change_etcd():
     cluster = Cluster()
-    cluster.forbidden = {Policy.kind}
     await cluster.run(policy=False)
     assert cluster.applied == {CONNECTION: HOST}
 
 
-@pytest.mark.parametrize(
-    "values", [{"policy": True}, {"mode": "off"}, {"defragPolicy": nest(NIGHTLY)}]
-)
-async def test_values_for_a_policy_that_may_not_be_read_fail_the_job(values):
+@pytest.mark.parametrize("policy", [True, False])
+async def test_a_policy_that_may_not_be_read_fails_the_job(policy):
     cluster = Cluster()
     cluster.forbidden = {Policy.kind}
     with pytest.raises(Forbidden):
-        await cluster.run(**{"policy": False} | values)
+        await cluster.run(policy=policy)
 
 
 async def test_an_invalid_new_policy_keeps_the_connection_from_being_created():

@@ -10,7 +10,6 @@ from etcdmaint.api.brake import Brake, BrakeScope
 from etcdmaint.api.conditions import Condition
 from etcdmaint.api.names import PAUSED_ANNOTATION
 from etcdmaint.api.protection import Incident, IncidentType
-from etcdmaint.compaction.progress import Progress
 from etcdmaint.compression.gateway_policy import GatewayRecord
 from etcdmaint.defrag.rule import MemberSizes
 from etcdmaint.errors import MemberUnreachable, NamespaceNotAllowed
@@ -191,13 +190,6 @@ def skips_the_member(it):
 
 def is_gone(it):
     it.is_gone = True
-
-
-def wins_in_vain(it):
-    it.lead(False)
-    progress = Progress(it.operator._clock, 300)
-    progress._swapped, it.seconds = True, 3600
-    it.track(it.contenders[0]).compaction.compactor = Mock(progress=progress)
 
 
 def forecast(it):
@@ -477,7 +469,6 @@ CAUSES = {
     },
     "EtcdCompactionStalled": {
         "for the leader": Cause(stalls, {"compaction_stalled": 1}, 5),
-        "a standby wins in vain": Cause(wins_in_vain, {"compaction_stalled": 1}, 5),
     },
     "EtcdDefragFailed": {
         "after a success": Cause(run_fails, {FAILURE: WELL_FOR, SUCCESS: WELL_FOR - 60}, 5),

@@ -61,10 +61,9 @@ async def test_members_stay_down(tmp_path, scene):
     assert firing(tmp_path, lambda _: down, 40) == expected
 
 
-@pytest.mark.parametrize("lacks", ["", "etcdmaint_quota_protection_reaches_majority"])
-async def test_a_reboot_raises_nothing(tmp_path, lacks):
+async def test_a_reboot_raises_nothing(tmp_path):
     well = await page()
-    down = {key: value for key, value in (await page(loses_members(1))).items() if key[0] != lacks}
+    down = await page(loses_members(1))
     assert not firing(tmp_path, lambda minute: down if 10 <= minute < 19 else well, HOUR)
 
 

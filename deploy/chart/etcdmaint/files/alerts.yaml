@@ -127,7 +127,7 @@ groups:
   - alert: EtcdProtectionCannotAct
     # An absent member is left to EtcdUnreachable while a majority answers and etcd is not full.
     # That alert misses a member that keeps coming back, so this one waits for half an hour of absence at most.
-    # Each process tells whether it reaches a majority. Up to 0.10.0, only the leader's check Quorum does.
+    # Each process tells whether it reaches a majority.
     # An unknown size waits five minutes longer: in an upgrade, the new operator runs before the Job has measured.
     expr: |-
       max by (cluster, namespace, name, kind, reason) (
@@ -137,8 +137,7 @@ groups:
           and on (cluster, namespace, name, kind) max by (cluster, namespace, name, kind) (etcdmaint_cluster_reachable) == 0
           and on (cluster, namespace, name, kind)
             max by (cluster, namespace, name, kind) (etcdmaint_cluster_alarm{alarm="NOSPACE"}) == 0
-          and on (cluster, namespace, name, kind) (
-            etcdmaint_quota_protection_reaches_majority or etcdmaint_cluster_check{check="Quorum", result="passed"})
+          and on (cluster, namespace, name, kind) etcdmaint_quota_protection_reaches_majority
           unless on (cluster, namespace, name, kind) (
             count_over_time((
               max by (cluster, namespace, name, kind) (etcdmaint_quota_protection_ready{reason="MemberUnreachable"})

@@ -108,7 +108,7 @@ spec:
   - name: measure
     image: {{ include "etcdmaint.image" . | quote }}
     imagePullPolicy: {{ include "etcdmaint.pullPolicy" . }}
-    {{- /* The variables ask for the measurement. An older image ignores them, but would refuse a new command. */}}
+    {{- /* The variables ask for the measurement. A pinned image of 0.12.0 ignores them, but would refuse a new command. */}}
     args: [--version]
     env: {{- list (dict "name" "ETCDMAINT_VOLUME_FOLDER" "value" $dataDir) $report | toYaml | nindent 4 }}
     securityContext: {{- merge $nobody (pick $security "seccompProfile" "seLinuxOptions" "appArmorProfile") | toYaml | nindent 6 }}
@@ -270,8 +270,7 @@ may refuse the Deployment: the Job then gives up, and a correction of those valu
 {{- $revision := dict "namespace" (include "etcdmaint.namespace" .) "name" (include "etcdmaint.fullname" .) "hash" (include "etcdmaint.connectHash" .) -}}
 {{- if not .Values.rbac.create }}{{ $_ := set $revision "customRoles" true }}{{ end -}}
 {{- $values := include "etcdmaint.connectValues" . | fromJson -}}
-{{- /* Reused values can keep the image of 0.3.0, which refuses this field. */ -}}
-{{- if not (hasPrefix "0.3." (toString .Values.image.tag)) }}{{ $_ := set $values "revision" $revision }}{{ end -}}
+{{- $_ := set $values "revision" $revision -}}
 {{- $flags := list (print "--values=" (toJson $values)) -}}
 {{- /* Beside --values, this flag turns nothing on. It lets the Job make a policy, which values of earlier releases can forbid. */ -}}
 {{- if dig "policy" true .Values.connect }}{{ $flags = append $flags "--policy" }}{{ end -}}

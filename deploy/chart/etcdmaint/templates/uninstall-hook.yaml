@@ -9,10 +9,8 @@
 {{- $operator := include "etcdmaint.fullname" . }}
 {{- /*
 Helm removes a release although its post-delete hook fails, as it does with a wrong image. That hook must never stop
-an operator. Images before 0.5.0 always scale --stop-deployment, so the flag names a Deployment that does not exist.
-*/}}
-{{- $stopped := $name }}
-{{- /*
+an operator, so it gets no right to scale one.
+
 Keep the space after post-delete and PostDelete. Argo CD before 3.4 never finishes a delete hook that has a
 ClusterRole: it looks for the role in a namespace, and fails to create it again. The space hides the hook from
 Argo CD up to 3.3.2. Helm and later releases of Argo CD trim it.
@@ -23,7 +21,6 @@ Argo CD up to 3.3.2. Helm and later releases of Argo CD trim it.
 A finalizer holds the CRD, and `helm uninstall --wait` waits for that before a post-delete hook. Argo CD deletes no
 CRD. With both annotations it runs the Job twice, and only the second run acts.
 */}}
-{{- $stopped = $operator }}
 {{- $hook = merge (dict "helm.sh/hook" "pre-delete" "argocd.argoproj.io/hook" "PostDelete ") $hook }}
 {{- end }}
 {{- $first := merge (dict "helm.sh/hook-weight" "-5") $hook }}
@@ -44,10 +41,12 @@ metadata:
   labels: {{- include "etcdmaint.labels" . | nindent 4 }}
   annotations: {{- toYaml $first | nindent 4 }}
 rules:
+{{- if not .Values.crds.keep }}
 - apiGroups: [apps]
   resources: [deployments/scale]
-  resourceNames: [{{ quote $stopped }}]
+  resourceNames: [{{ quote $operator }}]
   verbs: [patch]
+{{- end }}
 - apiGroups: [coordination.k8s.io]
   resources: [leases]
   resourceNames: [{{ include "etcdmaint.leaseName" . | quote }}]
@@ -60,7 +59,7 @@ rules:
   verbs: [get]
 - apiGroups: [apps]
   resources: [deployments]
-  resourceNames: {{ list $operator $stopped | uniq | toJson }}
+  resourceNames: [{{ quote $operator }}]
   verbs: [get]
 # Whether the Pod that holds the Lease is gone.
 - apiGroups: [""]
@@ -187,7 +186,6 @@ metadata:
   labels: {{- include "etcdmaint.labels" . | nindent 4 }}
   annotations: {{- toYaml $hook | nindent 4 }}
     helm.sh/hook-weight: "0"
-    etcdmaint.io/operator-deployment: {{ quote $operator }}
     {{- if .Values.connect.profile }}
     etcdmaint.io/secrets-namespace: kube-system
     {{- end }}
@@ -215,7 +213,7 @@ spec:
         args:
         - finalizers
         - --hook-job={{ $namespace }}/{{ $name }}
-        - --stop-deployment={{ $namespace }}/{{ $stopped }}
+        - --stop-deployment={{ $namespace }}/{{ $operator }}
         - --lease={{ $namespace }}/{{ include "etcdmaint.leaseName" . }}
         - --wait={{ .Values.uninstallHook.wait }}
         {{- range .Values.watchNamespaces }}

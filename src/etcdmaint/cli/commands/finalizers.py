@@ -124,8 +124,8 @@ async def _uninstall(
     if hook and (obstacle := await hook.obstacle(api)):
         return f"No finalizer was removed: {obstacle}"
     count = await strip(api, namespaces)
-    # The charts before 0.5.0 give the Job the right for neither of the next two changes, so a refusal only
-    # warns.
+    # A person who runs this by hand may lack the rights for the next two changes. The finalizers are gone by
+    # then, so a refusal only warns.
     try:
         await mark_connections(api, namespaces)
     except Forbidden as error:

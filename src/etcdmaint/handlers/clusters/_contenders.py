@@ -31,7 +31,6 @@ from etcdmaint.handlers.clusters.etcd_monitor import ConnectionIntervals, EtcdMo
 from etcdmaint.handlers.runtime.dependencies import Dependencies
 from etcdmaint.kube.client import Json
 from etcdmaint.kube.resources import ETCD_CLUSTERS, ObjectRef
-from etcdmaint.observability import metrics
 
 
 class ContenderController(CompactingController[Contender]):
@@ -81,15 +80,6 @@ class ContenderController(CompactingController[Contender]):
         except EtcdError:  # the leader reports it
             it.etcd.distrust()
         return self._intervals.interval if it.etcd.client else self._intervals.retry
-
-    def show_metrics(self) -> None:
-        """On a standby, export a stall if its own rounds are won but compact nothing.
-
-        A leader of an earlier release trusts the election's key, and would not show that stall.
-        """
-        for tracked in self:
-            if tracked.compaction.compactor and tracked.compaction.compactor.progress.wins_in_vain:
-                metrics.COMPACTION_STALLED.show(True, *tracked.ref.key)
 
 
 class ConnectionContenders(ContenderController):

@@ -14,9 +14,9 @@ from etcdmaint.kube.client import Json, KubeApi, NotFound, read_exactly
 from etcdmaint.kube.resources import ObjectRef
 
 _OPERATOR = "etcdmaint.io/operator-deployment"
-"""Names the Deployment in place of --stop-deployment, which the images before 0.5.0 always scale to zero."""
+"""The chart of 0.12.0 names the Deployment here. Its --stop-deployment can name one that does not exist."""
 _SECRETS = "etcdmaint.io/secrets-namespace"
-"""Set if the Job may delete the connect Job's Secrets. Older images would refuse a flag for that."""
+"""Set if the Job may delete the connect Job's Secrets. The image of 0.12.0 would refuse a flag for that."""
 _RELEASE = "meta.helm.sh/release-name"
 """Helm's library puts this annotation on what it installs, in any program. `helm template` does not."""
 _IGNORE_HOOKS = ("kubectl", "kustomize-controller")

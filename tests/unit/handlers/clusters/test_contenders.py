@@ -8,12 +8,10 @@ import pytest
 
 from etcdmaint.api.connection import ETCD_CONNECTIONS
 from etcdmaint.compaction.compactor import Compactors
-from etcdmaint.errors import MemberUnreachable, RPCTimeout
 from etcdmaint.handlers.clusters._contenders import ClusterContenders, ConnectionContenders
 from etcdmaint.handlers.clusters.etcd_monitor import ConnectionIntervals
 from etcdmaint.kube.client import Unavailable
 from etcdmaint.kube.resources import ETCD_CLUSTERS
-from etcdmaint.observability import metrics
 from tests.unit.clock import settle
 from tests.unit.handlers.etcds import COMPACT, World
 
@@ -134,19 +132,3 @@ async def test_a_standby_refuses_a_short_interval_beside_kubernetes_without_an_e
     await scene.replica()
     await scene.write_for(60)
     assert (scene.etcd.txns, scene.events) == ([], [])
-
-
-@pytest.mark.parametrize(
-    ("rpc", "error", "shown"),
-    [("compact", RPCTimeout("late"), [1]), ("txn", MemberUnreachable("cut off"), [])],
-)
-async def test_a_standby_shows_a_stall_only_if_it_wins_in_vain(
-    scene, monkeypatch, rpc, error, shown
-):
-    await scene.replica()
-    await scene.write_for(EVERY)
-    scene.etcd.refuse = lambda asked: error if asked == rpc else None
-    await scene.clock.advance(3 * EVERY)
-    monkeypatch.setattr(metrics.COMPACTION_STALLED, "samples", [])
-    scene.contenders.show_metrics()
-    assert [each.value for each in metrics.COMPACTION_STALLED.samples] == shown
