@@ -105,7 +105,7 @@ async def read_from(member: MemberClient, prefix: str, *, serializable: bool) ->
 
 async def read_keys(cluster: ClusterClient, prefix: str) -> GatewayKeys:
     """Read the keys from any member, linearizably."""
-    return (await ask_any(cluster, partial(read_from, prefix=prefix)))[1]
+    return (await ask_any(cluster, partial(read_from, prefix=prefix, serializable=False)))[1]
 
 
 async def mark(cluster: ClusterClient, keys: GatewayKeys, names: Iterable[str]) -> None:
