@@ -99,7 +99,7 @@ def serves_ours(plane: ControlPlane) -> bool | None:
         if error.status in (404, 429):
             return None
         raise
-    ours = missing_additions(published) == ()
+    ours = missing_additions(published, "EtcdDefrag") == ()
     return ours if ours == ("dryRun" in kept["spec"]) else None
 
 

@@ -72,7 +72,7 @@ async def test_a_key_that_is_missing_at_the_same_revision_is_found(etcd_cluster_
         ref = ObjectRef(ETCD_CONNECTIONS, "default", "etcd", "uid")
         monitor = EtcdMonitor(deps, ref, ConnectionIntervals(rpc_timeout=20))
         for _ in range(2):
-            assert (await monitor.measure(1)).healthy.reason == "MembersDiffer"
+            assert (await monitor.measure(1, compaction_gap=0.0)).healthy.reason == "MembersDiffer"
 
 
 async def test_two_clusters_with_one_id_are_found_whichever_is_given_first(etcd_cluster_factory):

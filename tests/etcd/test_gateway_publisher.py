@@ -77,7 +77,9 @@ class Publisher(GatewayPublisher):
         """What an object with this one entry comes to."""
         entry = {"resources": select, "algorithm": "Deflate"}
         spec = {"resources": [entry], "gateway": {"compress": compress}}
-        return await self.converge(cluster, StorageCompressionSpec.model_validate(spec))
+        return await self.converge(
+            cluster, StorageCompressionSpec.model_validate(spec), edited=False
+        )
 
     def record(self, etcd: EtcdCluster, name: str, revision: int) -> None:
         """Have a gateway that goes by the policy of this revision."""
@@ -263,7 +265,7 @@ async def test_no_gateway_is_missed_where_nothing_is_selected(
     """The way back ends without an alert, also when the gateways are removed."""
     publisher = Publisher(monkeypatch)
     spec = StorageCompressionSpec.model_validate({"resources": [], "gateway": {}})
-    said, _ = await publisher.converge(client, spec)
+    said, _ = await publisher.converge(client, spec, edited=False)
     assert (said.status, said.reason) == (True, "Converged")
 
 

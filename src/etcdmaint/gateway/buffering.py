@@ -150,9 +150,9 @@ class MessageReader:
         connection: Http2Connection,
         stream: Stream,
         budget: Budget,
-        onward: Stream | None = None,
+        onward: Stream,
     ) -> None:
-        self._onward = onward or stream
+        self._onward = onward
         self._connection = connection
         self._stream = stream
         self._budget = budget

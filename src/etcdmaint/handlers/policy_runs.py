@@ -21,7 +21,7 @@ from etcdmaint.api.names import (
     PAUSED_ANNOTATION,
     POLICY_LABEL,
 )
-from etcdmaint.api.objects import ClusterKey, cluster_of, part_of
+from etcdmaint.api.objects import ClusterKey, part_of
 from etcdmaint.api.policy import DEFRAG_POLICIES, EtcdDefragPolicy
 from etcdmaint.api.schema import parse
 from etcdmaint.api.vocabulary import (
@@ -58,7 +58,7 @@ class RunIndex:
     paused: set[str] = field(default_factory=set)
     """The runs whose status says that they have stopped for a pause."""
 
-    def put(self, obj: Json, cluster: ClusterKey | None = None) -> None:
+    def put(self, obj: Json, cluster: ClusterKey) -> None:
         """Add or update an EtcdDefrag. `cluster` is its resolved clusterRef."""
         uid = obj["metadata"]["uid"]
         status = EtcdDefragStatus.of(obj)
@@ -66,7 +66,7 @@ class RunIndex:
         if phase.terminal:
             self.unfinished.pop(uid, None)
         else:
-            self.unfinished[uid] = cluster or cluster_of(obj)
+            self.unfinished[uid] = cluster
         (self.fresh.discard if phase else self.fresh.add)(uid)
         progressing = find_condition(status.conditions, DefragCondition.PROGRESSING) or {}
         (self.paused.add if progressing.get("reason") == PAUSED else self.paused.discard)(uid)

@@ -16,7 +16,7 @@ import yaml
 from etcdmaint import yaml_reader
 from etcdmaint.api.containers import flag_spans, parse_flags
 from etcdmaint.api.objects import part_of
-from etcdmaint.kube._known_servers import ServerPod, hosts_at, server_pods
+from etcdmaint.kube._known_servers import ServerPod, hosts_at
 from etcdmaint.kube.client import KubeApi, NotFound
 from etcdmaint.kube.resources import CONFIG_MAPS
 
@@ -143,10 +143,3 @@ def find_dropped(
         return settings.fault if settings else ""
     proven = (pod for pod in pods if pod.host not in hosts_at(direct))
     return changed_flags(settings, proven, ETCD_FLAGS)
-
-
-async def dropped_by_upgrade(api: KubeApi, direct: Collection[str] = ()) -> str:
-    """Read kubeadm-config and the Pods, and return what `find_dropped` says. Raises KubeError."""
-    settings = await read_kubeadm_settings(api)
-    pods = await server_pods(api) if settings and not settings.fault else ()
-    return find_dropped(settings, pods, direct)

@@ -31,7 +31,6 @@ from etcdmaint.health.room import ValueSizes
 from etcdmaint.kube.leases import LeaseTiming
 from etcdmaint.rollout.migrations import defragmentation
 from etcdmaint.rollout.plan import PendingValue
-from etcdmaint.rollout.portions import migrate_in_portions
 from etcdmaint.storage.value_sizes import ValueSizeSampler
 from etcdmaint.target import Target
 from tests.cluster.objects import CONNECTION_API, DEFRAG_API, path_of
@@ -41,6 +40,7 @@ from tests.life.virtual.etcd import QUOTA, Etcd
 from tests.life.virtual.loop import PROCESS, Process, VirtualLoop
 from tests.life.virtual.rpc import Network
 from tests.life.virtual.store import Block, Store, in_file
+from tests.unit.rollout.portions import migrate_in_portions
 
 _CRITICAL, _NOTICED_WITHIN = 10.0, 15.0
 _TICK, _BACKGROUND = 0.5, 10.0
@@ -506,7 +506,7 @@ class VirtualStage(logging.Handler):
 
 
 class _Chore:
-    """Implements `PortionWriter`. Objects are written and deleted at 100 a second."""
+    """A writer for `migrate_in_portions`. Objects are written and deleted at 100 a second."""
 
     def __init__(self, stage, connection):
         self._stage, self._connection = stage, connection

@@ -43,7 +43,9 @@ async def operator_round(stage):
     await stage.grow()
     compactors, etcd = Mock(), Mock(client=await stage.connect(), target=stage.target)
     compactors.join.return_value = None
-    request = CompactionRequest(Mock(clock=stage), compactors, Mock(key=()), etcd, "")
+    request = CompactionRequest(
+        Mock(clock=stage), compactors, Mock(key=()), etcd, "", AsyncMock(return_value=True)
+    )
     await request.reconcile({"metadata": {}}, INTERVAL)
     await stage.regular_round(compactors)
 

@@ -11,7 +11,7 @@ import pytest
 
 from etcdmaint.api.vocabulary import CompressionStage as Stage
 from etcdmaint.compression.document import Problem
-from etcdmaint.compression.policy import Policy, problems
+from etcdmaint.compression.policy import Policy, judge
 from etcdmaint.errors import InvalidInput
 
 from .vectors import for_each
@@ -26,11 +26,11 @@ def load(case: dict[str, Any]) -> Policy:
 
 
 def faults(case: dict[str, Any]) -> tuple[Problem, ...]:
-    return problems(
+    return judge(
         case["config"].encode(),
         stage=Stage(case["stage"]),
         min_compatibility_version=case["min_compatibility_version"],
-    )
+    )[1]
 
 
 @for_each("draft_policies", verdict="valid")

@@ -15,6 +15,7 @@ from etcdmaint.handlers.runtime.authority import Authority
 from etcdmaint.handlers.runtime.dependencies import Dependencies
 from etcdmaint.handlers.runtime.environment import DefragEnvironment
 from etcdmaint.handlers.runtime.status import read_state
+from etcdmaint.kube.targets._resolver import ClusterResolver
 from etcdmaint.kube.targets.clusters import Clusters
 from tests.unit.defrag.interference import Scene
 from tests.unit.defrag.pretended import timeless
@@ -47,7 +48,7 @@ class Operator(Scene):
         self.stored(resource)["metadata"]["annotations"] = {name: "true"}
 
     def reconcile(self):
-        authority = Authority(self.api, self)
+        authority = Authority(self.api, self, resolver=ClusterResolver())
         authority.check = AsyncMock()  # it reads the installed CRDs
         deps = Dependencies(
             api=self.api,

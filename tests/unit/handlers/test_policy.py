@@ -20,6 +20,7 @@ from etcdmaint.handlers.policy import PolicyController
 from etcdmaint.handlers.runtime.authority import Authority, Deferral
 from etcdmaint.kube.client import Forbidden, Rejected, Unavailable
 from etcdmaint.kube.resources import ETCD_CLUSTERS, ObjectRef
+from etcdmaint.kube.targets._resolver import ClusterResolver
 from tests.unit.clock import START, settle
 from tests.unit.handlers.policies import CLUSTER, Defrags, Json, World, full
 from tests.unit.handlers.scraping import shown
@@ -372,7 +373,7 @@ async def test_a_policy_of_another_controller_gets_one_event_and_no_status() -> 
 async def test_a_run_that_another_controller_has_abandoned_holds_up_no_policy(own: bool) -> None:
     """And it is no orphan of this operator."""
     world = World()
-    authority = Authority(world.api, world.clock, accept_older_crd=True)
+    authority = Authority(world.api, world.clock, accept_older_crd=True, resolver=ClusterResolver())
     deps = replace(world.deps, authority=authority)
     world.defrags = DefragController(deps)
     world.policies = PolicyController(deps, world.defrags)

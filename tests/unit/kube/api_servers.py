@@ -9,6 +9,7 @@ from typing import Any, cast
 
 from etcdmaint.api.names import Resource
 from etcdmaint.compression.resources import Keyspace, Location
+from etcdmaint.kube._known_servers import known_servers
 from etcdmaint.kube.api_servers import Routes, check_routes
 from etcdmaint.kube.client import Forbidden, KubeApi, NotFound, Unavailable, format_micro_time
 from etcdmaint.kube.resources import LEASES, PODS
@@ -80,7 +81,8 @@ class ApiServers(FakeApi):
     async def check(self, plural: str = "configmaps", group: str = "") -> Routes:
         """What is found out about a resource."""
         prefix = Keyspace().prefix(group, plural)
-        return await check_routes(cast("KubeApi", self), group, plural, prefix, self.count)
+        api = cast("KubeApi", self)
+        return await check_routes(api, group, plural, prefix, self.count, await known_servers(api))
 
 
 class One:

@@ -6,6 +6,7 @@ from unittest.mock import AsyncMock
 import pytest
 
 from etcdmaint.clock import SystemClock
+from etcdmaint.compression.resources import Keyspace
 from etcdmaint.errors import ClusterNotHealthy
 from etcdmaint.health.room import QuotaUsage
 from etcdmaint.rollout import _batches
@@ -13,7 +14,7 @@ from etcdmaint.rollout._batch_plan import forecast_batches, is_worth_defragmenti
 from etcdmaint.rollout._batches import Batches, RoomMaker, UnwrittenValues
 from etcdmaint.rollout._worklist import Worklist
 from etcdmaint.rollout.plan import PendingValue
-from etcdmaint.rollout.rewrite import Goal, Rewriter
+from etcdmaint.rollout.rewrite import Goal, RewritePass, Rewriter
 from etcdmaint.storage.scan import EVERYTHING, Scanner, ScanProgress
 from etcdmaint.storage.source import ClusterSource
 from tests.unit.cli.compressed_pods import FRAME, KEY
@@ -189,7 +190,7 @@ def test_upper_bounds_of_sizes_cause_no_defragmentation_by_themselves(last_batch
     assert is_worth_defragmenting(work, usage, last_batch, last_batch) is is_worth
 
 
-async def test_a_rewriter_that_has_found_no_room_goes_on_with_the_same_progress():
+async def test_a_rewriter_that_has_found_no_room_writes_the_value_in_a_later_pass():
     etcd = FakeEtcd()
     etcd.write(KEY, FRAME)
     etcd.fill(0.1, file=0.96)
@@ -199,9 +200,11 @@ async def test_a_rewriter_that_has_found_no_room_goes_on_with_the_same_progress(
         lock=Alone(),
         bytes_per_second=None,
     )
-    rewriter = Rewriter(etcd, scanner, SystemClock(), None, AsyncMock())
-    progress = ScanProgress()
+    rewriter = Rewriter(etcd, scanner, SystemClock(), None, Keyspace(), None)
+    maker = RoomMaker(AsyncMock(), feed=scanner.feed)
     with pytest.raises(ClusterNotHealthy):
-        await rewriter.run(progress, Goal())
+        await rewriter.write(await RewritePass.scan(scanner, ScanProgress(), Goal()), maker)
     etcd.fill(0.1)
-    assert (await rewriter.run(progress, Goal())).written == 1
+    found = await RewritePass.scan(scanner, ScanProgress(), Goal())
+    await rewriter.write(found, maker)
+    assert found.report.written == 1

@@ -123,13 +123,7 @@ async def rewrite_all(
         if found:
             maker = replace(maker, announce=None)
         rewriter = Rewriter(
-            etcd.cluster,
-            etcd.scanner,
-            SystemClock(),
-            target.quota_bytes,
-            maker.compact,
-            scope.keyspace,
-            target,
+            etcd.cluster, etcd.scanner, SystemClock(), target.quota_bytes, scope.keyspace, target
         )
         for _ in range(_MAX_PASSES):
             found = found or await find_values(scope, etcd, form, encrypted=encrypted)

@@ -79,7 +79,7 @@ class ConnectionPool:
         address: object,
         dial: Callable[[], Awaitable[ClusterClient]],
         clock: Clock,
-        namespace: str = "",
+        namespace: str,
         *,
         own_dial: bool = False,
     ) -> SharedConnection:

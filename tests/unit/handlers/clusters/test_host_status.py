@@ -103,5 +103,5 @@ async def test_the_first_connection_reads_the_pods_and_only_a_measurement_reads_
     await world.clock.advance(300)
     await monitor.open(1)
     assert memory() == [2 * GIB]
-    assert (await monitor.measure(1)).hosts[0].memory.bytes == GIB
+    assert (await monitor.measure(1, compaction_gap=0.0)).hosts[0].memory.bytes == GIB
     assert memory() == [GIB]

@@ -78,7 +78,7 @@ async def test_each_cluster_is_scraped_once_in_five_minutes_and_not_all_at_once(
     for _ in range(11):
         for each in many:
             each.client.metrics_asked = 0
-            await each.measure(1)
+            await each.measure(1, compaction_gap=0.0)
         scraped.append(sum(bool(each.client.metrics_asked) for each in many))
         await world.clock.advance(30)
     assert (scraped[0], sum(scraped[1:])) == (40, 40)
@@ -125,7 +125,7 @@ async def dials_at_a_silent_etcd(*users, one_after_the_other=False):
             raise MemberUnreachable(address)
 
         with pytest.raises(MemberUnreachable, match=address) as raised:
-            await pool.acquire("uid", address, dial, clock, own_dial=own_dial)
+            await pool.acquire("uid", address, dial, clock, "", own_dial=own_dial)
         return raised  # as a monitor keeps its error
 
     if one_after_the_other:

@@ -137,7 +137,7 @@ def test_a_prefix_that_is_too_long_does_not_make_names_into_resources() -> None:
             for name in (b"hunter2", b"my.hunter2")
         )
         progress = ScanProgress(revisions=[7], keys=2, finished=True)
-        audit = summarize(statistics, progress, 0xAB, NOON, NOON)
+        audit = summarize(statistics, progress, 0xAB, NOON, NOON, None)
         assert "hunter2" not in json.dumps(audit.to_wire())
         assert sum(each.values for each in audit.resources) == 2
 
@@ -272,7 +272,9 @@ async def test_reversible_counts_the_pages_of_the_uncompressed_values(in_use, re
         etcd.write(b"/registry/pods/ns/%d" % number, encode(b'{"a":"%s"}' % (b"x" * 2100)))
     etcd.fill(in_use)
     deps = SimpleNamespace(dial=AsyncMock(return_value=etcd), clock=SystemClock())
-    audit = await count_stored(deps, Target(seeds=()), bytes_per_second=1 << 30, timeout=5)
+    audit = await count_stored(
+        deps, Target(seeds=()), bytes_per_second=1 << 30, timeout=5, policy=None, gateways=False
+    )
     assert audit.reversible is reversible
 
 

@@ -185,7 +185,9 @@ async def converge(scene, probes, compress=("configmaps", "pods")):
         {"resources": ["pods"], "algorithm": "Deflate", "minSize": "4Ki"},
     ]
     spec = WITHOUT | {"resources": entries, "gateway": {"compress": [*compress]}}
-    await scene.publisher.converge(scene.etcd, StorageCompressionSpec.model_validate(spec))
+    await scene.publisher.converge(
+        scene.etcd, StorageCompressionSpec.model_validate(spec), edited=False
+    )
     return GatewayPolicy.parse(scene.etcd.value(POLICY))
 
 

@@ -70,7 +70,7 @@ class Gateways(Scene):
         publisher = gateway.GatewayPublisher(self, self.deps.clock, "/registry", 600)
         why_go_on = partial((room or RoomToStop(self.deps, 5)).obstacle, None)
         spec = StorageCompressionSpec.model_validate(spec)
-        return (await publisher.converge(self.etcd, spec, why_go_on=why_go_on))[0]
+        return (await publisher.converge(self.etcd, spec, why_go_on=why_go_on, edited=False))[0]
 
 
 @pytest.fixture

@@ -15,6 +15,7 @@ from etcdmaint.handlers.runtime.dependencies import Dependencies
 from etcdmaint.handlers.runtime.environment import DefragEnvironment
 from etcdmaint.kube.events import EventSink
 from etcdmaint.kube.resources import EVENTS, ObjectRef
+from etcdmaint.kube.targets._resolver import ClusterResolver
 from etcdmaint.kube.targets.clusters import Clusters
 from tests.unit.kube.fakes import FakeApi, FakeLeadership
 
@@ -58,7 +59,7 @@ def deps(api: Api, **changes: Any) -> Dependencies:
         **{
             "api": api,
             "clusters": Clusters(api, AddressMap()),
-            "authority": Authority(api, api.clock),
+            "authority": Authority(api, api.clock, resolver=ClusterResolver()),
             "events": EventSink(api, api.clock, instance="pod-0"),
             "leadership": FakeLeadership(),
             "clock": api.clock,

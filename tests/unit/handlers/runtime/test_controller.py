@@ -10,6 +10,7 @@ import kopf
 import pytest
 
 from etcdmaint.errors import InvalidInput
+from etcdmaint.handlers.runtime.controller import watch_kind
 from etcdmaint.kube.client import Unavailable
 from etcdmaint.kube.resources import ETCD_CLUSTERS
 from tests.unit.clock import settle
@@ -253,7 +254,7 @@ async def test_kopf_only_watches_and_hands_over_what_it_saw() -> None:
     """No daemon and no timer: either would put a finalizer on the object, which may be another client's."""
     house, registry = House(), kopf.OperatorRegistry()
     for controller in (house.connections, house.clusters):
-        controller.watch(registry)
+        watch_kind(registry, controller.resource, lambda only=controller: (only,))
     assert not registry._spawning.get_all_handlers()
     assert not registry._changing.get_all_handlers()
     notes: Any = registry._watching.get_all_handlers()

@@ -1,0 +1,13 @@
+"""Runs `Batches` on a model of etcd, for values whose sizes are upper bounds."""
+
+from etcdmaint.rollout._batches import Batches, RoomMaker
+from etcdmaint.rollout._worklist import Worklist
+
+
+async def migrate_in_portions(values, writer, *, history=0):
+    """`writer` has the coroutines `usage`, `write`, `compact` and `defragment`."""
+    work = Worklist()
+    work.add(values)
+    work.is_exact = False
+    maker = RoomMaker(writer.compact, writer.defragment)
+    await Batches(work, writer.usage, writer.write, maker, history).run()
