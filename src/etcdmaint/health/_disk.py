@@ -16,8 +16,8 @@ from dataclasses import dataclass
 from typing import Protocol
 
 from etcdmaint.api.vocabulary import SizeSource
-from etcdmaint.etcd._local_disk import SEGMENT, MeasuredDisk
-from etcdmaint.etcd._raft_log import STEADY_SEGMENTS
+from etcdmaint.etcd._local_disk import MeasuredDisk
+from etcdmaint.etcd._raft_log import SEGMENT, STEADY_SEGMENTS
 from etcdmaint.etcd.host import Host, Size, smallest
 from etcdmaint.etcd.metrics import MemberMetrics
 from etcdmaint.etcd.types import MemberStatus

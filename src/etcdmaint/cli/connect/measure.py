@@ -12,8 +12,7 @@ from datetime import UTC, datetime
 from pathlib import Path
 
 from etcdmaint.cli.source.connection import ConnectionOptions
-from etcdmaint.etcd._local_disk import SEGMENT
-from etcdmaint.etcd._raft_log import OPEN_SEGMENTS
+from etcdmaint.etcd._raft_log import OPEN_SEGMENTS, SEGMENT
 from etcdmaint.etcd.cluster import ClusterClient
 from etcdmaint.etcd.discovery import advertised
 from etcdmaint.etcd.endpoint import Endpoint, hosts_of

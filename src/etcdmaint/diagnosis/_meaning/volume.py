@@ -21,7 +21,7 @@ from etcdmaint.diagnosis._model.calls import Verb
 from etcdmaint.diagnosis._model.effects import Effect
 from etcdmaint.diagnosis.findings import Facts, Finding, Role, State, Step
 from etcdmaint.diagnosis.summary import MemberReport
-from etcdmaint.etcd._local_disk import SEGMENT
+from etcdmaint.etcd._raft_log import SEGMENT
 from etcdmaint.health._backups import BackupState, backup_of
 from etcdmaint.health._disk import OVERRUN, Disk, with_sizes
 from etcdmaint.health.room import copied_beside

@@ -30,7 +30,7 @@ from etcdmaint.diagnosis._remedies.defrag_steps import advised_run
 from etcdmaint.diagnosis._remedies.deletion import why_nospace_blocks_deletion
 from etcdmaint.diagnosis._remedies.purge_steps import deletion_steps, is_disposable, prefix_in_etcd
 from etcdmaint.diagnosis.findings import Facts, Role, Step
-from etcdmaint.etcd._local_disk import SEGMENT
+from etcdmaint.etcd._raft_log import SEGMENT
 from etcdmaint.health.quota import NEARLY_FULL, has_room
 from etcdmaint.quantities import format_size
 from etcdmaint.storage.account import OLD

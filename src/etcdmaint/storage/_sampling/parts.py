@@ -59,6 +59,7 @@ class SampledRange:
 
     @property
     def unread(self) -> int:
+        """How many of its keys have not been read."""
         return self.count - len(self.read)
 
     @property
@@ -126,6 +127,7 @@ class RangeSampler:
     link: Link = field(default_factory=Link)
 
     async def range(self, start: bytes, end: bytes, **options: Any) -> RangeResult:
+        """Send one Range request, when the link has a free slot."""
         async with self.link.slots:
             return await self.member.range(start, end, serializable=True, **options)
 
