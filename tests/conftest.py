@@ -76,7 +76,7 @@ def patient_command_line(
 ) -> PatientCommandLine:
     """`etcdmaint` in this process, with the patience that real servers need."""
     # Whoever runs the tests may have a cluster of their own.
-    monkeypatch.setattr("etcdmaint.cli.source._identity.DEFAULT_KUBECONFIG", os.devnull)
+    monkeypatch.setattr("etcdmaint.cli.diagnosis.identity.DEFAULT_KUBECONFIG", os.devnull)
     return PatientCommandLine(capsys, monkeypatch)
 
 

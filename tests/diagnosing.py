@@ -15,9 +15,9 @@ import pytest
 
 from etcdmaint.cli import console
 from etcdmaint.cli.commands import diagnose as command
-from etcdmaint.cli.reports import conclusions
-from etcdmaint.diagnosis._measuring import contents
-from etcdmaint.health.result import CheckName
+from etcdmaint.cli.diagnosis import report as conclusions
+from etcdmaint.diagnosis.measuring import contents
+from etcdmaint.health.check_result import CheckName
 
 # Subjects for `Diagnosed.about`.
 FULL = "takes no writes: "

@@ -1,8 +1,8 @@
 """Samples a store and counts each of its resources, with the parts that `diagnose` uses."""
 
-from etcdmaint.storage._sampling.live_sample import sample_live
 from etcdmaint.storage.groups import By, Grouper
-from etcdmaint.storage.sample import ResourceSample
+from etcdmaint.storage.sampling.estimate import ResourceSample
+from etcdmaint.storage.sampling.live_sample import sample_live
 
 
 async def sample(client, keyspace, decrypt_for):

@@ -10,7 +10,7 @@ from typing import Any
 
 import yaml
 
-from scripts.generate._page import table_head, table_row, write_or_check
+from scripts.generate.page import table_head, table_row, write_or_check
 
 ROOT = Path(__file__).resolve().parents[2]
 PAGE = ROOT / "docs" / "reference" / "custom-resources.md"

@@ -9,7 +9,7 @@ from typing import Any
 
 from etcdmaint.observability import gateway, metrics
 from etcdmaint.observability.metrics import StateGauge
-from scripts.generate._page import table_head, table_row, write_or_check
+from scripts.generate.page import table_head, table_row, write_or_check
 
 PAGE = Path(__file__).parents[2] / "docs" / "reference" / "metrics.md"
 

@@ -17,7 +17,7 @@ from __future__ import annotations
 
 if __name__ == "__main__":
     # This comes before the imports, because the command prepares the process for them.
-    from etcdmaint._other_starts import run_operator_command
+    from etcdmaint.other_starts import run_operator_command
 
     run_operator_command()
 
@@ -38,45 +38,44 @@ import kopf
 import etcdmaint
 from etcdmaint.clock import SystemClock
 from etcdmaint.compaction.compactor import Compactors
-from etcdmaint.defrag._deadline import short_deadline_warning
 from etcdmaint.defrag.admission import RunQueue
-from etcdmaint.defrag.run import Timing
+from etcdmaint.defrag.run import Timing, short_deadline_warning
 from etcdmaint.errors import LeadershipLost
-from etcdmaint.etcd._handshakes import Handshakes
 from etcdmaint.etcd.endpoint import AddressMap
+from etcdmaint.etcd.transport.handshakes import Handshakes
 from etcdmaint.file_limit import raise_file_limit
-from etcdmaint.handlers._ended_brakes import warn_of_ended_brakes
-from etcdmaint.handlers.clusters._contenders import ClusterContenders, ConnectionContenders
-from etcdmaint.handlers.clusters._outages import Outages
 from etcdmaint.handlers.clusters.cluster import ClusterController
-from etcdmaint.handlers.clusters.compaction import show_compactors
 from etcdmaint.handlers.clusters.connection import ConnectionController
-from etcdmaint.handlers.clusters.etcd_monitor import ConnectionIntervals
-from etcdmaint.handlers.clusters.floods import ClusterFloods, ConnectionFloods
-from etcdmaint.handlers.clusters.protection import ClusterProtection, ConnectionProtection
+from etcdmaint.handlers.compaction.compactors import show_compactors
+from etcdmaint.handlers.compaction.contenders import ClusterContenders, ConnectionContenders
 from etcdmaint.handlers.compression.controller import (
     CompressionController,
     CompressionIntervals,
 )
 from etcdmaint.handlers.compression.frames import FrameController
-from etcdmaint.handlers.defrag import DefragController
-from etcdmaint.handlers.policy import PolicyController
-from etcdmaint.handlers.runtime._failing import export_failures
-from etcdmaint.handlers.runtime._kopf_loop import keep_kopf_running
-from etcdmaint.handlers.runtime._memory import limit_buffers, release_free_memory
-from etcdmaint.handlers.runtime._served_kinds import ServedKinds
-from etcdmaint.handlers.runtime._watch_guard import WatchGuard
+from etcdmaint.handlers.defrag.controller import DefragController
+from etcdmaint.handlers.defrag.policy_controller import PolicyController
+from etcdmaint.handlers.monitor.etcd_monitor import ConnectionIntervals
+from etcdmaint.handlers.process.kopf_loop import keep_kopf_running
+from etcdmaint.handlers.process.kopf_setup import make_settings, register_login
+from etcdmaint.handlers.process.memory import limit_buffers, release_free_memory
+from etcdmaint.handlers.process.outages import Outages
+from etcdmaint.handlers.process.served_kinds import ServedKinds
+from etcdmaint.handlers.process.watch_guard import WatchGuard
+from etcdmaint.handlers.protection.ended_brakes import warn_of_ended_brakes
+from etcdmaint.handlers.protection.floods import ClusterFloods, ConnectionFloods
+from etcdmaint.handlers.protection.protectors import ClusterProtection, ConnectionProtection
 from etcdmaint.handlers.runtime.authority import Authority
 from etcdmaint.handlers.runtime.controller import Controller, watch_kind
 from etcdmaint.handlers.runtime.dependencies import Dependencies
-from etcdmaint.handlers.runtime.kopf_setup import make_settings, register_login
+from etcdmaint.handlers.runtime.failing import export_failures
 from etcdmaint.kube.auth.access import ApiAccess, load_access
 from etcdmaint.kube.client import KubeApi
 from etcdmaint.kube.events import EventSink
 from etcdmaint.kube.leases import Elector, LeaseTiming, own_identity
-from etcdmaint.kube.targets._resolver import ClusterResolver
 from etcdmaint.kube.targets.clusters import Clusters
 from etcdmaint.kube.targets.probes import CONTROL_PLANE_NAMESPACE
+from etcdmaint.kube.targets.resolver import ClusterResolver
 from etcdmaint.observability import metrics
 from etcdmaint.observability.heartbeat import Heartbeat
 from etcdmaint.observability.http import Checks, application, serving

@@ -20,9 +20,9 @@ from pathlib import Path
 from typing import Any
 
 from etcdmaint.compaction.election import KEY, State, request, run_round
-from etcdmaint.etcd.access import Access
 from etcdmaint.etcd.client import MemberClient
 from etcdmaint.etcd.endpoint import Endpoint
+from etcdmaint.etcd.transport.access import Access
 from tests.cluster.objects import connect, install_crds, path_of
 from tests.cluster.operators import OperatorProcess, grant_in
 from tests.controlplane.apiserver import ControlPlane

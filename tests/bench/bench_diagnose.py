@@ -16,9 +16,9 @@ import tempfile
 import time
 from pathlib import Path
 
-from etcdmaint.etcd.access import Access
 from etcdmaint.etcd.client import MemberClient
 from etcdmaint.etcd.endpoint import Endpoint
+from etcdmaint.etcd.transport.access import Access
 from tests.controlplane.etcd import EtcdCluster
 from tests.unit.compression import objects
 

@@ -14,8 +14,8 @@ from collections.abc import Callable
 from etcdmaint.compression.frame import encode
 from etcdmaint.compression.resources import Keyspace
 from etcdmaint.etcd.types import KeyValue
-from etcdmaint.storage.estimate import Estimator
-from etcdmaint.storage.storage_statistics import StorageStatistics
+from etcdmaint.storage.savings import Estimator
+from etcdmaint.storage.statistics import StorageStatistics
 
 from .bench_compression_objects import of_size
 from .page import table

@@ -14,7 +14,7 @@ from datetime import UTC, datetime, timedelta
 from itertools import combinations
 from statistics import median
 
-from etcdmaint.diagnosis.forecast import KEPT, LEAST, highest, pace_of
+from etcdmaint.health.room.size_trend import KEPT, LEAST, highest, pace_of
 from tests.bench.page import table
 
 HOURS, QUOTA = 14 * 24, 2048.0

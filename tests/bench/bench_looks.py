@@ -40,10 +40,10 @@ LOOKS = (
 )
 PROTECTION = """
 import asyncio, sys
-from etcdmaint.etcd.access import Access
+from etcdmaint.etcd.transport.access import Access
 from etcdmaint.etcd.client import MemberClient
 from etcdmaint.etcd.endpoint import Endpoint
-from etcdmaint.protection._floods.flood_watch import read_changes
+from etcdmaint.protection.brakes.flood_watch import read_changes
 
 async def main():
     async with MemberClient(Endpoint.parse(sys.argv[1]), Access()) as member:

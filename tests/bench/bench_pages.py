@@ -30,7 +30,7 @@ import asyncio, sys, click
 from etcdmaint.cli.source.connection import with_connection
 from etcdmaint.cli.source.scanning import Scope, reading_cluster
 from etcdmaint.compression.resources import Keyspace
-from etcdmaint.rollout.rewrite import Goal, RewritePass
+from etcdmaint.rollout.rewrite.in_etcd import Goal, RewritePass
 from etcdmaint.storage.scan import ScanProgress
 
 async def scan(connection):

@@ -16,18 +16,18 @@ import tempfile
 from dataclasses import dataclass
 from pathlib import Path
 
-from etcdmaint._purge.portions import PendingDeletion, PortionedPurge
-from etcdmaint._purge.selection import tombstone_bytes
 from etcdmaint.clock import SystemClock
 from etcdmaint.compression.resources import Keyspace
-from etcdmaint.etcd.access import Access
 from etcdmaint.etcd.cluster import ClusterClient
 from etcdmaint.etcd.endpoint import Endpoint
 from etcdmaint.etcd.ranges import RangeReader
+from etcdmaint.etcd.transport.access import Access
 from etcdmaint.etcd.types import DeleteOp, PutOp, prefix_end
-from etcdmaint.storage._portions import COMMIT_SECONDS
+from etcdmaint.purge.deletion.portions import PendingDeletion, PortionedPurge
+from etcdmaint.purge.selection import tombstone_bytes
+from etcdmaint.storage.room.portions import COMMIT_SECONDS
+from etcdmaint.storage.room.value_sizes import ValueSizeSampler
 from etcdmaint.storage.usage import file_bytes
-from etcdmaint.storage.value_sizes import ValueSizeSampler
 from tests.bench.bench_real_size import MIB
 from tests.bench.page import table
 from tests.controlplane.etcd import EtcdCluster

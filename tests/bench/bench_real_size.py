@@ -19,9 +19,9 @@ from itertools import count
 from pathlib import Path
 
 from etcdmaint.errors import EtcdError, SpaceExceeded
-from etcdmaint.etcd.access import Access
 from etcdmaint.etcd.client import MemberClient
 from etcdmaint.etcd.endpoint import Endpoint
+from etcdmaint.etcd.transport.access import Access
 from etcdmaint.etcd.types import PutOp
 from tests.bench.page import installations, table
 from tests.controlplane.etcd import EtcdCluster

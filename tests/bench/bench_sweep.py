@@ -18,9 +18,9 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from etcdmaint.errors import EtcdError, LeaseNotFound
-from etcdmaint.etcd.access import Access
 from etcdmaint.etcd.client import MemberClient
 from etcdmaint.etcd.endpoint import Endpoint
+from etcdmaint.etcd.transport.access import Access
 from tests.controlplane import build
 from tests.controlplane.etcd import EtcdCluster
 

@@ -8,12 +8,12 @@ import sys
 from pathlib import Path
 from typing import Any
 
-from etcdmaint._event_loop import run_in_new_loop
 from etcdmaint.defrag.run import Timing
-from etcdmaint.diagnosis import latest_writer
+from etcdmaint.diagnosis.measuring import latest_writer
+from etcdmaint.event_loop import run_in_new_loop
 from etcdmaint.handlers.clusters.cluster import ClusterController
-from etcdmaint.handlers.clusters.etcd_monitor import ConnectionIntervals
 from etcdmaint.handlers.compression.controller import CompressionIntervals
+from etcdmaint.handlers.monitor.etcd_monitor import ConnectionIntervals
 from etcdmaint.operator import OperatorOptions, run_operator
 from tests.cluster import lag
 

@@ -18,9 +18,9 @@ from etcdmaint.compression.encryption.configuration import EncryptionConfigurati
 from etcdmaint.compression.policy import Policy
 from etcdmaint.compression.resources import Keyspace, Location
 from etcdmaint.compression.transformer import Transformers
-from etcdmaint.etcd.access import Access
 from etcdmaint.etcd.client import MemberClient
 from etcdmaint.etcd.endpoint import Endpoint
+from etcdmaint.etcd.transport.access import Access
 from etcdmaint.etcd.types import KeyValue, prefix_end
 from tests.controlplane.apiserver import ControlPlane
 from tests.controlplane.gateway import text

@@ -4,10 +4,10 @@ import asyncio
 
 import pytest
 
-from etcdmaint.cli._advice_checks import with_obstacles
+from etcdmaint.cli.diagnosis.advice_checks import with_obstacles
 from etcdmaint.cli.source.connection import ConnectionOptions
 from etcdmaint.cli.source.etcdctl_options import target_from
-from etcdmaint.diagnosis.findings import Evidence, Facts
+from etcdmaint.diagnosis.facts import Evidence, Facts
 from tests.controlplane.apiserver import ControlPlane
 from tests.unit.diagnosis.diagnosing import MIB, member
 

@@ -9,10 +9,10 @@ import pytest
 import yaml
 
 from etcdmaint.api.brake import NEVER_BRAKED, Brake, BrakeScope
-from etcdmaint.handlers._ended_brakes import count_ended
-from etcdmaint.kube._ended_brakes import delete_if_ended
+from etcdmaint.handlers.protection.ended_brakes import count_ended
 from etcdmaint.kube.auth.access import load_access
 from etcdmaint.kube.client import KubeApi
+from etcdmaint.protection.brakes.objects import delete_if_ended
 from tests.cluster import chart
 from tests.cluster.flooding import BRAKES, OPERATOR, PATHS, REPORTS, Scene
 from tests.cluster.operators import until

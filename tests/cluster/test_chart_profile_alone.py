@@ -5,8 +5,8 @@ import json
 import pytest
 import yaml
 
-from etcdmaint._chart.model import RECORD_ANNOTATION
-from etcdmaint._chart.secrets import MADE_BY
+from etcdmaint.chart.model import RECORD_ANNOTATION
+from etcdmaint.chart.secrets import MADE_BY
 from tests.cluster.chart import CHART, ROOT
 from tests.cluster.objects import condition
 from tests.cluster.team import CONNECTION, POLICY, PROTECTED, RenderingTeam, Team, reachable_plane

@@ -6,7 +6,7 @@ import socket
 import pytest
 import yaml
 
-from etcdmaint._chart import reachability
+from etcdmaint.chart import reachability
 from tests.cluster.chart import CHART, ROOT, of_kind, template
 from tests.cluster.objects import condition
 from tests.cluster.team import CONNECTION, POLICY, PROTECTED, RenderingTeam, Team, reachable_plane

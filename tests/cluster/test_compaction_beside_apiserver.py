@@ -16,10 +16,10 @@ import pytest
 
 from etcdmaint.compaction.election import KEY, Result, State, request, run_round
 from etcdmaint.etcd import messages
-from etcdmaint.etcd.access import Access
 from etcdmaint.etcd.client import MemberClient
 from etcdmaint.etcd.endpoint import Endpoint
 from etcdmaint.etcd.proto import etcd_pb2 as pb
+from etcdmaint.etcd.transport.access import Access
 from tests.cluster.recording import recording
 from tests.controlplane.apiserver import ControlPlane
 from tests.controlplane.etcd import EtcdCluster

@@ -15,8 +15,8 @@ import pytest
 from etcdmaint.cli.commands import diagnose as command
 from etcdmaint.cli.options import Kubernetes, ObjectName
 from etcdmaint.cli.source.connection import ConnectionOptions
-from etcdmaint.kube import watch_cache
-from etcdmaint.target import Target
+from etcdmaint.etcd.target import Target
+from etcdmaint.kube.api_servers import watch_cache
 from tests.cluster.objects import ROOT, install_crds
 from tests.controlplane.apiserver import ControlPlane
 from tests.controlplane.processes import wait_until

@@ -296,7 +296,7 @@ main()
 STEPS = (
     ("etcdmaint.cli.compression.gateway_object", "GatewayObject.wait", 1),
     ("etcdmaint.cli.commands.gateway_disable", "ProposedRewrite.run", 1),
-    ("etcdmaint.rollout.rewrite", "Rewriter._write", 10),
+    ("etcdmaint.rollout.rewrite.in_etcd", "Rewriter._write", 10),
     ("etcdmaint.cli.commands.gateway_disable", "compact_until_now", 1),
 )
 

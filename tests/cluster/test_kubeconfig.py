@@ -15,7 +15,7 @@ import yaml
 
 from etcdmaint.api.names import Resource
 from etcdmaint.errors import EtcdmaintError
-from etcdmaint.handlers.runtime.kopf_setup import register_login
+from etcdmaint.handlers.process.kopf_setup import register_login
 from etcdmaint.kube.auth import login
 from etcdmaint.kube.auth.access import load_access
 from etcdmaint.kube.client import KubeApi

@@ -7,7 +7,7 @@ import shlex
 
 import pytest
 
-from etcdmaint._purge.disposable import ROWS, TABLE
+from etcdmaint.purge.safety.disposable import ROWS, TABLE
 from tests.etcd.commandline import endpoints
 from tests.unit.diagnosis.owner_trees import Forest, follow
 

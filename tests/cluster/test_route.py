@@ -10,16 +10,16 @@ import pytest
 import yaml
 
 from etcdmaint.api.brake import BrakeScope
-from etcdmaint.cli._advice_checks import with_obstacles
+from etcdmaint.cli.diagnosis import identity as _identity
+from etcdmaint.cli.diagnosis import report as conclusions
+from etcdmaint.cli.diagnosis.advice_checks import with_obstacles
 from etcdmaint.cli.options import Kubernetes
-from etcdmaint.cli.reports import conclusions
-from etcdmaint.cli.runs.braking import BrakeRequest, prepare_late_brake
-from etcdmaint.cli.source import _identity
+from etcdmaint.cli.protection.braking import BrakeRequest, prepare_late_brake
 from etcdmaint.cli.source.connection import ConnectionOptions
 from etcdmaint.cli.source.etcdctl_options import target_from
 from etcdmaint.compression.resources import Keyspace
-from etcdmaint.diagnosis.findings import Evidence, Facts
-from etcdmaint.health._identity import ClusterIdentity
+from etcdmaint.diagnosis.facts import Evidence, Facts
+from etcdmaint.health.identity import ClusterIdentity
 from tests.etcd.commandline import endpoints
 from tests.unit.diagnosis.diagnosing import MIB, member
 from tests.unit.kube.identity import protobuf

@@ -17,7 +17,7 @@ import pytest
 
 from etcdmaint.compression.resources import INTERNAL
 from etcdmaint.kube.auth.access import load_access
-from etcdmaint.rollout.api_server import ApiServerClient, ListExpired
+from etcdmaint.rollout.servers.api_server import ApiServerClient, ListExpired
 from tests.controlplane import build
 from tests.controlplane.apiserver import ControlPlane
 from tests.controlplane.etcd import EtcdCluster

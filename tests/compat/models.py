@@ -3,7 +3,7 @@
 from etcdmaint.api.compression import StorageCompressionConfiguration, StorageCompressionStatus
 from etcdmaint.api.connection import EtcdConnection, EtcdConnectionStatus
 from etcdmaint.api.defrag import EtcdDefrag, EtcdDefragStatus
-from etcdmaint.api.policy import EtcdDefragPolicy, EtcdDefragPolicyStatus
+from etcdmaint.api.defrag_policy import EtcdDefragPolicy, EtcdDefragPolicyStatus
 
 MODELS = {
     "EtcdConnection": (EtcdConnection, EtcdConnectionStatus),

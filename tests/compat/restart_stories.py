@@ -14,10 +14,10 @@ from tests.controlplane.processes import wait_until
 # Only the step with which `gateway enable` and `compression migrate` begin to rewrite values.
 _BEGIN_REWRITE = """
 import asyncio, sys
-from etcdmaint.cli.compression._unfinished import UnfinishedMark
+from etcdmaint.cli.compression.unfinished import UnfinishedMark
 from etcdmaint.cli.source.connection import ConnectionOptions
 from etcdmaint.etcd.endpoint import Endpoint
-from etcdmaint.target import Target
+from etcdmaint.etcd.target import Target
 
 connection = ConnectionOptions(Target(seeds=(Endpoint.parse(sys.argv[1]),)), dial_timeout=20)
 asyncio.run(UnfinishedMark(connection, sys.argv[2]).write())

@@ -37,8 +37,8 @@ import sys, time
 from functools import partial
 from pathlib import Path
 from etcdmaint.cli.app import main
-from etcdmaint.cli.runs import terminal
-from etcdmaint.cli.runs.terminal import TerminalRun
+from etcdmaint.cli.defrag import terminal
+from etcdmaint.cli.defrag.run import TerminalRun
 from etcdmaint.defrag.record import Outcome
 
 folder = Path(sys.argv.pop(1))

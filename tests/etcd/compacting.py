@@ -14,9 +14,9 @@ from datetime import datetime
 from etcdmaint.clock import SystemClock
 from etcdmaint.compaction.compactor import Compactor, Compactors, Participant
 from etcdmaint.compaction.election import Result
-from etcdmaint.etcd.access import Access
 from etcdmaint.etcd.cluster import ClusterClient
 from etcdmaint.etcd.endpoint import Endpoint
+from etcdmaint.etcd.transport.access import Access
 from tests.controlplane.etcd import EtcdCluster
 from tests.controlplane.gateway import text
 from tests.controlplane.member import Member

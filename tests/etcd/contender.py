@@ -10,9 +10,9 @@ import sys
 
 from etcdmaint.clock import SystemClock
 from etcdmaint.compaction.compactor import Compactors, Participant
-from etcdmaint.etcd.access import Access
 from etcdmaint.etcd.cluster import ClusterClient
 from etcdmaint.etcd.endpoint import Endpoint
+from etcdmaint.etcd.transport.access import Access
 from etcdmaint.observability.observers import count_round
 
 

@@ -9,10 +9,10 @@ import sys
 import time
 import urllib.request
 
-from etcdmaint._event_loop import run_in_new_loop
-from etcdmaint.etcd.access import Access
 from etcdmaint.etcd.client import MemberClient
 from etcdmaint.etcd.endpoint import Endpoint
+from etcdmaint.etcd.transport.access import Access
+from etcdmaint.event_loop import run_in_new_loop
 
 CALLS = 1500
 SLOW_PASS = 0.02

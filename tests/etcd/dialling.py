@@ -7,9 +7,9 @@ from collections.abc import Awaitable, Callable
 from pathlib import Path
 from typing import Any
 
-from etcdmaint.etcd.access import Access, Login, Tls
 from etcdmaint.etcd.client import MemberClient
 from etcdmaint.etcd.endpoint import Endpoint
+from etcdmaint.etcd.transport.access import Access, Login, Tls
 from tests.controlplane.etcd import EtcdCluster
 from tests.controlplane.member import Member
 from tests.controlplane.tls import ClusterTls

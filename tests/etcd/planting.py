@@ -7,9 +7,9 @@ from collections import Counter
 from collections.abc import Iterable
 from concurrent.futures import ThreadPoolExecutor
 
-from etcdmaint.etcd.access import Access
 from etcdmaint.etcd.client import MemberClient
 from etcdmaint.etcd.endpoint import Endpoint
+from etcdmaint.etcd.transport.access import Access
 from etcdmaint.etcd.types import PutOp
 from tests.controlplane.etcd import EtcdCluster
 from tests.unit.compression import objects

@@ -5,10 +5,10 @@ import asyncio
 import pytest
 
 from etcdmaint.errors import MemberUnreachable
-from etcdmaint.etcd import _absences
-from etcdmaint.etcd.access import Access
 from etcdmaint.etcd.cluster import ClusterClient
 from etcdmaint.etcd.endpoint import Endpoint
+from etcdmaint.etcd.transport import absences
+from etcdmaint.etcd.transport.access import Access
 from etcdmaint.health.observation import observe
 from tests.etcd.dialling import freeze
 
@@ -40,8 +40,8 @@ async def test_it_is_waited_for_once_and_noticed_when_it_is_back(
                 second.client(gone_id)
         assert codes.count("UNAVAILABLE") == 2
 
-        monkeypatch.setattr(_absences, "_RECENT", 1000)
-        monkeypatch.setattr(_absences, "_AWAITED", awaited)
+        monkeypatch.setattr(absences, "_RECENT", 1000)
+        monkeypatch.setattr(absences, "_AWAITED", awaited)
         if not awaited:
             assert await down() == [gone_id]
         gone.resume()

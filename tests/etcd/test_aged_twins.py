@@ -6,8 +6,8 @@ import time
 
 import pytest
 
-from etcdmaint.cli.runs import _log_warning
-from etcdmaint.defrag._locking.tickets import leave_to_a_person, read_tickets
+from etcdmaint.cli.protection import log_warning
+from etcdmaint.defrag.locking.tickets import leave_to_a_person, read_tickets
 from tests.controlplane.bulk import BulkWriter
 from tests.controlplane.processes import wait_until
 from tests.etcd.aged_twins import HOT, AgedScene, is_alive, log_on_disk, raft_snapshots
@@ -98,7 +98,7 @@ def test_a_persons_rescue_ends_a_hold_also_if_protection_is_gone(tmp_path, stack
 
 def test_a_persons_rescue_warns_of_the_log_and_goes_on(tmp_path, stack, etcdmaint, monkeypatch):
     # A busy member is not one that is down.
-    monkeypatch.setattr(_log_warning, "_TIMEOUT_SECONDS", 60)
+    monkeypatch.setattr(log_warning, "_TIMEOUT_SECONDS", 60)
     scene = AgedScene(count=3000, quota=320 * MIB, volume=1024 * MIB)
     with protect(cluster := scene.start(tmp_path, stack)) as service:  # It only writes the tickets.
         wait_said(service, "The rescue is on")

@@ -12,7 +12,7 @@ from typing import Any
 import pytest
 
 from etcdmaint.api.vocabulary import Severity
-from etcdmaint.cli.runs.terminal import TerminalRun
+from etcdmaint.cli.defrag.run import TerminalRun
 from etcdmaint.health import versions
 from tests.controlplane.etcd import EtcdCluster
 from tests.controlplane.fixtures import EtcdClusterFactory

@@ -9,9 +9,9 @@ from pathlib import Path
 import pytest
 
 from etcdmaint import errors
-from etcdmaint.etcd._last_seen import LastSeen
-from etcdmaint.etcd.access import Access, Tls
 from etcdmaint.etcd.cluster import ClusterClient
+from etcdmaint.etcd.transport.access import Access, Tls
+from etcdmaint.etcd.transport.last_seen import LastSeen
 from etcdmaint.etcd.types import AlarmKind
 from tests.controlplane.etcd import EtcdCluster
 from tests.controlplane.fixtures import EtcdClusterFactory

@@ -8,10 +8,10 @@ import pytest
 from cryptography.hazmat.primitives.asymmetric import ec, ed25519, rsa
 
 from etcdmaint import errors
-from etcdmaint.etcd.access import Access, Login, Tls
 from etcdmaint.etcd.client import MemberClient
 from etcdmaint.etcd.endpoint import AddressMap, Endpoint
 from etcdmaint.etcd.metrics import read_metrics
+from etcdmaint.etcd.transport.access import Access, Login, Tls
 from tests.controlplane.certificates import CertificateAuthority
 from tests.controlplane.etcd import EtcdCluster
 from tests.controlplane.fixtures import EtcdClusterFactory

@@ -9,8 +9,8 @@ from pathlib import Path
 import pytest
 
 from etcdmaint import errors
-from etcdmaint.etcd.access import Access, Tls
 from etcdmaint.etcd.client import MemberClient
+from etcdmaint.etcd.transport.access import Access, Tls
 from etcdmaint.etcd.types import Event, EventKind, WatchBatch, prefix_end
 from tests.controlplane.etcd import EtcdCluster
 from tests.controlplane.fixtures import EtcdClusterFactory

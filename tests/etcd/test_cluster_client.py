@@ -9,9 +9,9 @@ import pytest
 
 from etcdmaint import errors
 from etcdmaint.errors import ClusterNotHealthy
-from etcdmaint.etcd.access import Access
 from etcdmaint.etcd.cluster import ClusterClient
 from etcdmaint.etcd.endpoint import AddressMap, Endpoint
+from etcdmaint.etcd.transport.access import Access
 from etcdmaint.etcd.types import MemberStatus
 from tests.controlplane.etcd import EtcdCluster
 from tests.controlplane.fixtures import EtcdClusterFactory

@@ -24,7 +24,7 @@ pytestmark = pytest.mark.etcd
 FREEZING = """
 import signal, sys
 from etcdmaint.cli.start import main
-from etcdmaint.compaction._steps import SteppedCompaction
+from etcdmaint.compaction.steps.stepped import SteppedCompaction
 
 steps, take = int(sys.argv.pop(1)), SteppedCompaction._take_step
 

@@ -2,11 +2,11 @@
 
 import pytest
 
-from etcdmaint.diagnosis._measuring.compactor import with_roles
-from etcdmaint.diagnosis.findings import Facts
-from etcdmaint.etcd.access import Access, Login, Tls
+from etcdmaint.diagnosis.facts import Facts
+from etcdmaint.diagnosis.measuring.compactor import with_roles
 from etcdmaint.etcd.cluster import voters_of
-from etcdmaint.health._compacted import CompactionObserver, compacted_revision_in
+from etcdmaint.etcd.transport.access import Access, Login, Tls
+from etcdmaint.health.compacted import CompactionObserver, compacted_revision_in
 from tests.controlplane.tls import ClusterTls
 from tests.etcd.compacting import KEY, connect, rpcs
 

@@ -10,9 +10,9 @@ import pytest
 
 from etcdmaint.compaction.election import Result, State, run_round
 from etcdmaint.errors import NoLeader, PermissionDenied
-from etcdmaint.etcd.access import Access, Login, Tls
 from etcdmaint.etcd.client import MemberClient
 from etcdmaint.etcd.endpoint import Endpoint
+from etcdmaint.etcd.transport.access import Access, Login, Tls
 from tests.controlplane.fixtures import EtcdClusterFactory
 from tests.controlplane.gateway import text
 from tests.controlplane.tls import ClusterTls

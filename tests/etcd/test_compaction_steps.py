@@ -4,13 +4,13 @@ import asyncio
 
 import pytest
 
-from etcdmaint.cli.runs import _stepping
-from etcdmaint.cli.runs.compacting import compact_until_now
+from etcdmaint.cli.compaction import stepping
+from etcdmaint.cli.compaction.compacting import compact_until_now
 from etcdmaint.cli.source.connection import ConnectionOptions
-from etcdmaint.compaction._steps import read_voter_history
+from etcdmaint.compaction.steps.stepped import read_voter_history
 from etcdmaint.errors import ClusterNotHealthy
+from etcdmaint.etcd.target import Target
 from etcdmaint.etcd.types import PutOp
-from etcdmaint.target import Target
 from tests.controlplane import scale
 from tests.etcd.commandline import endpoints
 from tests.etcd.compacting import compactions, connect, rpcs
@@ -105,7 +105,7 @@ async def test_steps_wait_until_no_snapshot_is_read(cluster, monkeypatch):
         if len(probes) == 3:
             waits.set()
 
-    monkeypatch.setattr(_stepping._Store, "wait_for_snapshot", wait)
+    monkeypatch.setattr(stepping._Store, "wait_for_snapshot", wait)
     async with asyncio.TaskGroup() as group:
         with cluster.hold_snapshot(member):
             group.create_task(compact(cluster))

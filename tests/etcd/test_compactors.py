@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from etcdmaint.compaction.compactor import Participant
-from etcdmaint.etcd.access import Access, Login, Tls
+from etcdmaint.etcd.transport.access import Access, Login, Tls
 from tests.controlplane.fixtures import EtcdClusterFactory
 from tests.controlplane.tls import ClusterTls
 from tests.etcd.compacting import all_rpcs, compacting, connect, read_key, running, until

@@ -9,19 +9,19 @@ from unittest.mock import AsyncMock, Mock
 import pytest
 
 from etcdmaint.api.connection import ETCD_CONNECTIONS
-from etcdmaint.cli.runs.terminal import compare_hashes_at
+from etcdmaint.cli.defrag.run import compare_hashes_at
 from etcdmaint.cli.source.connection import ConnectionOptions
 from etcdmaint.clock import SystemClock
 from etcdmaint.compaction.compactor import Participant
-from etcdmaint.etcd.access import Access
 from etcdmaint.etcd.client import MemberClient
 from etcdmaint.etcd.cluster import ClusterClient
-from etcdmaint.handlers.clusters.compaction import condition_of
-from etcdmaint.handlers.clusters.etcd_monitor import ConnectionIntervals, EtcdMonitor
+from etcdmaint.etcd.target import Target
+from etcdmaint.etcd.transport.access import Access
+from etcdmaint.handlers.compaction.compactors import condition_of
+from etcdmaint.handlers.monitor.etcd_monitor import ConnectionIntervals, EtcdMonitor
 from etcdmaint.handlers.runtime.connection_pool import ConnectionPool
 from etcdmaint.health.consistency import Comparison, compare_members
 from etcdmaint.kube.resources import ObjectRef
-from etcdmaint.target import Target
 from tests.controlplane.processes import wait_until
 from tests.etcd.commandline import LOCK, endpoints, patient
 from tests.etcd.compacting import all_rpcs, connect, running, until

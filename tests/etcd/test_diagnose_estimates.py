@@ -8,9 +8,9 @@ from datetime import UTC, datetime
 
 import pytest
 
-from etcdmaint.defrag._duration.turn_limit import Turn
-from etcdmaint.defrag._member.turns import TURNS_KEY, encode
-from etcdmaint.storage import activity
+from etcdmaint.defrag.duration.turn_limit import Turn
+from etcdmaint.defrag.member.turns import TURNS_KEY, encode
+from etcdmaint.storage.writes import activity
 from tests.controlplane.processes import wait_until
 
 from .advised import Load

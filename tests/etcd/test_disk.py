@@ -8,10 +8,10 @@ from types import SimpleNamespace
 
 import pytest
 
-from etcdmaint.etcd._local_disk import LocalDisks
-from etcdmaint.etcd.access import Access
 from etcdmaint.etcd.client import MemberClient
 from etcdmaint.etcd.endpoint import Endpoint
+from etcdmaint.etcd.local.disk import LocalDisks
+from etcdmaint.etcd.transport.access import Access
 from tests.etcd.advised import MIB
 from tests.etcd.advised import start as start
 from tests.etcd.full_members import fill_with_history

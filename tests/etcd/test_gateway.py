@@ -19,9 +19,9 @@ import pytest
 
 from etcdmaint.compression.frame import encode, is_framed
 from etcdmaint.errors import ConnectionLost, EtcdError, MemberUnreachable, SpaceExceeded
-from etcdmaint.etcd.access import Access
 from etcdmaint.etcd.client import MemberClient
 from etcdmaint.etcd.endpoint import Endpoint
+from etcdmaint.etcd.transport.access import Access
 from etcdmaint.etcd.types import PutOp
 from tests.controlplane import build
 from tests.controlplane.etcd import EtcdCluster

@@ -15,15 +15,15 @@ from etcdmaint.compression.gateway_policy import (
 )
 from etcdmaint.errors import ClusterNotFound
 from etcdmaint.etcd.endpoint import Endpoint
+from etcdmaint.etcd.target import Target
 from etcdmaint.handlers.compression import frames as compression_frames
 from etcdmaint.handlers.compression.controller import CompressionController, CompressionIntervals
 from etcdmaint.handlers.runtime.dependencies import Dependencies
-from etcdmaint.kube.api_servers import Routes
+from etcdmaint.kube.api_servers.gateway_routes import Routes
 from etcdmaint.kube.resources import NAMESPACES
 from etcdmaint.observability import metrics
-from etcdmaint.rollout import routes as compression_routes
-from etcdmaint.rollout.fleet import Fleet, FleetServer
-from etcdmaint.target import Target
+from etcdmaint.rollout.servers import routes as compression_routes
+from etcdmaint.rollout.servers.fleet import Fleet, FleetServer
 from tests.controlplane.etcd import EtcdCluster
 from tests.etcd.commandline import endpoints
 from tests.etcd.gateways import policy, publish

@@ -15,14 +15,14 @@ from prometheus_client.parser import text_string_to_metric_families
 
 from etcdmaint.compression.frame import is_framed
 from etcdmaint.errors import EtcdError, FutureRevision, MemberUnreachable
-from etcdmaint.etcd.access import Access, Tls
 from etcdmaint.etcd.client import MemberClient
 from etcdmaint.etcd.endpoint import Endpoint
 from etcdmaint.etcd.proto import etcd_pb2 as pb
+from etcdmaint.etcd.transport.access import Access, Tls
 from etcdmaint.etcd.types import PutOp
-from etcdmaint.gateway.policy import PolicyFollower, ValueTransformer
+from etcdmaint.gateway.compressor import PolicyFollower, ValueTransformer
 from etcdmaint.gateway.server import HANDSHAKES
-from etcdmaint.storage.gateway_keys import read_from
+from etcdmaint.storage.frames.gateway_keys import read_from
 from tests.controlplane.certificates import LOOPBACK
 from tests.controlplane.etcd import EtcdCluster
 from tests.controlplane.fixtures import EtcdClusterFactory

@@ -24,11 +24,11 @@ from etcdmaint.errors import LeaseNotFound, PermissionDenied, RPCTimeout
 from etcdmaint.etcd.client import MemberClient
 from etcdmaint.etcd.cluster import ClusterClient, voters_of
 from etcdmaint.handlers.compression.gateway import GatewayPublisher
-from etcdmaint.kube.api_servers import Routes
+from etcdmaint.kube.api_servers.gateway_routes import Routes
 from etcdmaint.kube.client import Forbidden, KubeApi
 from etcdmaint.kube.resources import LEASES, NAMESPACES
-from etcdmaint.rollout import routes as compression_routes
-from etcdmaint.storage.gateway_keys import read_keys, replace_policy
+from etcdmaint.rollout.servers import routes as compression_routes
+from etcdmaint.storage.frames.gateway_keys import read_keys, replace_policy
 from tests.controlplane.etcd import EtcdCluster
 from tests.controlplane.fixtures import EtcdClusterFactory
 from tests.etcd.compacting import connect

@@ -10,7 +10,7 @@ import pytest
 import yaml
 
 from etcdmaint.compression.resources import Keyspace
-from etcdmaint.diagnosis.file_examination import facts_of_member
+from etcdmaint.diagnosis.measuring.file_examination import facts_of_member
 from etcdmaint.errors import InvalidInput
 from etcdmaint.host.known_places import known_place
 from etcdmaint.quantities import format_size

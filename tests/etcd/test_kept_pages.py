@@ -4,10 +4,10 @@ import contextlib
 
 import pytest
 
-from etcdmaint.etcd import _metrics_connections
-from etcdmaint.etcd._metrics_connections import MetricsConnections
-from etcdmaint.etcd.access import Access
 from etcdmaint.etcd.metrics_finder import MetricsFinder
+from etcdmaint.etcd.transport import metrics_connections
+from etcdmaint.etcd.transport.access import Access
+from etcdmaint.etcd.transport.metrics_connections import MetricsConnections
 from tests.controlplane.tls import ClusterTls
 from tests.etcd.dialling import at, freeze, tls_of
 from tests.sampling import soak
@@ -19,7 +19,7 @@ pytestmark = pytest.mark.etcd
 async def test_a_kept_connection_hides_no_change_of_its_member(
     etcd_cluster_factory, tmp_path, monkeypatch, version
 ):
-    monkeypatch.setattr(_metrics_connections, "KEPT", 600)
+    monkeypatch.setattr(metrics_connections, "KEPT", 600)
     tls = ClusterTls(tmp_path)
     # Without fsync, etcd 3.4 has lost its log at a restart.
     (member,) = etcd_cluster_factory(

@@ -3,7 +3,7 @@
 import pytest
 
 from etcdmaint.host.api_server_manifest import ApiServerManifest
-from etcdmaint.kube._kubeadm_flags import ETCD_FLAGS, settings_of
+from etcdmaint.kube.api_servers.kubeadm_flags import ETCD_FLAGS, settings_of
 from tests.etcd.hosts import MANIFESTS, Host
 
 pytestmark = pytest.mark.etcd

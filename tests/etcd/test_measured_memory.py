@@ -6,11 +6,11 @@ from pathlib import Path
 
 import pytest
 
-from etcdmaint.etcd._local_disk import LocalDisks
-from etcdmaint.etcd.access import Access
 from etcdmaint.etcd.client import MemberClient
 from etcdmaint.etcd.endpoint import Endpoint
-from etcdmaint.etcd.local_host import LocalHosts
+from etcdmaint.etcd.local.disk import LocalDisks
+from etcdmaint.etcd.local.host import LocalHosts
+from etcdmaint.etcd.transport.access import Access
 from tests.controlplane.etcd import EtcdCluster
 from tests.controlplane.memory import limit_heap, memory_cgroup, start_in
 from tests.controlplane.processes import wait_until

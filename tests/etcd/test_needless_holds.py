@@ -4,7 +4,7 @@ import asyncio
 
 import pytest
 
-from etcdmaint.defrag._locking.tickets import SUPPLY, leave_to_a_person, read_tickets
+from etcdmaint.defrag.locking.tickets import SUPPLY, leave_to_a_person, read_tickets
 from tests.etcd.commandline import endpoints
 from tests.etcd.dialling import client_of
 from tests.etcd.full_members import fill_with_history

@@ -9,9 +9,9 @@ from types import SimpleNamespace
 import pytest
 
 from etcdmaint.compression.resources import Keyspace
-from etcdmaint.diagnosis._measuring.contents import ContentsReader
-from etcdmaint.diagnosis.findings import Facts
-from etcdmaint.etcd._link import Link
+from etcdmaint.diagnosis.facts import Facts
+from etcdmaint.diagnosis.measuring.contents import ContentsReader
+from etcdmaint.etcd.link import Link
 from etcdmaint.etcd.types import DeleteOp, PutOp
 from tests.workloads import MIB, SHAPES, Workload, Writer, drawn
 
@@ -29,7 +29,7 @@ WRITERS = [
 @pytest.fixture(autouse=True)
 def on_a_busy_machine(monkeypatch):
     """There, even the count of a few keys can be slow enough to end the sample."""
-    monkeypatch.setattr("etcdmaint.diagnosis._measuring.contents._MAX_STALL", HOUR)
+    monkeypatch.setattr("etcdmaint.diagnosis.measuring.contents._MAX_STALL", HOUR)
 
 
 @pytest.fixture

@@ -7,17 +7,17 @@ from functools import partial
 import pytest
 
 from etcdmaint import errors
-from etcdmaint.etcd._last_seen import LastSeen, addresses_of
-from etcdmaint.etcd.access import Access
-from etcdmaint.etcd.calls import MemberIdentity
 from etcdmaint.etcd.client import MemberClient
 from etcdmaint.etcd.cluster import ClusterClient
 from etcdmaint.etcd.endpoint import Endpoint
 from etcdmaint.etcd.known_cluster import KnownCluster
+from etcdmaint.etcd.target import Target
+from etcdmaint.etcd.transport.access import Access
+from etcdmaint.etcd.transport.calls import MemberIdentity
+from etcdmaint.etcd.transport.last_seen import LastSeen, addresses_of
 from etcdmaint.health.consistency import compare_members
-from etcdmaint.protection._rescue.dialler import RescueDialler
+from etcdmaint.protection.rescue.dialler import RescueDialler
 from etcdmaint.storage.kube_system import read_digest
-from etcdmaint.target import Target
 from tests.controlplane.ports import Ports
 from tests.controlplane.processes import Server
 from tests.controlplane.tls import ClusterTls

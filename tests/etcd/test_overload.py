@@ -10,10 +10,10 @@ from urllib.parse import urlsplit
 
 import pytest
 
-from etcdmaint.etcd.access import Access
 from etcdmaint.etcd.cluster import ClusterClient
 from etcdmaint.etcd.endpoint import Endpoint
-from etcdmaint.health.symptoms import SLOW_SECONDS
+from etcdmaint.etcd.transport.access import Access
+from etcdmaint.health.checks.symptoms import SLOW_SECONDS
 from etcdmaint.health.timed_reads import time_reads
 from tests.controlplane.processes import wait_until
 from tests.sampling import soak
@@ -31,8 +31,8 @@ def accepts(port):
 @pytest.mark.parametrize("version", ["3.7", *soak("3.4", "3.5", "3.6")])
 def test_leaked_watches_are_named(etcd_cluster_factory, diagnose, monkeypatch, version):
     """With few streams, and no allowance for the process."""
-    monkeypatch.setattr("etcdmaint.health.symptoms._BASE_BYTES", 0)
-    monkeypatch.setattr("etcdmaint.health.load._MANY_STREAMS", 500)
+    monkeypatch.setattr("etcdmaint.health.checks.symptoms._BASE_BYTES", 0)
+    monkeypatch.setattr("etcdmaint.health.checks.load._MANY_STREAMS", 500)
     cluster = etcd_cluster_factory(size=1, version=version)
     (member,), body = cluster.members, b'{"create_request": {"key": "YQ=="}}'
     request = b"POST /v3/watch HTTP/1.1\r\nHost: a\r\nContent-Length: %d\r\n\r\n" % len(body)

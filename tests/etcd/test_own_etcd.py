@@ -10,9 +10,9 @@ import pytest
 
 from etcdmaint.api.connection import ETCD_CONNECTIONS
 from etcdmaint.errors import NamespaceNotAllowed
-from etcdmaint.etcd.access import Access, Login, Tls
 from etcdmaint.etcd.cluster import ClusterClient
 from etcdmaint.etcd.endpoint import Endpoint
+from etcdmaint.etcd.transport.access import Access, Login, Tls
 from etcdmaint.kube.resources import ObjectRef
 from etcdmaint.kube.targets.own_etcd import OwnEtcdCheck
 from tests.controlplane.tls import ClusterTls

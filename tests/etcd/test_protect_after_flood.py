@@ -10,14 +10,14 @@ import pytest
 from etcdmaint.clock import SystemClock
 from etcdmaint.compaction.election import wait_for_compaction
 from etcdmaint.defrag.run import Timing
-from etcdmaint.protection._early_compaction.backend import Backends
-from etcdmaint.protection._early_compaction.growth import Retention
-from etcdmaint.protection._floods.decision import line
-from etcdmaint.protection._floods.flood import Flood, Source
-from etcdmaint.protection._rescue.progress import LoggedProgress
+from etcdmaint.etcd.target import Target
+from etcdmaint.protection.brakes.decision import line
+from etcdmaint.protection.brakes.flood import Flood, Source
+from etcdmaint.protection.early_compaction.backend import Backends
+from etcdmaint.protection.early_compaction.growth import Retention
 from etcdmaint.protection.protector import Protection, Protector, rescue_dependencies
-from etcdmaint.storage import value_sizes
-from etcdmaint.target import Target
+from etcdmaint.protection.rescue.progress import LoggedProgress
+from etcdmaint.storage.room import value_sizes
 from tests.cluster.operators import until
 from tests.controlplane import scale
 from tests.controlplane.bulk import BulkWriter

@@ -4,7 +4,7 @@ import json
 
 import pytest
 
-from etcdmaint.diagnosis import latest_writer as module
+from etcdmaint.diagnosis.measuring import latest_writer as module
 from etcdmaint.etcd import messages
 from tests.etcd.compacting import connect
 
@@ -52,7 +52,7 @@ async def test_two_managers_of_the_same_second_are_both_named(cluster):
 
 async def test_small_values_are_named_in_a_large_file(cluster, monkeypatch):
     monkeypatch.setattr(module, "MOST_REVISIONS", 16)
-    monkeypatch.setattr("etcdmaint.storage.latest_changes.MOST_REVISIONS", 16)
+    monkeypatch.setattr("etcdmaint.storage.writes.latest_changes.MOST_REVISIONS", 16)
     put(cluster, b"/earlier", b"x" * 1_000_000, 3)
     put(cluster, b"/service/batman/status", b'{"optime":67108960}', 20)
     cluster.etcdctl("defrag")  # commits, so that the size is known

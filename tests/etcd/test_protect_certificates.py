@@ -2,12 +2,12 @@
 
 import pytest
 
-from etcdmaint.etcd.access import Access
 from etcdmaint.etcd.cluster import ClusterClient
 from etcdmaint.etcd.endpoint import Endpoint
-from etcdmaint.protection._credentials import CredentialCheck
-from etcdmaint.protection._rescue.dialler import RescueDialler
-from etcdmaint.target import Target
+from etcdmaint.etcd.target import Target
+from etcdmaint.etcd.transport.access import Access
+from etcdmaint.protection.credentials import CredentialCheck
+from etcdmaint.protection.rescue.dialler import RescueDialler
 from tests.controlplane.tls import ClusterTls
 from tests.etcd.dialling import tls_of
 from tests.unit.clock import FakeClock

@@ -13,7 +13,8 @@ import pytest
 
 from etcdmaint.compression.frame import encode
 from etcdmaint.compression.gateway_policy import GatewayRecord, markers_prefix, records_prefix
-from etcdmaint.health import _compacted, versions
+from etcdmaint.health import compacted as _compacted
+from etcdmaint.health import versions
 from tests.controlplane import build
 from tests.controlplane.certificates import CertificateAuthority
 from tests.controlplane.gateway import GatewayError, text

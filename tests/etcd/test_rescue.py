@@ -18,10 +18,10 @@ import pytest
 
 from etcdmaint.compaction.manual import ManualCompaction
 from etcdmaint.errors import RevisionCompacted
-from etcdmaint.etcd.access import Access
 from etcdmaint.etcd.client import MemberClient
 from etcdmaint.etcd.cluster import voters_of
 from etcdmaint.etcd.endpoint import Endpoint
+from etcdmaint.etcd.transport.access import Access
 from tests.controlplane.etcd import EtcdCluster
 from tests.controlplane.fixtures import EtcdClusterFactory
 from tests.controlplane.gateway import GatewayError, text

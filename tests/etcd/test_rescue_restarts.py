@@ -12,11 +12,11 @@ from etcdmaint.defrag.defragment import _SILENT_PEER
 from etcdmaint.defrag.record import Ending
 from etcdmaint.defrag.run import RunDependencies
 from etcdmaint.errors import ConnectionLost
-from etcdmaint.etcd.access import Access
 from etcdmaint.etcd.cluster import ClusterClient
 from etcdmaint.etcd.endpoint import Endpoint
 from etcdmaint.etcd.metrics import parse_metrics
-from etcdmaint.protection._rescue.rescue import Rescue
+from etcdmaint.etcd.transport.access import Access
+from etcdmaint.protection.rescue.rescue import Rescue
 from tests.controlplane.processes import wait_until
 from tests.etcd.dialling import seeds
 from tests.etcd.full_members import fill_with_history

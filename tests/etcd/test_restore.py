@@ -3,8 +3,8 @@
 import pytest
 
 from etcdmaint.clock import SystemClock
+from etcdmaint.etcd.target import Target
 from etcdmaint.protection.sampler import Sampler
-from etcdmaint.target import Target
 from tests.etcd.compacting import connect
 from tests.sampling import soak
 

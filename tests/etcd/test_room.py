@@ -6,11 +6,11 @@ import pytest
 
 from etcdmaint.clock import SystemClock
 from etcdmaint.compression.resources import Keyspace
-from etcdmaint.health import room
-from etcdmaint.rollout._worklist import Worklist
+from etcdmaint.health.room import fit as room
 from etcdmaint.rollout.plan import PendingValue
+from etcdmaint.rollout.rewrite.worklist import Worklist
+from etcdmaint.storage.room.value_sizes import ValueSizeSampler
 from etcdmaint.storage.scan import EVERYTHING
-from etcdmaint.storage.value_sizes import ValueSizeSampler
 from tests.controlplane.bulk import BulkWriter
 from tests.controlplane.processes import wait_until
 from tests.etcd.commandline import endpoints

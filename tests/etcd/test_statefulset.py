@@ -7,9 +7,9 @@ from collections import Counter
 
 import pytest
 
-from etcdmaint.cli.runs import _crash_loop
+from etcdmaint.cli.protection import crash_loop
 from etcdmaint.errors import ConnectionLost
-from etcdmaint.protection._rescue.rescue import Rescue
+from etcdmaint.protection.rescue.rescue import Rescue
 from tests.controlplane.tls import ClusterTls
 from tests.etcd.commandline import PatientCommandLine
 from tests.etcd.full_members import fill_with_history
@@ -200,7 +200,7 @@ def test_a_rescue_begins_again_after_pods_that_are_back_at_once(
 def test_a_rescue_that_meets_no_majority_says_how_to_relax_the_probe(
     hosting, etcdmaint, monkeypatch
 ):
-    monkeypatch.setattr(_crash_loop, "BACK_OFF", 0.0)
+    monkeypatch.setattr(crash_loop, "BACK_OFF", 0.0)
     hosting.statefulset(livenessProbe=HEALTH, replicas=1)
     hosting.state("etcd-0", BACKING_OFF)
     said = etcdmaint("rescue", "--yes", FLAG)

@@ -11,7 +11,7 @@ import pytest
 from etcdmaint.compression.encryption.chain import EncryptionChain
 from etcdmaint.compression.frame import encode, is_framed
 from etcdmaint.compression.gateway_policy import GatewayPolicy, policy_key
-from etcdmaint.rollout import rewrite
+from etcdmaint.rollout.rewrite import in_etcd as rewrite
 from tests.controlplane.etcd import EtcdCluster
 from tests.controlplane.fixtures import EtcdClusterFactory
 from tests.controlplane.gateway import text

@@ -26,7 +26,7 @@ from etcdmaint.errors import MessageTooLarge
 from etcdmaint.etcd.client import MemberClient
 from etcdmaint.etcd.types import Compare, KeyValue, PutOp, prefix_end
 from etcdmaint.rollout.verification import judge
-from etcdmaint.storage.storage_statistics import StorageStatistics
+from etcdmaint.storage.statistics import StorageStatistics
 from tests.controlplane.etcd import EtcdCluster
 from tests.unit.compression import objects
 

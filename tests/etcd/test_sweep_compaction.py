@@ -4,7 +4,7 @@ from dataclasses import replace
 
 import pytest
 
-from etcdmaint.cli.reports.outcome import advise
+from etcdmaint.cli.defrag.outcome import advise
 from etcdmaint.etcd.cluster import ClusterClient
 from tests.controlplane import scale
 

@@ -8,8 +8,8 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from etcdmaint.errors import EtcdError
-from etcdmaint.etcd.access import Access
 from etcdmaint.etcd.cluster import ClusterClient
+from etcdmaint.etcd.transport.access import Access
 from etcdmaint.health.survey import take_survey
 from tests.controlplane.gosource import go_program
 from tests.controlplane.processes import wait_until

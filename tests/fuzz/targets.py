@@ -15,8 +15,8 @@ from etcdmaint.compression.policy import Policy, judge
 from etcdmaint.compression.resources import Keyspace
 from etcdmaint.compression.stored_value import identify
 from etcdmaint.errors import InvalidInput
+from etcdmaint.gateway.compressor import ValueTransformer
 from etcdmaint.gateway.messages import ANSWERS, CallFailed, unframed
-from etcdmaint.gateway.policy import ValueTransformer
 from etcdmaint.gateway.relay import Relay
 from etcdmaint.objects import decoding
 from tests.unit.compression.encryption.fuzzing import fuzz_one

@@ -14,14 +14,14 @@ from dataclasses import dataclass
 from types import SimpleNamespace
 from unittest import mock
 
-from etcdmaint.etcd._local_disk import MeasuredDisk
+from etcdmaint.etcd.local.disk import MeasuredDisk
 from etcdmaint.etcd.metrics import MemberMetrics
+from etcdmaint.etcd.target import Target
 from etcdmaint.etcd.types import Header, Member, MemberStatus
-from etcdmaint.health.room import ValueSizes
-from etcdmaint.protection._early_compaction import prevention
-from etcdmaint.protection._early_compaction.growth import Retention
+from etcdmaint.health.room.fit import ValueSizes
+from etcdmaint.protection.early_compaction import prevention
+from etcdmaint.protection.early_compaction.growth import Retention
 from etcdmaint.protection.sampler import Sampler
-from etcdmaint.target import Target
 from tests.life.virtual.loop import VirtualLoop
 
 QUOTA, MIB = 2 << 30, 1 << 20

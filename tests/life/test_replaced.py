@@ -12,8 +12,8 @@ from etcdmaint.api.names import ACCEPT_CLUSTER_ID_ANNOTATION
 from etcdmaint.cli.commands.connect import NAME, NAMESPACE
 from etcdmaint.defrag.run import Timing
 from etcdmaint.errors import TLSFailed
-from etcdmaint.etcd.access import Tls
 from etcdmaint.etcd.endpoint import Endpoint
+from etcdmaint.etcd.transport.access import Tls
 from etcdmaint.kube.targets.clusters import Clusters
 from tests.cluster.objects import path_of
 from tests.life.scenes import Scene

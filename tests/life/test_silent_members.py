@@ -5,9 +5,9 @@ import asyncio
 import pytest
 
 from etcdmaint.errors import EtcdError
-from etcdmaint.etcd.access import Access
 from etcdmaint.etcd.cluster import ClusterClient
 from etcdmaint.etcd.endpoint import Endpoint
+from etcdmaint.etcd.transport.access import Access
 from tests.life.scenes import Scene
 from tests.life.virtual.loop import VirtualLoop
 from tests.life.virtual.stage import VirtualStage

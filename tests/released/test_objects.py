@@ -6,7 +6,7 @@ from importlib.resources import files
 
 import pytest
 
-from etcdmaint.cli.values.stored_object import Decoder
+from etcdmaint.cli.storage.stored_object import Decoder
 from etcdmaint.compression import frame
 from etcdmaint.compression.encryption.chain import EncryptionChain
 from etcdmaint.compression.encryption.configuration import EncryptionConfiguration

@@ -11,7 +11,7 @@ from etcdmaint.api.vocabulary import CompressionStage as Stage
 from etcdmaint.compression.policy import convert, judge
 from etcdmaint.compression.policy_file import API_VERSION, KIND
 from etcdmaint.errors import InvalidInput
-from etcdmaint.rollout.policy import read_policy
+from etcdmaint.rollout.published_policy import read_policy
 from tests.unit.api.documents import stored
 from tests.unit.compression.vectors import CHECKOUT
 

@@ -13,7 +13,7 @@ import etcdmaint
 from etcdmaint.errors import InvalidInput
 from etcdmaint.files import naming
 from etcdmaint.health.consistency import Difference
-from etcdmaint.health.room import QuotaUsage
+from etcdmaint.health.room.fit import QuotaUsage
 
 WAYS = {
     "pickle": lambda error: pickle.loads(pickle.dumps(error)),

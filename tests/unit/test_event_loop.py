@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 import etcdmaint
-from etcdmaint._event_loop import run_in_new_loop
+from etcdmaint.event_loop import run_in_new_loop
 
 WAITING = 100
 
@@ -74,4 +74,4 @@ def test_the_operator_and_every_command_start_such_a_loop():
         if re.search(r"asyncio\.(run|Runner)\(", path.read_text("utf-8"))
     }
     # A tunnel's loop only copies bytes.
-    assert starting - {"kube/_pods/tunnels.py"} == {"_event_loop.py"}
+    assert starting - {"kube/pods/tunnels.py"} == {"event_loop.py"}

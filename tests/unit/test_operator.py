@@ -17,7 +17,7 @@ import yaml
 from aiohttp import web
 
 from etcdmaint.cli.app import ensure_home
-from etcdmaint.defrag._locking.lock import process_holder
+from etcdmaint.defrag.locking.lock import process_holder
 from etcdmaint.file_limit import raise_file_limit
 from tests.nameless import NAMELESS, unknown
 

@@ -13,7 +13,6 @@ from typing import Annotated, Any, Final
 
 from pydantic import BeforeValidator, Field
 
-from etcdmaint.api._flood import FloodSource
 from etcdmaint.api.conditions import find_condition
 from etcdmaint.api.fields import (
     AS_TUPLE,
@@ -31,7 +30,7 @@ from etcdmaint.api.fields import (
 )
 from etcdmaint.api.metadata import CustomResource, ResourceStatus
 from etcdmaint.api.names import ETCDMAINT_GROUP, ETCDMAINT_VERSION, Resource
-from etcdmaint.api.protection import BrakeRecord, Incident, QuotaProtectionSpec
+from etcdmaint.api.protection import BrakeRecord, FloodSource, Incident, QuotaProtectionSpec
 from etcdmaint.api.schema import Spec, Status, readable
 from etcdmaint.api.vocabulary import Role, SizeSource
 

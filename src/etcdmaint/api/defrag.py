@@ -12,7 +12,7 @@ from typing import Annotated, Final
 
 from pydantic import Field, model_validator
 
-from etcdmaint.api import _stored_text as stored_text
+from etcdmaint.api import stored_text
 from etcdmaint.api.fields import (
     Count,
     Int64,

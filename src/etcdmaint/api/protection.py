@@ -18,6 +18,16 @@ from etcdmaint.api.names import QUOTA_PROTECTION_ANNOTATION
 from etcdmaint.api.schema import Spec, Status, parse
 from etcdmaint.errors import InvalidInput
 
+
+class FloodSource(Status):
+    """Who creates most of the new bytes, and where. Keys that are no objects have only a `prefix`."""
+
+    resource: str | None = None
+    prefix: str | None = None
+    namespace: str | None = None
+    writer: str | None = None
+
+
 MIN_HISTORY: Final = 75.0
 """Seconds. kube-apiserver's watch cache keeps as much, and paged lists usually end within it."""
 MIN_HISTORY_WHEN_CRITICAL: Final = 10.0

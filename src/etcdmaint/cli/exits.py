@@ -8,7 +8,7 @@ from __future__ import annotations
 from enum import IntEnum
 
 from etcdmaint import errors
-from etcdmaint.cli._source_flag_advice import error_advice
+from etcdmaint.cli.source_flag_advice import error_advice
 from etcdmaint.errors import EtcdmaintError
 
 

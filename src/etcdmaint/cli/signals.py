@@ -14,9 +14,9 @@ import threading
 from collections.abc import Callable, Coroutine, Iterator, Mapping
 from typing import Any, TypeVar
 
-from etcdmaint._event_loop import run_in_new_loop
 from etcdmaint.cli.exits import ExitCode
 from etcdmaint.cli.progress import working
+from etcdmaint.event_loop import run_in_new_loop
 
 T = TypeVar("T")
 

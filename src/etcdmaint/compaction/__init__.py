@@ -8,5 +8,5 @@ round in each interval. The package knows etcd and time, and neither Kubernetes 
 - How is the history read, and compacted without the election? `manual`.
 - Do the pages that a compaction copies fit, and for how many revisions? `_decision`, for every caller.
 - How is a compaction that does not fit divided into steps? `_steps`.
-- When is etcd compacted before the interval is over? `etcdmaint.protection._early_compaction`.
+- When is etcd compacted before the interval is over? `etcdmaint.protection.early_compaction`.
 """

@@ -17,7 +17,7 @@ from dataclasses import dataclass, replace
 from enum import StrEnum
 from typing import TYPE_CHECKING
 
-from etcdmaint.compaction._key_readers import may_store_kubernetes
+from etcdmaint.compaction.key_readers import may_store_kubernetes
 from etcdmaint.errors import (
     EtcdError,
     MemberUnreachable,

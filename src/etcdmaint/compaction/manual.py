@@ -15,7 +15,6 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
-from etcdmaint.compaction._key_readers import may_store_kubernetes
 from etcdmaint.compaction.election import (
     KEY,
     State,
@@ -24,6 +23,7 @@ from etcdmaint.compaction.election import (
     request,
     wait_for_compaction,
 )
+from etcdmaint.compaction.key_readers import may_store_kubernetes
 from etcdmaint.errors import EtcdError, RevisionCompacted, RPCTimeout
 
 if TYPE_CHECKING:

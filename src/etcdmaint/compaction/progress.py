@@ -14,7 +14,7 @@ from dataclasses import dataclass, field
 from datetime import datetime
 
 from etcdmaint.clock import Clock
-from etcdmaint.compaction._announcements import ROUND_SECONDS, AnnouncementTracker
+from etcdmaint.compaction.announcements import ROUND_SECONDS, AnnouncementTracker
 from etcdmaint.compaction.election import Result, Round
 from etcdmaint.errors import EtcdmaintError
 

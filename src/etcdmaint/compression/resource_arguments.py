@@ -9,7 +9,7 @@ from __future__ import annotations
 
 import re
 
-from etcdmaint.compression._kubectl_names import GROUPS, built_in_named
+from etcdmaint.compression.kubectl_names import GROUPS, built_in_named
 from etcdmaint.compression.policy_selectors import Selector, well_formed
 from etcdmaint.compression.resources import INTERNAL, stored_as
 from etcdmaint.errors import InvalidInput

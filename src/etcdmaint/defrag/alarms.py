@@ -24,11 +24,11 @@ from fractions import Fraction
 from typing import NamedTuple
 
 from etcdmaint.api.vocabulary import LOCK_KEY, Outcome, Severity
-from etcdmaint.defrag._alarm_warning import LAST_SEEN, AlarmLeft, Blocker
-from etcdmaint.defrag._hold import end_hold, find_hold
-from etcdmaint.defrag._locking.run_lock import RunLock
-from etcdmaint.defrag._presence import CUT_OFF, is_running
+from etcdmaint.defrag.alarm_warning import LAST_SEEN, AlarmLeft, Blocker
+from etcdmaint.defrag.hold import end_hold, find_hold
+from etcdmaint.defrag.locking.run_lock import RunLock
 from etcdmaint.defrag.members import member_sizes
+from etcdmaint.defrag.presence import CUT_OFF, is_running
 from etcdmaint.defrag.record import RunState
 from etcdmaint.defrag.rule import UNKNOWN_QUOTA
 from etcdmaint.errors import ClusterNotHealthy, EtcdError, LockLost, SpaceExceeded
@@ -36,7 +36,7 @@ from etcdmaint.etcd.client import MemberClient
 from etcdmaint.etcd.types import Alarm, AlarmKind, Compare, PutOp
 from etcdmaint.health.consistency import MembersDiffer
 from etcdmaint.health.observation import Observation
-from etcdmaint.health.quota import HEADROOM_LIMIT
+from etcdmaint.health.room.quota import HEADROOM_LIMIT
 from etcdmaint.quantities import format_size
 
 DISARMED = "NOSPACE was disarmed"

@@ -16,16 +16,16 @@ from fractions import Fraction
 from typing import TYPE_CHECKING, Any, TypeVar
 
 from etcdmaint.compaction.manual import History, read_history
-from etcdmaint.defrag._locking.lock import HeldLock, read_lock
+from etcdmaint.defrag.locking.lock import HeldLock, read_lock
 from etcdmaint.errors import AuthenticationRequired, EtcdError, PermissionDenied
 from etcdmaint.etcd.cluster import ClusterClient, ask_any
 from etcdmaint.etcd.reachability import Unreachable, why_unreachable
 from etcdmaint.etcd.types import AlarmKind, Member
-from etcdmaint.health._defragmenting import with_backup
-from etcdmaint.health._disk import Disk, Volumes
-from etcdmaint.health.availability import ArmedAlarm, armed_alarms
-from etcdmaint.health.checks import run_checks
-from etcdmaint.health.result import Check
+from etcdmaint.health.check_result import Check
+from etcdmaint.health.checks.availability import ArmedAlarm, armed_alarms
+from etcdmaint.health.checks.checklist import run_checks
+from etcdmaint.health.defragmenting import with_backup
+from etcdmaint.health.room.disk import Disk, Volumes
 from etcdmaint.health.survey import Survey, take_survey
 from etcdmaint.quantities import format_size, rough_duration
 from etcdmaint.task_group import TaskGroup

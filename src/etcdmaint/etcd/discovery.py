@@ -8,13 +8,14 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Awaitable, Callable, Collection, Iterable, Mapping, Sequence
-from typing import TypeVar
+from typing import Any, NoReturn, TypeVar
 
 from etcdmaint import errors
 from etcdmaint.errors import ClusterNotHealthy, EtcdError, InvalidInput, MemberUnreachable
 from etcdmaint.etcd.client import MemberClient
 from etcdmaint.etcd.endpoint import Endpoint
 from etcdmaint.etcd.reachability import Unreachable, why_unreachable
+from etcdmaint.etcd.transport.absences import SLOW_FAILURES
 from etcdmaint.etcd.types import Member, MemberList, format_id
 from etcdmaint.task_group import TaskGroup
 
@@ -227,3 +228,27 @@ def advertised(member: Member) -> tuple[list[Endpoint], list[InvalidInput]]:
         except InvalidInput as fault:
             faults.append(fault)
     return list(dict.fromkeys(endpoints)), faults
+
+
+class VacantClient(MemberClient):
+    """The client of a vacant endpoint. It dials nothing, and every call fails at once."""
+
+    async def open(self, *_: Any, **__: Any) -> NoReturn:
+        """Raise MemberUnreachable."""
+        where = str(self.endpoint)
+        raise MemberUnreachable(
+            f"{where}: no member was found at this address", code="UNAVAILABLE", endpoint=where
+        )
+
+
+def unanswered_endpoints(asked: Iterable[MemberClient], answers: MemberLists) -> set[Endpoint]:
+    """Return the addresses that have neither accepted a connection nor refused it at once."""
+    return {
+        client.endpoint
+        for client in asked
+        if not client.connected
+        and (
+            (answer := answers.get(client)) is None
+            or (isinstance(answer, EtcdError) and why_unreachable(answer) in SLOW_FAILURES)
+        )
+    }

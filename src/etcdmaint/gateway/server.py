@@ -25,17 +25,16 @@ from pathlib import Path
 from typing import Final
 
 from etcdmaint.errors import EtcdmaintError, InvalidInput
-from etcdmaint.etcd.access import Access, Tls
 from etcdmaint.etcd.client import MemberClient
 from etcdmaint.etcd.endpoint import Endpoint
+from etcdmaint.etcd.transport.access import Access, Tls
 from etcdmaint.file_limit import raise_file_limit
+from etcdmaint.gateway.compressor import PolicyFollower, ValueTransformer
 from etcdmaint.gateway.identity import certificate_name, peer_name
-from etcdmaint.gateway.policy import PolicyFollower, ValueTransformer
 from etcdmaint.gateway.relay import PING_TIMEOUT, Relay
 from etcdmaint.gateway.tls import TlsTransport, handshake
 from etcdmaint.observability import gateway as metrics
-from etcdmaint.observability._listening import listening_socket
-from etcdmaint.observability.http import application, serving
+from etcdmaint.observability.http import application, listening_socket, serving
 from etcdmaint.observability.logging import LogFormat, configure
 from etcdmaint.task_group import TaskGroup
 

@@ -22,7 +22,7 @@ from etcdmaint.errors import ClusterNotHealthy, EtcdError, LearnerRefused
 from etcdmaint.etcd.client import MemberClient
 from etcdmaint.etcd.cluster import ClusterClient
 from etcdmaint.etcd.types import RangeResult, format_id
-from etcdmaint.health._identity import ClusterIdentity
+from etcdmaint.health.identity import ClusterIdentity
 
 T = TypeVar("T")
 

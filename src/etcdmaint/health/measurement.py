@@ -9,20 +9,20 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from datetime import datetime
 
-from etcdmaint.api._flood import FloodSource
 from etcdmaint.api.conditions import Condition
 from etcdmaint.api.connection import Absence, CompactionStatus, ConnectionMember
+from etcdmaint.api.protection import FloodSource
 from etcdmaint.api.vocabulary import Role
 from etcdmaint.errors import ClusterNotHealthy, EtcdError, EtcdmaintError, SpaceExceeded
 from etcdmaint.etcd.host import Host
 from etcdmaint.etcd.known_cluster import Fingerprint
 from etcdmaint.etcd.types import AlarmKind, Member
-from etcdmaint.health._restore_detection import answers_in, earliest_revision
-from etcdmaint.health.availability import armed_alarms
-from etcdmaint.health.checks import run_checks
+from etcdmaint.health.check_result import OPTIONAL, Check, CheckResult
+from etcdmaint.health.checks.availability import armed_alarms
+from etcdmaint.health.checks.checklist import run_checks
 from etcdmaint.health.observation import Observation, judge
-from etcdmaint.health.quota import NEARLY_FULL
-from etcdmaint.health.result import OPTIONAL, Check, CheckResult
+from etcdmaint.health.restore_detection import answers_in, earliest_revision
+from etcdmaint.health.room.quota import NEARLY_FULL
 from etcdmaint.health.survey import Survey
 from etcdmaint.quantities import format_count
 

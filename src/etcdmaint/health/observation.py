@@ -26,7 +26,7 @@ from etcdmaint.errors import (
 from etcdmaint.etcd.cluster import ClusterClient
 from etcdmaint.etcd.metrics import MemberMetrics
 from etcdmaint.etcd.types import Alarm, AlarmKind, DesiredMember, Member, MemberStatus, format_id
-from etcdmaint.health._defragmenting import DEFRAGMENTING, find_defragmenting, with_backup
+from etcdmaint.health.defragmenting import DEFRAGMENTING, find_defragmenting, with_backup
 from etcdmaint.quantities import format_count, format_part
 
 START_LAG = 1000

@@ -14,12 +14,12 @@ from etcdmaint.errors import ClusterCorrupt, EtcdError, EtcdmaintError
 from etcdmaint.etcd.cluster import ClusterClient
 from etcdmaint.etcd.metrics import MemberMetrics
 from etcdmaint.etcd.types import Member, MemberStatus
-from etcdmaint.health._compacted import CompactionEvidence
-from etcdmaint.health._defragmenting import may_be_blocked
-from etcdmaint.health._disk import Disk, Volumes, disk_of
-from etcdmaint.health._member_room import quota_of
+from etcdmaint.health.compacted import CompactionEvidence
 from etcdmaint.health.consistency import Comparison, compare_members
+from etcdmaint.health.defragmenting import may_be_blocked
 from etcdmaint.health.observation import Observation
+from etcdmaint.health.room.disk import Disk, Volumes, disk_of
+from etcdmaint.health.room.members import quota_of
 from etcdmaint.health.timed_reads import TimedReads
 
 METRICS_SECONDS = 2.0

@@ -14,11 +14,11 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field, replace
 from pathlib import Path, PurePath
 
-from etcdmaint._control_plane.probes import Probes, host_probes
-from etcdmaint.diagnosis._model.installer import EtcdInstaller
 from etcdmaint.etcd.endpoint import Endpoint
-from etcdmaint.host._installers import installer_on
+from etcdmaint.health.control_plane.probes import Probes, host_probes
 from etcdmaint.host.configuration import HostConfiguration
+from etcdmaint.host.installer import EtcdInstaller
+from etcdmaint.host.installers import installer_on
 from etcdmaint.host.member_setup import MemberSetup, setup_of
 from etcdmaint.host.root import exists
 from etcdmaint.host.settings import Settings

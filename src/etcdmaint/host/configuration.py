@@ -16,7 +16,6 @@ from dataclasses import replace
 from pathlib import Path, PurePath
 from typing import Any
 
-from etcdmaint._control_plane.controllers import renew_deadline_of
 from etcdmaint.api.containers import (
     Json,
     containers_of,
@@ -26,9 +25,10 @@ from etcdmaint.api.containers import (
     words_of,
 )
 from etcdmaint.api.objects import part_of
-from etcdmaint.host._server_files import config_files, service_on
+from etcdmaint.health.control_plane.controllers import renew_deadline_of
 from etcdmaint.host.profiles import Profile
 from etcdmaint.host.root import HostRoot, exists
+from etcdmaint.host.server_files import config_files, service_on
 from etcdmaint.host.settings import Settings
 from etcdmaint.host.static_pods import SUFFIXES, host_mounts
 from etcdmaint.quantities import size_or_none

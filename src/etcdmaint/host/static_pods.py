@@ -9,8 +9,8 @@ from collections.abc import Collection
 from pathlib import Path, PurePath
 from typing import Any
 
-from etcdmaint._control_plane.probes import Probes, control_plane_probes
 from etcdmaint.api.containers import Json
+from etcdmaint.health.control_plane.probes import Probes, control_plane_probes
 from etcdmaint.host.root import HostRoot
 
 MANIFESTS = Path("/etc/kubernetes/manifests")

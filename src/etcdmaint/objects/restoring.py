@@ -7,7 +7,7 @@ from typing import Final
 
 from etcdmaint.api.names import COZYSTACK_GROUP
 from etcdmaint.compression.resources import BUILT_IN, Location, named
-from etcdmaint.objects._finished import can_finish, final_state_of
+from etcdmaint.objects.finished import can_finish, final_state_of
 from etcdmaint.objects.paths import Document, part
 
 NAMESPACES: Final = ("", "namespaces")

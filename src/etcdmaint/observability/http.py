@@ -10,14 +10,31 @@ import os
 import socket
 from collections.abc import AsyncIterator, Callable
 from contextlib import asynccontextmanager
+from typing import Final
 
 from aiohttp import web
 from aiohttp.typedefs import Handler
 from prometheus_client.aiohttp import make_aiohttp_handler
 
 from etcdmaint.errors import InvalidInput
-from etcdmaint.observability._listening import WILDCARDS, listening_socket
 from etcdmaint.quantities import quoted
+
+WILDCARDS: Final = ("", "0.0.0.0", "::")  # noqa: S104 - the user chooses
+"""Each means every address of this host, in both families."""
+
+
+def listening_socket(host: str, port: int, backlog: int | None = None) -> socket.socket:
+    """Listen at a wildcard, an address or a name. Of a name, IPv4 is preferred. Raises OSError."""
+    if host in WILDCARDS:
+        is_dual_stack = socket.has_dualstack_ipv6()
+        family = socket.AF_INET6 if is_dual_stack else socket.AF_INET
+        return socket.create_server(
+            ("", port), family=family, backlog=backlog, dualstack_ipv6=is_dual_stack
+        )
+    candidates = socket.getaddrinfo(host, port, type=socket.SOCK_STREAM)
+    family, *_, address = min(candidates, key=lambda each: each[0] != socket.AF_INET)
+    return socket.create_server(address, family=family, backlog=backlog)
+
 
 _FLAG = "--listen-address"
 

@@ -10,6 +10,22 @@ from etcdmaint.defrag.run import Instrumentation
 from etcdmaint.observability import metrics
 
 
+class RescueCounter(Instrumentation):
+    """Counts a rescue's work on members, but no runs: a rescue makes several, and repeats refused ones."""
+
+    def member_finished(self, outcome: str, reason: str, reclaimed_bytes: int) -> None:
+        """Count the bytes that a member has given back."""
+        metrics.RECLAIMED_BYTES.inc(max(0, reclaimed_bytes))
+
+    def defragment_seconds(self, seconds: float) -> None:
+        """Count how long one successful Defragment RPC took."""
+        metrics.DEFRAG_DURATION.observe(seconds)
+
+    def leadership_transfer(self, result: str) -> None:
+        """Count an attempt to move etcd's leadership."""
+        metrics.LEADERSHIP_TRANSFERS.labels(result).inc()
+
+
 def count_rpc(method: str, code: str, seconds: float) -> None:
     """Implements `etcd.calls.RpcObserver`."""
     metrics.ETCD_RPC_DURATION.labels(method, code).observe(seconds)

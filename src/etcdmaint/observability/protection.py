@@ -15,17 +15,17 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 from datetime import datetime
 
-from etcdmaint.api import _stored_text as stored_text
+from etcdmaint.api import stored_text
 from etcdmaint.api.brake import BrakeScope
 from etcdmaint.api.conditions import Condition
 from etcdmaint.api.protection import Incident, IncidentCause
 from etcdmaint.etcd.cluster import ClusterClient
 from etcdmaint.etcd.metrics import MemberMetrics
 from etcdmaint.etcd.types import AlarmKind, format_id
-from etcdmaint.health._disk import Volumes, disk_of
+from etcdmaint.health.room.disk import Volumes, disk_of
 from etcdmaint.observability import metrics
-from etcdmaint.observability._reclaimed import show_reclaimed
-from etcdmaint.protection._floods.flood import Flood
+from etcdmaint.observability.reclaimed import show_reclaimed
+from etcdmaint.protection.brakes.flood import Flood
 from etcdmaint.protection.protector import Protector
 from etcdmaint.protection.sampler import Sampler
 

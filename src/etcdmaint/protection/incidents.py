@@ -11,7 +11,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from datetime import datetime, timedelta
 
-from etcdmaint.api import _stored_text as stored_text
+from etcdmaint.api import stored_text
 from etcdmaint.api.protection import Incident, IncidentType
 from etcdmaint.quantities import format_duration, rough_duration
 

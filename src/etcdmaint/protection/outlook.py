@@ -12,11 +12,14 @@ from bisect import bisect_left
 from collections.abc import Callable, Sequence
 from dataclasses import replace
 
-from etcdmaint.defrag._copy_room import why_copy_does_not_fit
+from etcdmaint.defrag.copy_room import why_copy_does_not_fit
 from etcdmaint.defrag.members import member_sizes
 from etcdmaint.defrag.rule import UNKNOWN_QUOTA, MemberSizes
 from etcdmaint.etcd.metrics import MemberMetrics
-from etcdmaint.health._next_fill import (
+from etcdmaint.etcd.target import Target
+from etcdmaint.health.observation import Observation
+from etcdmaint.health.room.hosts import with_other_volume
+from etcdmaint.health.room.next_fill import (
     CACHE_SECONDS,
     NextFill,
     Overload,
@@ -24,12 +27,9 @@ from etcdmaint.health._next_fill import (
     overloads,
     smallest_quota,
 )
-from etcdmaint.health.hosts import with_other_volume
-from etcdmaint.health.observation import Observation
-from etcdmaint.health.quota import HEADROOM_LIMIT
-from etcdmaint.protection._unknown_sizes import unknown_sizes
+from etcdmaint.health.room.quota import HEADROOM_LIMIT
+from etcdmaint.protection.unknown_sizes import unknown_sizes
 from etcdmaint.quantities import format_size
-from etcdmaint.target import Target
 
 # From 1Ki to 1Mi, which is the most that a ConfigMap can have.
 _VALUES = tuple(1 << n for n in range(10, 21))

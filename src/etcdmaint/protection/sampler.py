@@ -18,14 +18,14 @@ from etcdmaint.defrag.members import member_sizes
 from etcdmaint.defrag.rule import UNKNOWN_QUOTA, MemberSizes
 from etcdmaint.errors import EtcdError, MemberUnreachable
 from etcdmaint.etcd.cluster import ClusterClient
+from etcdmaint.etcd.target import Target
 from etcdmaint.etcd.types import AlarmKind, MemberStatus
-from etcdmaint.health._outdated import may_have_restarted
-from etcdmaint.health._restore_detection import RestoreDetector, answers_in
-from etcdmaint.health.hosts import with_other_volume
 from etcdmaint.health.observation import Observation
-from etcdmaint.health.quota import HEADROOM_LIMIT
+from etcdmaint.health.outdated import may_have_restarted
+from etcdmaint.health.restore_detection import RestoreDetector, answers_in
+from etcdmaint.health.room.hosts import with_other_volume
+from etcdmaint.health.room.quota import HEADROOM_LIMIT
 from etcdmaint.quantities import format_size
-from etcdmaint.target import Target
 
 _TIMEOUT = 2.0
 _DOWN_AFTER = 60.0

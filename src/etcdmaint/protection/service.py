@@ -16,16 +16,16 @@ from etcdmaint.api.vocabulary import Severity
 from etcdmaint.clock import wait_for_event
 from etcdmaint.compaction.compactor import Compactors, Participant
 from etcdmaint.compression.resources import Keyspace
-from etcdmaint.defrag._cluster.view import ClusterConnection, Connect
+from etcdmaint.defrag.cluster.view import ClusterConnection, Connect
 from etcdmaint.defrag.run import RunDependencies
 from etcdmaint.errors import EtcdmaintError
 from etcdmaint.etcd.cluster import ClusterClient, voters_of
 from etcdmaint.etcd.metrics import MemberMetrics
-from etcdmaint.health.hosts import hosts_of
-from etcdmaint.protection._floods.flood_watch import FloodWatch
-from etcdmaint.protection._rescue.copies import RoundDiskCheck
+from etcdmaint.etcd.target import Target
+from etcdmaint.health.room.hosts import hosts_of
+from etcdmaint.protection.brakes.flood_watch import FloodWatch
 from etcdmaint.protection.protector import FindCause, Protection, Protector
-from etcdmaint.target import Target
+from etcdmaint.protection.rescue.copies import RoundDiskCheck
 from etcdmaint.task_group import TaskGroup
 
 # Seconds.

@@ -20,7 +20,7 @@ from etcdmaint.compression.resources import INTERNAL, OTHERS, named
 from etcdmaint.compression.rule import FIRST_READER
 from etcdmaint.compression.stored_value import FRAMED, Content
 from etcdmaint.quantities import format_count
-from etcdmaint.storage.storage_statistics import ResourceStatistics, StorageStatistics
+from etcdmaint.storage.statistics import ResourceStatistics, StorageStatistics
 
 # The first release that can write a frame.
 _FIRST_WRITER: Final = min(FIRST_READER.values())

@@ -18,7 +18,7 @@ from typing import Final, NamedTuple
 from etcdmaint.compression.resources import OTHERS, Keyspace, named
 from etcdmaint.compression.stored_value import DAMAGED, FRAMED, Content, Decrypt, Form, examine
 from etcdmaint.errors import EncryptionKeyMissing
-from etcdmaint.storage.storage_statistics import NEAR_LIMIT, uncompressed_size
+from etcdmaint.storage.statistics import NEAR_LIMIT, uncompressed_size
 
 REQUEST_LIMIT: Final = 3 << 19
 """Bytes: the default of etcd's --max-request-bytes."""

@@ -22,7 +22,7 @@ import aiohttp
 import yaml
 from yarl import URL
 
-from etcdmaint.handlers.runtime.kopf_setup import EndlessBackoff
+from etcdmaint.handlers.process.kopf_setup import EndlessBackoff
 from tests.life.story import etcd_pod
 from tests.life.virtual.etcd import wait, wake
 from tests.life.virtual.loop import PROCESS

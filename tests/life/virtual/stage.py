@@ -19,20 +19,20 @@ from unittest import mock
 
 from etcdmaint import operator
 from etcdmaint.cli.commands.connect import NAME, NAMESPACE
-from etcdmaint.cli.runs.compacting import compact_until_now
+from etcdmaint.cli.compaction.compacting import compact_until_now
 from etcdmaint.cli.source.connection import ConnectionOptions
 from etcdmaint.compaction.election import KEY
 from etcdmaint.compression.resources import Keyspace
 from etcdmaint.defrag.scheduling.schedule import jitter
 from etcdmaint.errors import EtcdmaintError
 from etcdmaint.etcd.endpoint import AddressMap, Endpoint
-from etcdmaint.handlers.runtime import _kopf_loop
-from etcdmaint.health.room import ValueSizes
+from etcdmaint.etcd.target import Target
+from etcdmaint.handlers.process import kopf_loop
+from etcdmaint.health.room.fit import ValueSizes
 from etcdmaint.kube.leases import LeaseTiming
-from etcdmaint.rollout.migrations import defragmentation
+from etcdmaint.rollout.migration.by_api import defragmentation
 from etcdmaint.rollout.plan import PendingValue
-from etcdmaint.storage.value_sizes import ValueSizeSampler
-from etcdmaint.target import Target
+from etcdmaint.storage.room.value_sizes import ValueSizeSampler
 from tests.cluster.objects import CONNECTION_API, DEFRAG_API, path_of
 from tests.life import story
 from tests.life.virtual.api import Api, Failure
@@ -155,8 +155,10 @@ class VirtualStage(logging.Handler):
         seams = {
             "etcdmaint.clock.SystemClock.monotonic": lambda _: asyncio.get_running_loop().now,
             "etcdmaint.clock.SystemClock.now": lambda _: self._wall_clock(),
-            "etcdmaint.etcd.calls.Caller.open": lambda *a, **k: network.open(*a, **k),
-            "etcdmaint.etcd.calls.Caller.send_prepared": lambda *a: network.send_prepared(*a),
+            "etcdmaint.etcd.transport.calls.Caller.open": lambda *a, **k: network.open(*a, **k),
+            "etcdmaint.etcd.transport.calls.Caller.send_prepared": lambda *a: network.send_prepared(
+                *a
+            ),
             "etcdmaint.etcd.metrics_finder.read_metrics": network.read_metrics,
             "etcdmaint.kube.client.open_session": lambda *_, **__: self.api,
             "etcdmaint.observability.heartbeat.Heartbeat.run": never,
@@ -205,7 +207,7 @@ class VirtualStage(logging.Handler):
         }
         self.note(f"{process and process.machine.name}: {self.format(record)} {about or ''}")
         # No scene makes kopf fail. A restart lists everything, and so hides a watch that does not work.
-        if record.levelno >= logging.ERROR or record.name == _kopf_loop.log.name:
+        if record.levelno >= logging.ERROR or record.name == kopf_loop.log.name:
             self._complaints.append(f"the operator logged: {record.getMessage()}")
 
     def note(self, text):
@@ -440,7 +442,9 @@ class VirtualStage(logging.Handler):
             return ValueSizes()
 
         try:
-            with mock.patch("etcdmaint.cli.runs._stepping._Store.read_beside", nothing_is_copied):
+            with mock.patch(
+                "etcdmaint.cli.compaction.stepping._Store.read_beside", nothing_is_copied
+            ):
                 async with asyncio.timeout(900):
                     await (chore.migrate() if kind == "migration" else chore.purge())
         except* (EtcdmaintError, Failure, TimeoutError) as errors:

@@ -13,7 +13,7 @@ from etcdmaint.api.compression import (
     StorageCompressionStatus,
 )
 from etcdmaint.api.vocabulary import ClusterKind, CompressionStage
-from etcdmaint.rollout.policy import read_policy
+from etcdmaint.rollout.published_policy import read_policy
 from tests.unit.api.cases import Case, by_field
 from tests.unit.api.compression_cases import COMPRESSION_CASES, PODS, policy
 from tests.unit.api.compression_status import FULL_COMPRESSION

@@ -13,8 +13,12 @@ from pydantic import BaseModel
 from etcdmaint.api.compression import COMPRESSIONS, StorageCompressionSpec, StorageCompressionStatus
 from etcdmaint.api.connection import ETCD_CONNECTIONS, EtcdConnectionSpec, EtcdConnectionStatus
 from etcdmaint.api.defrag import ETCD_DEFRAGS, EtcdDefragSpec, EtcdDefragStatus
+from etcdmaint.api.defrag_policy import (
+    DEFRAG_POLICIES,
+    EtcdDefragPolicySpec,
+    EtcdDefragPolicyStatus,
+)
 from etcdmaint.api.names import Resource
-from etcdmaint.api.policy import DEFRAG_POLICIES, EtcdDefragPolicySpec, EtcdDefragPolicyStatus
 from etcdmaint.api.schema import wire_name
 from etcdmaint.api.vocabulary import ClusterKind, LeaderTransfer, Outcome, Phase, Role
 from etcdmaint.defrag.rule import Rule

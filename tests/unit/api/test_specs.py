@@ -10,7 +10,7 @@ import pytest
 
 from etcdmaint.api.connection import EtcdConnection
 from etcdmaint.api.defrag import EtcdDefrag
-from etcdmaint.api.policy import EtcdDefragPolicy
+from etcdmaint.api.defrag_policy import EtcdDefragPolicy
 from etcdmaint.api.vocabulary import ClusterKind, LeaderTransfer
 from etcdmaint.errors import InvalidInput
 from etcdmaint.etcd.endpoint import Endpoint

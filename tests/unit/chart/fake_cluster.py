@@ -2,11 +2,11 @@
 
 from unittest.mock import Mock
 
-from etcdmaint._chart.fields import flatten, nest
-from etcdmaint._chart.job import EtcdObjects, apply_values
-from etcdmaint._chart.model import ChartValues
-from etcdmaint._chart.off import turn_off
-from etcdmaint._chart.writes import KINDS
+from etcdmaint.chart.fields import flatten, nest
+from etcdmaint.chart.job import EtcdObjects, apply_values
+from etcdmaint.chart.model import ChartValues
+from etcdmaint.chart.off import turn_off
+from etcdmaint.chart.writes import KINDS
 from etcdmaint.kube.client import Conflict, Forbidden, Rejected
 from etcdmaint.kube.resources import CONFIG_MAPS, DEPLOYMENTS, JOBS
 from tests.unit.chart.history import Connection, Policy

@@ -3,10 +3,10 @@
 A fake of server-side apply, for single fields. tests/cluster/test_connect_values.py uses the real one.
 """
 
-from etcdmaint._chart.change import WantedObject, last_applied
-from etcdmaint._chart.decision import decide
-from etcdmaint._chart.fields import flatten, nest
-from etcdmaint._chart.model import CHART_MANAGER, RECORD_ANNOTATION, ChartValues
+from etcdmaint.chart.change import WantedObject, last_applied
+from etcdmaint.chart.decision import decide
+from etcdmaint.chart.fields import flatten, nest
+from etcdmaint.chart.model import CHART_MANAGER, RECORD_ANNOTATION, ChartValues
 
 INTERVAL, CRON = "compaction.interval", "schedule.cron"
 EARLY, RESCUE = "quotaProtection.earlyCompaction", "quotaProtection.rescue"

@@ -4,11 +4,11 @@ from contextlib import nullcontext
 
 import pytest
 
-from etcdmaint._chart.fields import nest, owners
-from etcdmaint._chart.model import AppliedValues
-from etcdmaint._chart.writes import KINDS
 from etcdmaint.api.compression import COMPRESSIONS
-from etcdmaint.api.policy import DEFRAG_POLICIES
+from etcdmaint.api.defrag_policy import DEFRAG_POLICIES
+from etcdmaint.chart.fields import nest, owners
+from etcdmaint.chart.model import AppliedValues
+from etcdmaint.chart.writes import KINDS
 from etcdmaint.errors import ClusterNotReady, InvalidInput
 from etcdmaint.kube.client import Forbidden, Rejected
 from tests.unit.chart.fake_cluster import CONNECTION, POLICY, REVISION, Cluster

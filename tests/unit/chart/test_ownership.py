@@ -2,9 +2,9 @@
 
 import pytest
 
-from etcdmaint._chart.fields import owners
-from etcdmaint._chart.model import CHART_MANAGER, RECORD_ANNOTATION
-from etcdmaint._chart.writes import KINDS
+from etcdmaint.chart.fields import owners
+from etcdmaint.chart.model import CHART_MANAGER, RECORD_ANNOTATION
+from etcdmaint.chart.writes import KINDS
 from etcdmaint.kube.resources import FIELD_MANAGER
 from tests.unit.chart.fake_cluster import CONNECTION, Cluster
 from tests.unit.chart.history import HOST, ON, Connection, Policy, connect, job, patch, protected

@@ -4,9 +4,9 @@ import asyncio
 
 import pytest
 
-from etcdmaint._chart.model import ChartValues
-from etcdmaint._chart.reachability import wait_for_operator
 from etcdmaint.api.connection import ETCD_CONNECTIONS
+from etcdmaint.chart.model import ChartValues
+from etcdmaint.chart.reachability import wait_for_operator
 from etcdmaint.errors import ClusterNotReady, MemberUnreachable
 from etcdmaint.handlers.clusters.connection import wanted_status
 from etcdmaint.health.measurement import unreachable

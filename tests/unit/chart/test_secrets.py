@@ -4,9 +4,9 @@ from unittest.mock import AsyncMock, Mock
 
 import pytest
 
-from etcdmaint._chart.model import CHART_MANAGER, ChartRevision
-from etcdmaint._chart.secrets import MADE_BY, delete_secrets, mark_secret
 from etcdmaint.api.connection import ETCD_CONNECTIONS
+from etcdmaint.chart.model import CHART_MANAGER, ChartRevision
+from etcdmaint.chart.secrets import MADE_BY, delete_secrets, mark_secret
 from etcdmaint.kube.client import Forbidden, Rejected
 from etcdmaint.kube.resources import CONFIG_MAPS, FIELD_MANAGER, JOBS, SECRETS
 from tests.unit.chart.fake_cluster import REVISION

@@ -33,5 +33,5 @@ def caught(monkeypatch: pytest.MonkeyPatch) -> list[ConnectionOptions]:
         found.append(connection)
         raise InvalidInput("test", "stops here")
 
-    monkeypatch.setattr("etcdmaint.cli.reports.cluster_report.survey", survey)
+    monkeypatch.setattr("etcdmaint.cli.diagnosis.cluster_report.survey", survey)
     return found

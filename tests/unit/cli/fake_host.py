@@ -8,7 +8,7 @@ from etcdmaint.host.api_server_manifest import FILE_FLAG, dump
 from etcdmaint.host.compression_install import file_beside
 from etcdmaint.kube.client import NotFound
 from etcdmaint.kube.resources import LEASES
-from etcdmaint.rollout.fleet import Fleet, FleetServer, LoadedPolicy
+from etcdmaint.rollout.servers.fleet import Fleet, FleetServer, LoadedPolicy
 from tests.unit.cli.fake_operator import CLUSTER
 from tests.unit.cli.fake_plane import FakePlane
 from tests.unit.compression.policies import SPEC

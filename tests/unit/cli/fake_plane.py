@@ -22,7 +22,7 @@ from etcdmaint.cli.source.connection import ConnectionOptions
 from etcdmaint.compression.resources import Keyspace, Location
 from etcdmaint.etcd.client import MemberClient
 from etcdmaint.kube.client import Conflict, NotFound
-from etcdmaint.rollout import api_server
+from etcdmaint.rollout.servers import api_server
 from etcdmaint.storage.scan import Scanner
 from tests.unit.cli.fake_servers import FakeServer, objects_of, servers
 from tests.unit.cli.virtual_time import virtual_loop

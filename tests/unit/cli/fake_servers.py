@@ -1,7 +1,7 @@
 """Fake API servers. A test describes them as a Fleet, and they answer so that the product finds just that."""
 
 from etcdmaint.kube.client import Unavailable
-from etcdmaint.rollout.fleet import Fleet, FleetServer, LoadedPolicy
+from etcdmaint.rollout.servers.fleet import Fleet, FleetServer, LoadedPolicy
 from tests.unit.handlers.compression.world import V1_38
 
 _METRIC = "apiserver_storage_compression_"

@@ -5,11 +5,11 @@ from dataclasses import replace
 
 import pytest
 
-from etcdmaint.cli._advice_checks import with_obstacles
+from etcdmaint.cli.diagnosis.advice_checks import with_obstacles
 from etcdmaint.cli.source.connection import ConnectionOptions
 from etcdmaint.cli.source.etcdctl_options import target_from
 from etcdmaint.diagnosis.conclusions import findings_of
-from etcdmaint.diagnosis.findings import Facts
+from etcdmaint.diagnosis.facts import Facts
 from tests.unit.cli.modelled_etcd import ModelledEtcd
 from tests.unit.diagnosis.diagnosing import MIB, member
 

@@ -9,7 +9,7 @@ import pytest
 
 from etcdmaint.api.brake import ETCD_BRAKES, Brake, BrakeScope
 from etcdmaint.cli.options import Kubernetes
-from etcdmaint.kube import brakes
+from etcdmaint.protection.brakes import objects as brakes
 from tests.unit.clock import START
 from tests.unit.kube.fakes import FakeApi
 

@@ -4,7 +4,7 @@ from unittest.mock import AsyncMock
 
 import pytest
 
-from etcdmaint.rollout.fleet import Fleet
+from etcdmaint.rollout.servers.fleet import Fleet
 from tests.unit.cli.compressed_pods import BARE, FRAME, KEY, POD
 from tests.unit.cli.fake_operator import CLUSTER, COMPLETE, FakeOperator, deflate
 from tests.unit.cli.fake_plane import ENCRYPTED, key_of

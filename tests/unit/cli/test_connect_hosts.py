@@ -17,13 +17,14 @@ import yaml
 from etcdmaint.cli import app, start
 from etcdmaint.cli.connect import hosts, measure
 from etcdmaint.cli.source.connection import ConnectionOptions
-from etcdmaint.defrag._copy_room import why_copy_does_not_fit
+from etcdmaint.defrag.copy_room import why_copy_does_not_fit
 from etcdmaint.defrag.rule import MemberSizes
 from etcdmaint.errors import RPCTimeout
 from etcdmaint.etcd.endpoint import AddressMap, Endpoint
 from etcdmaint.etcd.host import Host, Size
+from etcdmaint.etcd.target import Target
 from etcdmaint.etcd.types import Member
-from etcdmaint.health._next_fill import NextFill, Writer, overloads
+from etcdmaint.health.room.next_fill import NextFill, Writer, overloads
 from etcdmaint.host import addresses, volume
 from etcdmaint.host.known_places import known_place
 from etcdmaint.kube.client import Forbidden
@@ -37,7 +38,6 @@ from etcdmaint.kube.targets.host_record import (
     parse_record,
     recorded_hosts,
 )
-from etcdmaint.target import Target
 from tests.cluster.chart import CHART
 from tests.etcd.hosts import MANIFESTS, static_pod
 from tests.etcd.proc import ADDRESS, write_proc

@@ -6,10 +6,10 @@ from types import SimpleNamespace
 
 import pytest
 
-from etcdmaint.cli.runs import _crash_loop
+from etcdmaint.cli.protection import crash_loop
 from etcdmaint.defrag.record import Ending, RunOver
 from etcdmaint.errors import ClusterNotHealthy, MemberUnreachable
-from etcdmaint.kube._pods.state import PodState
+from etcdmaint.kube.pods.state import PodState
 from tests.sampling import soak
 from tests.unit.defrag.pretended import now, timeless
 from tests.unit.protection.rescues import full
@@ -52,7 +52,7 @@ class Pods:
         kubelets = (self.kubelet(*each) for each in enumerate(self.world.members.values()))
         async with beside(self.elections(), *kubelets):
             await asyncio.sleep(begin)
-            loop = _crash_loop.CrashLoop(None, self, ())
+            loop = crash_loop.CrashLoop(None, self, ())
             trial, healing = by_a_person(self.world), by_a_person(self.world)
             terminal = SimpleNamespace(
                 clock=trial.deps.clock, asked_to_stop=asyncio.Event(), say=print
@@ -70,9 +70,9 @@ def advised(monkeypatch):
         return any(loop.pods.serves(now()))
 
     said = []
-    monkeypatch.setattr(_crash_loop.CrashLoop, "_answers", answers)
+    monkeypatch.setattr(crash_loop.CrashLoop, "_answers", answers)
     monkeypatch.setattr(
-        _crash_loop, "advise_rescue_without_probes", lambda why, *_: said.append(why)
+        crash_loop, "advise_rescue_without_probes", lambda why, *_: said.append(why)
     )
     return said
 

@@ -2,7 +2,7 @@
 
 import pytest
 
-from etcdmaint.cli.source.export_reading import ExportReader
+from etcdmaint.cli.storage.export_reading import ExportReader
 from tests.unit.cli.fake_plane import FakePlane
 
 

@@ -5,7 +5,7 @@ from unittest.mock import Mock
 import pytest
 
 from etcdmaint.cli import console
-from etcdmaint.kube._refused_probe import refusal_of
+from etcdmaint.kube.api_servers.refused_probe import refusal_of
 from tests.unit.cli.compressed_pods import BARE, FRAME, KEY, POD, compress
 from tests.unit.cli.fake_operator import FakeOperator, deflate, report
 

@@ -7,12 +7,12 @@ from unittest.mock import AsyncMock
 import pytest
 
 from etcdmaint import errors
-from etcdmaint.cli._source_flag_advice import another_user_advice, remember_source_flags
+from etcdmaint.cli.defrag.outcome import for_wrong_name
+from etcdmaint.cli.defrag.refusals import NEXT_STEPS, next_step
 from etcdmaint.cli.exits import advice_for, sentence
-from etcdmaint.cli.reports._certificates import for_wrong_name
-from etcdmaint.cli.reports.refusals import NEXT_STEPS, next_step
-from etcdmaint.diagnosis.findings import Facts
-from etcdmaint.diagnosis.members import silent
+from etcdmaint.cli.source_flag_advice import another_user_advice, remember_source_flags
+from etcdmaint.diagnosis.facts import Facts
+from etcdmaint.diagnosis.findings.members import silent
 from etcdmaint.diagnosis.summary import MemberReport
 from etcdmaint.etcd.cluster import ClusterClient
 from etcdmaint.etcd.reachability import SET_SERVER_NAME, Unreachable

@@ -13,7 +13,7 @@ from etcdmaint.compression.resources import Keyspace
 from etcdmaint.kube.client import Conflict, Forbidden, Unavailable
 from etcdmaint.kube.resources import PODS
 from etcdmaint.objects.definition import Definition
-from etcdmaint.rollout.checked_write import ChangedByWrite
+from etcdmaint.rollout.migration.checked_write import ChangedByWrite
 from etcdmaint.rollout.plan import PendingValue
 from tests.unit.compression.objects import JSON, entry
 
@@ -93,7 +93,7 @@ async def test_an_object_that_may_have_a_newer_revision_is_told_from_a_refused_o
     monkeypatch.setattr(object_writer, "read_definition", AsyncMock(return_value=definition))
     monkeypatch.setattr(object_writer, "ask_any", AsyncMock(return_value=answer))
     monkeypatch.setattr(object_writer.CheckedWrite, "run", AsyncMock(side_effect=fault))
-    monkeypatch.setattr("etcdmaint.rollout.migrations._RETRY_FOR", 0)
+    monkeypatch.setattr("etcdmaint.rollout.migration.by_api._RETRY_FOR", 0)
     plane = SimpleNamespace(api=None, scope=Scope(Keyspace()))
     etcd = SimpleNamespace(cluster=None)
     writer = object_writer.ObjectWriter(plane, etcd, PODS, accept_changes=False)
@@ -116,7 +116,7 @@ async def test_only_four_unanswered_writes_in_a_row_end_the_attempts(
 ):
     run = AsyncMock(side_effect=faults)
     monkeypatch.setattr(object_writer.CheckedWrite, "run", run)
-    monkeypatch.setattr("etcdmaint.rollout.migrations._RETRY_FOR", 0)
+    monkeypatch.setattr("etcdmaint.rollout.migration.by_api._RETRY_FOR", 0)
     plane = SimpleNamespace(api=None, scope=Scope(Keyspace()))
     writer = object_writer.ObjectWriter(plane, None, PODS, accept_changes=False)
     await writer.write([PendingValue(1, b"/registry/pods/shop/%d" % n, 1) for n in range(8)])

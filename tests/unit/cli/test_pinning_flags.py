@@ -5,8 +5,8 @@ from types import SimpleNamespace
 
 import pytest
 
+from etcdmaint.cli.diagnosis.identity import pinning_flags
 from etcdmaint.cli.options import Kubernetes, ObjectName
-from etcdmaint.cli.source._identity import pinning_flags
 
 
 @pytest.mark.parametrize(

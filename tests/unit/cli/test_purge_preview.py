@@ -176,7 +176,7 @@ def test_a_purge_is_offered_although_etcd_does_not_answer_for_its_estimate(plane
     async def time_out(*_):
         raise EtcdError("no answer")
 
-    monkeypatch.setattr("etcdmaint.storage.value_sizes.sample_live", time_out)
+    monkeypatch.setattr("etcdmaint.storage.room.value_sizes.sample_live", time_out)
     plane.create("events/shop/e")
     plane.agrees = False
     purge(plane, f"events --history=10s {way}")

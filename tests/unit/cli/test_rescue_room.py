@@ -5,7 +5,7 @@ import json
 
 import pytest
 
-from etcdmaint.etcd._local_disk import LocalDisks, MeasuredDisk
+from etcdmaint.etcd.local.disk import LocalDisks, MeasuredDisk
 from etcdmaint.storage.footprint import ByteRange, Footprint
 from tests.life.virtual.etcd import QUOTA
 from tests.unit.cli.modelled_etcd import ModelledEtcd

@@ -6,9 +6,9 @@ from unittest.mock import AsyncMock
 
 import pytest
 
-from etcdmaint.cli.runs import _log_warning
+from etcdmaint.cli.protection import log_warning
 from etcdmaint.etcd import metrics_finder
-from etcdmaint.etcd._raft_log import RaftLog
+from etcdmaint.etcd.raft_log import RaftLog
 from tests.unit.cli.modelled_etcd import ModelledEtcd
 
 GIB = 1 << 30
@@ -24,7 +24,7 @@ def model(etcdmaint, monkeypatch):
 @pytest.fixture
 def show_log(model, monkeypatch):
     """Show a raft log of large entries: this one at the second member, and an empty one elsewhere."""
-    monkeypatch.setattr(_log_warning, "read_entry", AsyncMock(return_value=1 << 20))
+    monkeypatch.setattr(log_warning, "read_entry", AsyncMock(return_value=1 << 20))
     read = metrics_finder.read_metrics
 
     def show(log):

@@ -8,11 +8,11 @@ from unittest.mock import AsyncMock
 import pytest
 
 from etcdmaint.cli.commands.rescue import _not_armed
-from etcdmaint.cli.reports.rescue_report import refused, result_of
+from etcdmaint.cli.protection.rescue_report import refused, result_of
 from etcdmaint.cli.source.connection import ConnectionOptions
 from etcdmaint.defrag.record import Ending, RunOver
 from etcdmaint.errors import TLSFailed
-from etcdmaint.protection._rescue.rescue import Findings, Rescued
+from etcdmaint.protection.rescue.rescue import Findings, Rescued
 from tests.unit.cli.modelled_etcd import ModelledEtcd
 from tests.unit.health.observations import status
 

@@ -8,8 +8,8 @@ import pytest
 from etcdmaint.compression.encryption.chain import EncryptionChain
 from etcdmaint.compression.gateway_policy import GatewayPolicy
 from etcdmaint.errors import MemberUnreachable
-from etcdmaint.kube._known_servers import ServerPod
-from etcdmaint.rollout.fleet import Fleet
+from etcdmaint.kube.api_servers.known_servers import ServerPod
+from etcdmaint.rollout.servers.fleet import Fleet
 from tests.unit.cli.compressed_pods import (
     BARE,
     FRAME,

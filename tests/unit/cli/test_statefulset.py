@@ -16,21 +16,21 @@ import grpc
 import pytest
 
 from etcdmaint.api.vocabulary import SizeSource
-from etcdmaint.cli._pod_advice import remember_statefulset_flags
-from etcdmaint.cli._source_flag_advice import remember_source_flags
-from etcdmaint.cli.connect._statefulset import _size_notes
-from etcdmaint.cli.runs._crash_loop import CrashLoop
+from etcdmaint.cli.connect.statefulset import _size_notes
+from etcdmaint.cli.pod_advice import remember_statefulset_flags
+from etcdmaint.cli.protection.crash_loop import CrashLoop
 from etcdmaint.cli.source.connection import with_connection
-from etcdmaint.defrag._duration.turn_limit import Turn
+from etcdmaint.cli.source_flag_advice import remember_source_flags
+from etcdmaint.defrag.duration.turn_limit import Turn
 from etcdmaint.defrag.record import MemberRow
 from etcdmaint.errors import InvalidInput
-from etcdmaint.etcd.access import Login
-from etcdmaint.etcd.channel import MemberConnection
 from etcdmaint.etcd.host import Host, Size
 from etcdmaint.etcd.metrics import read_metrics
+from etcdmaint.etcd.transport.access import Login
+from etcdmaint.etcd.transport.channel import MemberConnection
 from etcdmaint.etcd.types import Member
-from etcdmaint.kube._pods.credentials import name_to_verify
-from etcdmaint.kube._pods.state import state_of, uptime_when_full
+from etcdmaint.kube.pods.credentials import name_to_verify
+from etcdmaint.kube.pods.state import state_of, uptime_when_full
 from tests.controlplane.certificates import CertificateAuthority
 from tests.unit.clock import START
 from tests.unit.kube.hosting import BACKING_OFF, FLAG, RUNNING, Hosting, from_secret, variables

@@ -4,14 +4,14 @@ import copy
 
 import pytest
 
-from etcdmaint._chart.model import CHART_MANAGER
-from etcdmaint._chart.secrets import MADE_BY
 from etcdmaint.api.connection import ETCD_CONNECTIONS
 from etcdmaint.api.defrag import ETCD_DEFRAGS
 from etcdmaint.api.names import FINALIZER
+from etcdmaint.chart.model import CHART_MANAGER
+from etcdmaint.chart.secrets import MADE_BY
+from etcdmaint.chart.uninstall.leftovers import mark_connections, release_lease
 from etcdmaint.cli.commands import finalizers
 from etcdmaint.cli.options import ObjectName
-from etcdmaint.kube._uninstall.leftovers import mark_connections, release_lease
 from etcdmaint.kube.client import Forbidden
 from etcdmaint.kube.resources import DEPLOYMENTS, JOBS, LEASES, PODS, SECRETS, ObjectRef
 from tests.unit.kube.fakes import FakeApi

@@ -7,7 +7,7 @@ from etcdmaint.cli.commands.diagnose import _unknown_sizes
 from etcdmaint.cli.options import ObjectName
 from etcdmaint.cli.source.connection import ConnectionOptions
 from etcdmaint.etcd.host import Host, Size
-from etcdmaint.target import Target
+from etcdmaint.etcd.target import Target
 from tests.unit.health.observations import observation
 
 HERE = Host(memory=Size(1 << 30, SizeSource.MEASURED))

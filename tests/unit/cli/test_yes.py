@@ -13,7 +13,7 @@ import pytest
 
 from etcdmaint.cli import app
 from etcdmaint.compression.frame import encode
-from etcdmaint.rollout.fleet import Fleet
+from etcdmaint.rollout.servers.fleet import Fleet
 from tests.unit.cli.compressed_pods import BARE, FRAME, KEY, MARKER, compress
 from tests.unit.cli.fake_host import Host
 from tests.unit.cli.fake_operator import COMPLETE, FakeOperator, deflate, report

@@ -6,11 +6,11 @@ from dataclasses import dataclass, replace
 from types import SimpleNamespace
 from unittest.mock import Mock
 
-from etcdmaint.cli.runs import _stepping
+from etcdmaint.cli.compaction import stepping
 from etcdmaint.compaction.compactor import Compactor
 from etcdmaint.compaction.election import State
-from etcdmaint.health.room import ValueSizes
-from etcdmaint.storage.value_sizes import ValueSizeSampler
+from etcdmaint.health.room.fit import ValueSizes
+from etcdmaint.storage.room.value_sizes import ValueSizeSampler
 from tests.unit.defrag.pretended import MIB, QUOTA, PretendedClient, PretendedCluster
 from tests.unit.protection.parts import ROOMY
 from tests.unit.protection.protected import Protected
@@ -61,8 +61,8 @@ class Stage(Protected):
             monkeypatch.setattr(PretendedClient, "status", without_quota)
         monkeypatch.setattr(PretendedCluster, "statuses", lambda c, timeout=5: statuses(c, timeout))
         monkeypatch.setattr(ValueSizeSampler, "read", self._answer("values"))
-        monkeypatch.setattr(_stepping._Store, "read_beside", self._answer("values"))
-        monkeypatch.setattr(_stepping, "SystemClock", lambda: self)
+        monkeypatch.setattr(stepping._Store, "read_beside", self._answer("values"))
+        monkeypatch.setattr(stepping, "SystemClock", lambda: self)
         if situation.nospace:
             self.fill()
 

@@ -6,13 +6,13 @@ from unittest.mock import AsyncMock, Mock
 
 import pytest
 
-from etcdmaint.cli.runs._stepping import obstacle_to_compact
-from etcdmaint.cli.runs.compacting import compact_until_now, hold_round
+from etcdmaint.cli.compaction.compacting import compact_until_now, hold_round
+from etcdmaint.cli.compaction.stepping import obstacle_to_compact
 from etcdmaint.compaction.election import State
 from etcdmaint.etcd.metrics import MemberMetrics
-from etcdmaint.health._backups import BackupState, ask_for_backups, backup_of, backup_of_any
-from etcdmaint.health.room import ValueSizes
-from etcdmaint.protection._early_compaction.growth import Retention
+from etcdmaint.health.backups import BackupState, ask_for_backups, backup_of, backup_of_any
+from etcdmaint.health.room.fit import ValueSizes
+from etcdmaint.protection.early_compaction.growth import Retention
 from etcdmaint.protection.protector import Protection
 from tests.unit.compaction.situations import INTERVAL, Situation, Stage
 from tests.unit.defrag.interference import SceneCluster

@@ -4,13 +4,13 @@ from unittest.mock import AsyncMock, Mock
 
 import pytest
 
-from etcdmaint.cli import _advice_checks
-from etcdmaint.cli.runs.compacting import compact_until_now, hold_round, rehearse_round
-from etcdmaint.cli.runs.disk_check import DiskCheck
+from etcdmaint.cli.compaction.compacting import compact_until_now, hold_round, rehearse_round
+from etcdmaint.cli.compaction.disk_check import DiskCheck
+from etcdmaint.cli.diagnosis import advice_checks
 from etcdmaint.defrag.run import Timing
 from etcdmaint.errors import ClusterNotHealthy
-from etcdmaint.handlers.clusters.compaction import CompactionRequest
-from etcdmaint.protection._early_compaction.growth import Retention
+from etcdmaint.handlers.compaction.compactors import CompactionRequest
+from etcdmaint.protection.early_compaction.growth import Retention
 from etcdmaint.protection.protector import Protection, rescue_dependencies
 from etcdmaint.protection.service import ProtectionService
 from tests.unit.compaction.situations import FILLS, INTERVAL, STATES, UNCHECKED, Stage
@@ -34,7 +34,7 @@ async def dry_run(stage):
 async def advice(stage):
     await stage.grow()
     try:
-        stage.said.append(await _advice_checks._check_compact(stage.connection, None))
+        stage.said.append(await advice_checks._check_compact(stage.connection, None))
     except ClusterNotHealthy as refusal:
         stage.said.append(str(refusal))
 

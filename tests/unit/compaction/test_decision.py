@@ -4,13 +4,13 @@ from dataclasses import replace
 
 import pytest
 
-from etcdmaint.compaction._decision import ANY_HISTORY, CompactionRoom, RoomLimit, decide_room
-from etcdmaint.compaction._step_size import Backlog
+from etcdmaint.compaction.steps.decision import ANY_HISTORY, CompactionRoom, RoomLimit, decide_room
+from etcdmaint.compaction.steps.step_size import Backlog
 from etcdmaint.etcd.metrics import MemberMetrics
 from etcdmaint.etcd.types import Header, Member, MemberStatus
-from etcdmaint.health._disk import Disk
-from etcdmaint.health._member_room import MemberDisk
-from etcdmaint.health.room import ValueSizes
+from etcdmaint.health.room.disk import Disk
+from etcdmaint.health.room.fit import ValueSizes
+from etcdmaint.health.room.members import MemberDisk
 
 MIB = 1 << 20
 SMALL, LARGE = ValueSizes.of([(1000, 1000)]), ValueSizes.of([(MIB, 900)])

@@ -3,8 +3,8 @@
 import pytest
 
 from etcdmaint.clock import SystemClock
-from etcdmaint.compaction._announcements import AnnouncementTracker
-from etcdmaint.health._compacted import CompactionObserver
+from etcdmaint.compaction.announcements import AnnouncementTracker
+from etcdmaint.health.compacted import CompactionObserver
 from tests.unit.clock import START
 
 

@@ -4,10 +4,10 @@ from unittest.mock import AsyncMock
 
 import pytest
 
-from etcdmaint.compaction._steps import SteppedCompaction
 from etcdmaint.compaction.manual import ManualCompaction
+from etcdmaint.compaction.steps.stepped import SteppedCompaction
 from etcdmaint.errors import ClusterNotHealthy, EtcdError, RPCTimeout
-from etcdmaint.health.room import QuotaUsage, ValueSizes
+from etcdmaint.health.room.fit import QuotaUsage, ValueSizes
 from tests.unit.defrag.pretended import MIB, QUOTA, Fault, now, timeless
 
 from .history import HistoryScene

@@ -8,13 +8,13 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from etcdmaint.compaction import _steps
-from etcdmaint.compaction._decision import decide_room
-from etcdmaint.compaction._step_size import Backlog
-from etcdmaint.compaction._steps import SteppedCompaction
+from etcdmaint.compaction.steps import stepped as _steps
+from etcdmaint.compaction.steps.decision import decide_room
+from etcdmaint.compaction.steps.step_size import Backlog
+from etcdmaint.compaction.steps.stepped import SteppedCompaction
 from etcdmaint.etcd.metrics import MemberMetrics
-from etcdmaint.health.room import QuotaUsage, ValueSizes, copied_by_compaction
-from etcdmaint.storage._adjacent_values import AdjacentValues
+from etcdmaint.health.room.fit import QuotaUsage, ValueSizes, copied_by_compaction
+from etcdmaint.storage.room.adjacent_values import AdjacentValues
 from etcdmaint.storage.usage import size_of
 from tests.unit.compression.objects import entry
 

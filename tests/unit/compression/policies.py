@@ -2,7 +2,7 @@
 
 from etcdmaint.api.compression import StorageCompressionSpec
 from etcdmaint.compression.gateway_policy import GatewayPolicy
-from etcdmaint.rollout.policy import render_policy
+from etcdmaint.rollout.published_policy import render_policy
 
 SPEC = {"resources": [{"resources": ["configmaps", "pods"], "algorithm": "Deflate"}]}
 FILE = render_policy(StorageCompressionSpec.model_validate(SPEC)).data

@@ -2,7 +2,7 @@
 
 from dataclasses import dataclass, field, replace
 
-from etcdmaint.defrag._locking.tickets import TICKETS_KEY, refill
+from etcdmaint.defrag.locking.tickets import TICKETS_KEY, refill
 
 from .pretended import PretendedCluster, Process, World, timeless
 

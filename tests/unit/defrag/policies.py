@@ -8,10 +8,10 @@ from typing import Any
 
 from etcdmaint.api.conditions import Condition, set_conditions
 from etcdmaint.api.connection import ConnectionMember
+from etcdmaint.api.defrag_policy import EtcdDefragPolicy, EtcdDefragPolicyStatus, WhenSpec
 from etcdmaint.api.fields import format_time
-from etcdmaint.api.policy import EtcdDefragPolicy, EtcdDefragPolicyStatus, WhenSpec
 from etcdmaint.api.vocabulary import Phase, PolicyResult, Role
-from etcdmaint.defrag.scheduling.policy import decide
+from etcdmaint.defrag.scheduling.decision import decide
 from etcdmaint.defrag.scheduling.policy_record import Attempt, NewRun, OwnRun, Sample, Situation
 
 MIB = 1 << 20

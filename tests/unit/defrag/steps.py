@@ -2,9 +2,9 @@
 
 from dataclasses import replace
 
-from etcdmaint.defrag._checks.result import NoRoom, Verdict
+from etcdmaint.defrag.checks.result import NoRoom, Verdict
 from etcdmaint.defrag.rule import MemberSizes
-from etcdmaint.health._leases import Lease
+from etcdmaint.health.leadership.leases import Lease
 
 
 def target(**changes):

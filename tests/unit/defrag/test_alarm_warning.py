@@ -6,11 +6,11 @@ import pytest
 
 from etcdmaint.api.vocabulary import Severity
 from etcdmaint.defrag import alarms
-from etcdmaint.defrag._alarm_warning import AlarmLeft, Blocker, alarm_warning
-from etcdmaint.defrag._locking.tickets import HOLD_MARK
+from etcdmaint.defrag.alarm_warning import AlarmLeft, Blocker, alarm_warning
+from etcdmaint.defrag.locking.tickets import HOLD_MARK
 from etcdmaint.defrag.rule import Rule
 from etcdmaint.errors import KubeError, MemberUnreachable
-from etcdmaint.health.quota import HEADROOM_LIMIT
+from etcdmaint.health.room.quota import HEADROOM_LIMIT
 from tests.unit.health.observations import member, observation, status
 
 from . import pretended

@@ -7,8 +7,8 @@ from unittest.mock import AsyncMock
 import pytest
 
 from etcdmaint.defrag.record import Ending
-from etcdmaint.health._lease_sample import TRANSFER_KEY
-from etcdmaint.health._leases import LeaseSample
+from etcdmaint.health.leadership.lease_sample import TRANSFER_KEY
+from etcdmaint.health.leadership.leases import LeaseSample
 
 from . import pretended
 from .interference import Scene

@@ -4,11 +4,11 @@ from unittest.mock import AsyncMock
 
 import pytest
 
-from etcdmaint.cli.runs.terminal import took
+from etcdmaint.cli.defrag.run import took
 from etcdmaint.defrag.rule import MemberSizes
 from etcdmaint.errors import MemberUnreachable
-from etcdmaint.handlers._run_columns import blocked_of
-from etcdmaint.protection._rescue.healer import Healer
+from etcdmaint.handlers.runtime.run_columns import blocked_of
+from etcdmaint.protection.rescue.healer import Healer
 from tests.unit.defrag.pretended import QUOTA, Fault, PretendedClient, Process, World, timeless
 from tests.unit.protection.healers import Replica, client, heal
 from tests.unit.protection.healers import prepared as prepared

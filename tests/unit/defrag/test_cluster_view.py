@@ -9,11 +9,11 @@ from typing import Any
 
 import pytest
 
-from etcdmaint.defrag._cluster.view import ClusterConnection
+from etcdmaint.defrag.cluster.view import ClusterConnection
 from etcdmaint.errors import MemberUnreachable, WrongMember
 from etcdmaint.etcd.endpoint import Endpoint
+from etcdmaint.etcd.target import Target
 from etcdmaint.etcd.types import Member
-from etcdmaint.target import Target
 
 
 @dataclass(eq=False)

@@ -4,7 +4,7 @@ from unittest.mock import Mock
 
 import pytest
 
-from etcdmaint.defrag._member.compactions import CompactionWaits
+from etcdmaint.defrag.member.compactions import CompactionWaits
 from etcdmaint.defrag.run import Timing
 from etcdmaint.etcd.metrics import MemberMetrics
 from tests.unit.clock import FakeClock

@@ -6,8 +6,7 @@ import sys
 import pytest
 
 from etcdmaint.cli.commands.operator import operator
-from etcdmaint.defrag._deadline import short_deadline_warning
-from etcdmaint.defrag.run import Timing
+from etcdmaint.defrag.run import Timing, short_deadline_warning
 
 
 def test_the_operator_warns_at_its_start_before_it_reaches_a_cluster(tmp_path):

@@ -5,9 +5,9 @@ from dataclasses import replace
 
 import pytest
 
-from etcdmaint.defrag._checks import quota as rules
-from etcdmaint.defrag._cluster.inputs import FileGrowth, MemberInputs, TransferInputs
-from etcdmaint.health._leases import Lease, LeaseSample
+from etcdmaint.defrag.checks import quota as rules
+from etcdmaint.defrag.cluster.inputs import FileGrowth, MemberInputs, TransferInputs
+from etcdmaint.health.leadership.leases import Lease, LeaseSample
 from tests.unit.defrag.steps import POINT, QUOTA, YOUNG, action_of, sizes
 
 

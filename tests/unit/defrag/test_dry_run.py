@@ -5,7 +5,7 @@ from unittest.mock import AsyncMock
 
 import pytest
 
-from etcdmaint.cli.reports.outcome import advise
+from etcdmaint.cli.defrag.outcome import advise
 from etcdmaint.defrag.record import Ending, RunState
 from etcdmaint.defrag.rule import Rule
 from etcdmaint.errors import AuthenticationRequired, PermissionDenied, RPCTimeout

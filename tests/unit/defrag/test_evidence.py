@@ -7,8 +7,8 @@ from datetime import UTC, datetime
 
 import pytest
 
-from etcdmaint.defrag._locking.lock import LockValue
-from etcdmaint.defrag._member.evidence import Resolution, weigh
+from etcdmaint.defrag.locking.lock import LockValue
+from etcdmaint.defrag.member.outcome import Resolution, weigh
 from etcdmaint.defrag.record import IN_FLIGHT, MemberRow
 from etcdmaint.defrag.rule import MemberSizes, Rule
 from etcdmaint.etcd.metrics import MemberMetrics

@@ -5,11 +5,11 @@ from dataclasses import replace
 
 import pytest
 
-from etcdmaint.cli.reports.outcome import advise
+from etcdmaint.cli.defrag.outcome import advise
 from etcdmaint.defrag.record import RunOver
 from etcdmaint.defrag.rule import Rule
 from etcdmaint.etcd.discovery import unreachable
-from etcdmaint.protection._rescue.rescue import Rescue
+from etcdmaint.protection.rescue.rescue import Rescue
 from tests.unit.diagnosis.diagnosing import diagnosed, down, member
 from tests.unit.protection.rescues import FakeHistory, full
 

@@ -5,8 +5,8 @@ from dataclasses import replace
 
 import pytest
 
-from etcdmaint.defrag._presence import Presence
-from etcdmaint.defrag.sweep import Sweep
+from etcdmaint.defrag.presence import Presence
+from etcdmaint.defrag.runner import Sweep
 
 from .pretended import PretendedCluster, Process, World, now, timeless
 

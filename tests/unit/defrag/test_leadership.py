@@ -5,12 +5,12 @@ from dataclasses import replace
 import pytest
 
 from etcdmaint.api.vocabulary import LeaderTransfer
-from etcdmaint.defrag._cluster.write_load import WriteLoad
+from etcdmaint.defrag.cluster.write_load import WriteLoad
 from etcdmaint.defrag.record import Ending
 from etcdmaint.errors import ConnectionLost, RPCTimeout
 from etcdmaint.etcd.metrics import Durations
-from etcdmaint.health._lease_sample import LeaseSampler
-from etcdmaint.health._leases import Lease, LeaseSample
+from etcdmaint.health.leadership.lease_sample import LeaseSampler
+from etcdmaint.health.leadership.leases import Lease, LeaseSample
 from tests.unit.health.observations import MIB, with_status
 
 from .pretended import PretendedClient, PretendedCluster, Process, World, now, timeless

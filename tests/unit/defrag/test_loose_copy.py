@@ -7,15 +7,15 @@ from unittest.mock import AsyncMock, Mock
 import pytest
 
 from etcdmaint.defrag.record import Ending
-from etcdmaint.defrag.sweep import Sweep
+from etcdmaint.defrag.runner import Sweep
 from etcdmaint.errors import PermissionDenied
 from etcdmaint.etcd.types import KeyValue
-from etcdmaint.health._pages import Packer, tightest_bytes
-from etcdmaint.health.room import CopySize
-from etcdmaint.storage import copy_size
-from etcdmaint.storage._sampling.live_sample import LiveSample
-from etcdmaint.storage._sampling.parts import SampledRange
-from etcdmaint.storage.copy_size import sample_copy
+from etcdmaint.health.room.fit import CopySize
+from etcdmaint.health.room.pages import Packer, tightest_bytes
+from etcdmaint.storage.room import copy_size
+from etcdmaint.storage.room.copy_size import sample_copy
+from etcdmaint.storage.sampling.live_sample import LiveSample
+from etcdmaint.storage.sampling.parts import SampledRange
 from etcdmaint.storage.usage import file_bytes
 
 from .pretended import MIB, Process, World, timeless

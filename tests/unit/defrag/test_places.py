@@ -9,8 +9,8 @@ from functools import partial
 
 import pytest
 
-from etcdmaint.defrag._locking.tickets import refill
 from etcdmaint.defrag.admission import RunQueue
+from etcdmaint.defrag.locking.tickets import refill
 from etcdmaint.defrag.record import Ending
 from etcdmaint.defrag.rule import Rule
 from etcdmaint.errors import LockHeld

@@ -5,7 +5,7 @@ from dataclasses import replace
 
 import pytest
 
-from etcdmaint.defrag._member.turns import TURNS_KEY, decode
+from etcdmaint.defrag.member.turns import TURNS_KEY, decode
 from etcdmaint.defrag.record import Ending
 from etcdmaint.errors import ConnectionLost, PermissionDenied
 

@@ -6,13 +6,13 @@ from unittest.mock import AsyncMock, Mock
 
 import pytest
 
-from etcdmaint.defrag._cluster.replacement import is_gone, is_replaced
-from etcdmaint.defrag._cluster.view import ClusterConnection
+from etcdmaint.defrag.cluster.replacement import is_gone, is_replaced
+from etcdmaint.defrag.cluster.view import ClusterConnection
 from etcdmaint.errors import MemberUnreachable
 from etcdmaint.etcd.endpoint import Endpoint
 from etcdmaint.etcd.reachability import Unreachable
+from etcdmaint.etcd.target import Target
 from etcdmaint.etcd.types import Member
-from etcdmaint.target import Target
 
 ANSWERS = None
 OTHER = Unreachable.OTHER_CLUSTER

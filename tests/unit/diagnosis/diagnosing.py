@@ -5,11 +5,11 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import Any
 
-from etcdmaint.cli.reports.conclusions import Diagnosis, conclude
-from etcdmaint.diagnosis.findings import Evidence, Facts
+from etcdmaint.cli.diagnosis.report import Diagnosis, conclude
+from etcdmaint.diagnosis.facts import Evidence, Facts
 from etcdmaint.diagnosis.summary import MemberReport
 from etcdmaint.etcd.types import AlarmKind
-from etcdmaint.health._identity import ClusterIdentity
+from etcdmaint.health.identity import ClusterIdentity
 
 MIB = 1 << 20
 FLAGS = "--profile=kubeadm"

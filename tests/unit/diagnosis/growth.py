@@ -7,7 +7,7 @@ from collections.abc import Callable
 from datetime import UTC, datetime, timedelta
 
 from etcdmaint.api.connection import SizeSample
-from etcdmaint.diagnosis.forecast import with_sample
+from etcdmaint.health.room.size_trend import with_sample
 
 START = datetime(2026, 3, 1, tzinfo=UTC)
 MIB = 1 << 20

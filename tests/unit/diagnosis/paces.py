@@ -2,9 +2,9 @@
 
 from etcdmaint.compaction.manual import History
 from etcdmaint.compression.resources import Keyspace
-from etcdmaint.diagnosis._model.pace import GrowthSigns, TurnoverActivity, pace_of
+from etcdmaint.diagnosis.analysis.time_left import time_left
+from etcdmaint.diagnosis.model.pace import GrowthSigns, TurnoverActivity, pace_of
 from etcdmaint.diagnosis.summary import ClusterSummary
-from etcdmaint.diagnosis.time_left import time_left
 from etcdmaint.etcd.metrics import MemberMetrics
 from etcdmaint.etcd.types import KeyValue
 from tests.unit.diagnosis.diagnosing import EVENTS, MIB, diagnosed, member

@@ -5,10 +5,10 @@ from datetime import timedelta
 
 import pytest
 
-from etcdmaint.cli.reports.conclusions import conclude
-from etcdmaint.defrag._duration.turn_limit import Turn
-from etcdmaint.diagnosis._model.calls import Verb
-from etcdmaint.diagnosis.fragmentation import defrag_duration
+from etcdmaint.cli.diagnosis.report import conclude
+from etcdmaint.defrag.duration.turn_limit import Turn
+from etcdmaint.diagnosis.findings.fragmentation import defrag_duration
+from etcdmaint.diagnosis.model.calls import Verb
 from tests.unit.clock import START
 from tests.unit.diagnosis.diagnosing import MIB, etcd
 

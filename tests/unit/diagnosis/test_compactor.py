@@ -6,12 +6,12 @@ from datetime import UTC, datetime
 import pytest
 
 from etcdmaint.api.connection import EtcdConnectionStatus
-from etcdmaint.diagnosis._measuring.compactor import history_stays
-from etcdmaint.diagnosis._measuring.reported import with_reported
-from etcdmaint.diagnosis._planning.plan import plan_of
 from etcdmaint.diagnosis.conclusions import findings_of
-from etcdmaint.diagnosis.findings import Facts
-from etcdmaint.health.result import CheckName
+from etcdmaint.diagnosis.facts import Facts
+from etcdmaint.diagnosis.measuring.compactor import history_stays
+from etcdmaint.diagnosis.measuring.reported import with_reported
+from etcdmaint.diagnosis.planning.plan import plan_of
+from etcdmaint.health.check_result import CheckName
 from tests.unit.diagnosis.diagnosing import MIB, etcd, member
 from tests.unit.health.surveys import NOW, survey
 

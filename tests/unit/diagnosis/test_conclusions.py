@@ -7,13 +7,13 @@ from dataclasses import replace
 
 import pytest
 
-from etcdmaint.cli.reports.conclusions import Diagnosis, conclude
-from etcdmaint.diagnosis.findings import Facts, State
-from etcdmaint.diagnosis.members import not_connected
+from etcdmaint.cli.diagnosis.report import Diagnosis, conclude
+from etcdmaint.diagnosis.facts import Facts, State
+from etcdmaint.diagnosis.findings.members import not_connected
 from etcdmaint.errors import RPCTimeout
 from etcdmaint.etcd.reachability import Unreachable
 from etcdmaint.etcd.types import AlarmKind
-from etcdmaint.health.result import CheckName
+from etcdmaint.health.check_result import CheckName
 from tests.unit.diagnosis.diagnosing import (
     EVENTS,
     FLAGS,

@@ -6,13 +6,13 @@ from types import SimpleNamespace
 
 import pytest
 
-from etcdmaint._purge.disposal import disposal_by_references
-from etcdmaint._purge.kin import Kin, SampledObject
-from etcdmaint._purge.outline import outline_of
-from etcdmaint.cli.reports.conclusions import conclude
+from etcdmaint.cli.diagnosis.report import conclude
 from etcdmaint.compression.resources import Keyspace, Location
-from etcdmaint.diagnosis._measuring.contents import ContentsReader
-from etcdmaint.diagnosis.findings import Evidence, Facts, Role
+from etcdmaint.diagnosis.facts import Evidence, Facts, Role
+from etcdmaint.diagnosis.measuring.contents import ContentsReader
+from etcdmaint.purge.candidates.disposal import disposal_by_references
+from etcdmaint.purge.candidates.kin import Kin, SampledObject
+from etcdmaint.purge.outline import outline_of
 from tests.unit.storage.versioned_etcd import VersionedEtcd
 
 from .diagnosing import FULL, MIB, member

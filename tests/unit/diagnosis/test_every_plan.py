@@ -11,13 +11,13 @@ from pathlib import Path
 import pytest
 
 from etcdmaint import diagnosis
-from etcdmaint.cli.reports.conclusions import conclude
+from etcdmaint.cli.diagnosis.report import conclude
 from etcdmaint.defrag.rule import MemberSizes, Rule, evaluate
-from etcdmaint.diagnosis._model.calls import ADVISED_DEFRAG_RULE, Verb
-from etcdmaint.diagnosis._model.effects import Effect
-from etcdmaint.diagnosis._model.route import GUEST_KUBECONFIG, UNPROVEN
-from etcdmaint.diagnosis.findings import Facts, Role, State
-from etcdmaint.health._identity import ClusterIdentity
+from etcdmaint.diagnosis.facts import Facts, Role, State
+from etcdmaint.diagnosis.model.calls import ADVISED_DEFRAG_RULE, Verb
+from etcdmaint.diagnosis.model.effects import Effect
+from etcdmaint.diagnosis.model.route import GUEST_KUBECONFIG, UNPROVEN
+from etcdmaint.health.identity import ClusterIdentity
 from tests.unit.diagnosis.diagnosing import MIB
 from tests.unit.diagnosis.drawn import CONTEXT, INSTALLED, QUOTA, WAYS, drawn, troubled
 

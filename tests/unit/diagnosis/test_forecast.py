@@ -7,7 +7,7 @@ from datetime import timedelta
 
 import pytest
 
-from etcdmaint.diagnosis.forecast import KEPT, forecast_file, forecast_in_use, with_sample
+from etcdmaint.health.room.size_trend import KEPT, forecast_file, forecast_in_use, with_sample
 from tests.unit.diagnosis.growth import MIB, QUOTA, grown, hours_left, recorded, sample
 
 

@@ -6,11 +6,11 @@ from datetime import UTC, datetime
 
 import pytest
 
-from etcdmaint.cli.reports.conclusions import conclude
-from etcdmaint.cli.reports.html_report import render
-from etcdmaint.diagnosis._model.pace import HOUR, Pace, RetentionEstimate
-from etcdmaint.diagnosis.findings import Evidence, Role, State
-from etcdmaint.health.result import CheckName
+from etcdmaint.cli.diagnosis.html_report import render
+from etcdmaint.cli.diagnosis.report import conclude
+from etcdmaint.diagnosis.facts import Evidence, Role, State
+from etcdmaint.diagnosis.model.pace import HOUR, Pace, RetentionEstimate
+from etcdmaint.health.check_result import CheckName
 from tests.unit.diagnosis.diagnosing import EVENTS, FULL, MIB, etcd
 from tests.unit.diagnosis.volumes import on
 from tests.unit.health.volumes import volume

@@ -8,19 +8,19 @@ from pathlib import Path
 import pytest
 
 from etcdmaint.cli import console
-from etcdmaint.cli.reports._with_file import with_file
-from etcdmaint.cli.reports.conclusions import conclude, without_connection
-from etcdmaint.diagnosis._model.effects import Effect
-from etcdmaint.diagnosis.findings import Evidence, Facts, State
+from etcdmaint.cli.diagnosis.report import conclude, without_connection
+from etcdmaint.cli.diagnosis.with_file import with_file
+from etcdmaint.diagnosis.facts import Evidence, Facts, State
+from etcdmaint.diagnosis.model.effects import Effect
 from etcdmaint.errors import MemberUnreachable
-from etcdmaint.etcd._local_disk import MeasuredDisk
+from etcdmaint.etcd.local.disk import MeasuredDisk
 from etcdmaint.etcd.reachability import Unreachable
 from etcdmaint.etcd.snapshot.data_directory import MemberFiles
 from etcdmaint.etcd.snapshot.ownership import WrongOwner
 from etcdmaint.etcd.snapshot.wal import WriteAheadLog
 from etcdmaint.etcd.types import Member
-from etcdmaint.health.quota import is_full
-from etcdmaint.host._installers import INSTALLER_BY_PROFILE
+from etcdmaint.health.room.quota import is_full
+from etcdmaint.host.installers import INSTALLER_BY_PROFILE
 from tests.unit.diagnosis.diagnosing import FULL, MIB, down, member
 
 GIB = 1 << 30

@@ -4,16 +4,16 @@ from dataclasses import replace
 
 import pytest
 
-from etcdmaint.cli.reports.conclusions import conclude
+from etcdmaint.cli.diagnosis.report import conclude
 from etcdmaint.compression.resources import Keyspace
-from etcdmaint.diagnosis._meaning.missed_writes import (
+from etcdmaint.diagnosis.analysis.missed_writes import (
     MeasuredWrites,
     what_was_missed,
     without_minor_writers,
 )
-from etcdmaint.diagnosis._model.growth import MemberGrowth
-from etcdmaint.diagnosis._model.pace import Pace, RetentionEstimate, TurnoverActivity
-from etcdmaint.diagnosis.evidence import with_writers
+from etcdmaint.diagnosis.measuring.counts import with_writers
+from etcdmaint.diagnosis.model.growth import MemberGrowth
+from etcdmaint.diagnosis.model.pace import Pace, RetentionEstimate, TurnoverActivity
 from etcdmaint.etcd.types import KeyValue
 from tests.unit.diagnosis.diagnosing import MIB, etcd
 from tests.unit.diagnosis.paces import Stopwatch

@@ -10,20 +10,20 @@ from types import SimpleNamespace
 
 import pytest
 
-from etcdmaint.cli.reports.conclusions import conclude
+from etcdmaint.cli.diagnosis.report import conclude
 from etcdmaint.compression.resources import Keyspace
-from etcdmaint.diagnosis import evidence
-from etcdmaint.diagnosis._inventory import Inventory
-from etcdmaint.diagnosis._measuring.contents import ContentsReader
-from etcdmaint.diagnosis._old_revisions.draws import KeptHistory, WeightedRows
-from etcdmaint.diagnosis._old_revisions.past_reader import PastReader
-from etcdmaint.diagnosis._old_revisions.rounds import Rounds
-from etcdmaint.diagnosis._remedies.writers import stop_writer_step
-from etcdmaint.diagnosis.examination import _judge_by_old_bytes
-from etcdmaint.diagnosis.findings import Facts, Role
-from etcdmaint.etcd._link import Link
+from etcdmaint.diagnosis.facts import Facts, Role
+from etcdmaint.diagnosis.measuring import counts as evidence
+from etcdmaint.diagnosis.measuring.contents import ContentsReader
+from etcdmaint.diagnosis.measuring.examination import _judge_by_old_bytes
+from etcdmaint.diagnosis.measuring.inventory import Inventory
+from etcdmaint.diagnosis.old_revisions.draws import KeptHistory, WeightedRows
+from etcdmaint.diagnosis.old_revisions.past_reader import PastReader
+from etcdmaint.diagnosis.old_revisions.rounds import Rounds
+from etcdmaint.diagnosis.remedies.writers import stop_writer_step
+from etcdmaint.etcd.link import Link
 from etcdmaint.etcd.types import KeyValue
-from etcdmaint.health._compacted import judge_history
+from etcdmaint.health.compacted import judge_history
 from etcdmaint.storage.groups import By, Grouper
 from tests.sampling import soak
 from tests.unit.compression import objects
@@ -473,8 +473,8 @@ def test_deleted_keys_are_searched_for_only_if_a_finding_may_depend_on_them(
 @pytest.fixture
 def at_a_tenth(monkeypatch):
     """The limits for a store with a tenth of the keys of a real case."""
-    monkeypatch.setattr("etcdmaint.diagnosis._inventory.READ_WHOLE_BYTES", 0)
-    monkeypatch.setattr("etcdmaint.diagnosis._old_revisions.live_keys._LISTED_KEYS", 4000)
+    monkeypatch.setattr("etcdmaint.diagnosis.measuring.inventory.READ_WHOLE_BYTES", 0)
+    monkeypatch.setattr("etcdmaint.diagnosis.old_revisions.live_keys._LISTED_KEYS", 4000)
     for module in ("storage.sample", "diagnosis._old_revisions.deleted_keys"):
         monkeypatch.setattr(f"etcdmaint.{module}.CROWDED_KEYS", 10_000)
     for module in ("storage.sample", "storage._sampling.parts"):
@@ -572,8 +572,8 @@ def test_live_data_is_not_read_whole_among_keys_that_are_slow_to_pass():
 def test_a_recount_that_is_cut_short_gives_no_namespace_the_keys_of_others(
     seconds, namespaces, monkeypatch
 ):
-    monkeypatch.setattr("etcdmaint.diagnosis._inventory._READ_SECONDS", seconds)
-    monkeypatch.setattr("etcdmaint.storage._sampling.parts.MAX_COUNTED_KEYS", 5000)
+    monkeypatch.setattr("etcdmaint.diagnosis.measuring.inventory._READ_SECONDS", seconds)
+    monkeypatch.setattr("etcdmaint.storage.sampling.parts.MAX_COUNTED_KEYS", 5000)
     member = replaced(9000, 0, namespaces)
     (largest,) = examine(member, hidden_bytes=member.in_use).largest
     assert (largest.namespace, largest.objects) == ("team-0" * (namespaces == 1), 9000)

@@ -10,7 +10,8 @@ from pathlib import Path
 
 import pytest
 
-from etcdmaint.diagnosis import file_findings, majority
+from etcdmaint.diagnosis.findings import files as file_findings
+from etcdmaint.diagnosis.findings import majority
 from etcdmaint.errors import InvalidInput
 from etcdmaint.etcd import offline_commands
 from etcdmaint.etcd.snapshot.backups import open_backup

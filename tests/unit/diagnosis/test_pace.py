@@ -6,22 +6,22 @@ from dataclasses import replace
 import pytest
 
 from etcdmaint.compression.resources import Keyspace
-from etcdmaint.diagnosis._model.pace import (
+from etcdmaint.diagnosis.facts import Facts, State
+from etcdmaint.diagnosis.findings.members import not_connected
+from etcdmaint.diagnosis.measuring.examination import _judge_by_old_bytes
+from etcdmaint.diagnosis.model.pace import (
     GrowthSigns,
     Pace,
     RetentionEstimate,
     TurnoverActivity,
     pace_of,
 )
-from etcdmaint.diagnosis._remedies import cures
-from etcdmaint.diagnosis.examination import _judge_by_old_bytes
-from etcdmaint.diagnosis.findings import Facts, State
-from etcdmaint.diagnosis.members import not_connected
+from etcdmaint.diagnosis.remedies import cures
 from etcdmaint.diagnosis.summary import ClusterSummary
 from etcdmaint.errors import RPCTimeout
 from etcdmaint.etcd.types import KeyValue
-from etcdmaint.health._compacted import judge_history
-from etcdmaint.health.result import CheckName
+from etcdmaint.health.check_result import CheckName
+from etcdmaint.health.compacted import judge_history
 from tests.unit.diagnosis.diagnosing import EVENTS, FULL, MIB, commands, diagnosed, down, member
 from tests.unit.diagnosis.paces import DAY, Stopwatch, seen
 

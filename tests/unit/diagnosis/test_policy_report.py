@@ -4,10 +4,10 @@ from datetime import UTC, datetime, timedelta
 
 import pytest
 
-from etcdmaint.diagnosis._measuring.policies import policy_report
-from etcdmaint.diagnosis._remedies import cures
-from etcdmaint.diagnosis.findings import Facts
-from etcdmaint.health._compacted import NOT_COMPACTING, UNCOMPACTED
+from etcdmaint.diagnosis.facts import Facts
+from etcdmaint.diagnosis.measuring.policies import policy_report
+from etcdmaint.diagnosis.remedies import cures
+from etcdmaint.health.compacted import NOT_COMPACTING, UNCOMPACTED
 
 NOW = datetime(2026, 10, 1, tzinfo=UTC)
 

@@ -2,10 +2,10 @@
 
 from datetime import UTC, datetime
 
-from etcdmaint.cli.reports.conclusions import Diagnosis
-from etcdmaint.cli.reports.html_report import render
-from etcdmaint.diagnosis.findings import Facts, Finding, State, Step
-from etcdmaint.health.result import CheckName
+from etcdmaint.cli.diagnosis.html_report import render
+from etcdmaint.cli.diagnosis.report import Diagnosis
+from etcdmaint.diagnosis.facts import Facts, Finding, State, Step
+from etcdmaint.health.check_result import CheckName
 
 
 def test_commands_and_flags_are_code_and_stay_text():

@@ -10,7 +10,7 @@ from itertools import accumulate
 
 import pytest
 
-from etcdmaint.diagnosis.findings import State
+from etcdmaint.diagnosis.facts import State
 from tests.unit.diagnosis.paces import seen
 
 MINUTE, HOUR, ROOM = 60, 3600, 1548

@@ -8,17 +8,17 @@ import pytest
 
 from etcdmaint.api.connection import EtcdConnectionStatus
 from etcdmaint.cli.commands.diagnose import _with_flags
+from etcdmaint.cli.diagnosis.report import conclude
 from etcdmaint.cli.options import Kubernetes, ObjectName
-from etcdmaint.cli.reports.conclusions import conclude
 from etcdmaint.cli.source.connection import ConnectionOptions
 from etcdmaint.compression.resources import Keyspace
-from etcdmaint.diagnosis._meaning.no_etcd import no_etcd_finding
-from etcdmaint.diagnosis._measuring.reported import with_reported
-from etcdmaint.diagnosis._model.pace import Pace
-from etcdmaint.diagnosis.findings import Evidence, Facts
-from etcdmaint.health._identity import ClusterIdentity
-from etcdmaint.protection._floods.flood import Flood, Source
-from etcdmaint.target import Target
+from etcdmaint.diagnosis.facts import Evidence, Facts
+from etcdmaint.diagnosis.findings.no_etcd import no_etcd_finding
+from etcdmaint.diagnosis.measuring.reported import with_reported
+from etcdmaint.diagnosis.model.pace import Pace
+from etcdmaint.etcd.target import Target
+from etcdmaint.health.identity import ClusterIdentity
+from etcdmaint.protection.brakes.flood import Flood, Source
 from tests.unit.diagnosis.diagnosing import FULL, MIB, commands, member
 from tests.unit.diagnosis.drawn import USUAL, WAYS
 

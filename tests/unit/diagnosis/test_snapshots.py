@@ -5,11 +5,11 @@ from dataclasses import replace
 import pytest
 
 from etcdmaint.cli.commands.defrag import defrag
-from etcdmaint.cli.runs.run_options import rule_from
+from etcdmaint.cli.defrag.options import rule_from
 from etcdmaint.defrag.rule import Rule
-from etcdmaint.diagnosis._model.calls import ADVISED_DEFRAG_RULE, AdvisedCall, Verb
-from etcdmaint.diagnosis._model.growth import MemberGrowth
-from etcdmaint.diagnosis.findings import State
+from etcdmaint.diagnosis.facts import State
+from etcdmaint.diagnosis.model.calls import ADVISED_DEFRAG_RULE, AdvisedCall, Verb
+from etcdmaint.diagnosis.model.growth import MemberGrowth
 from tests.unit.diagnosis.diagnosing import FULL, MIB, commands, diagnosed, member
 from tests.unit.diagnosis.paces import DAY, seen
 

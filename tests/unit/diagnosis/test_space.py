@@ -6,7 +6,7 @@ from types import SimpleNamespace
 import pytest
 
 from etcdmaint.api.brake import INSTALL_POLICY
-from etcdmaint.diagnosis.findings import Evidence, Facts, Role, State
+from etcdmaint.diagnosis.facts import Evidence, Facts, Role, State
 from etcdmaint.etcd.reachability import Unreachable
 from etcdmaint.etcd.types import AlarmKind
 from etcdmaint.storage.footprint import ByteRange

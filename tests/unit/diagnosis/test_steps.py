@@ -3,9 +3,12 @@
 import ast
 from pathlib import Path
 
-from etcdmaint.cli.reports import refusals, rescue_report
-from etcdmaint.diagnosis import conclusions, overload, space
-from etcdmaint.diagnosis._planning import causes
+from etcdmaint import diagnosis
+from etcdmaint.cli.defrag import refusals
+from etcdmaint.cli.protection import rescue_report
+from etcdmaint.diagnosis import conclusions
+from etcdmaint.diagnosis.findings import overload
+from etcdmaint.diagnosis.planning import causes
 from etcdmaint.etcd.reachability import Unreachable
 
 from .steps import RESCUE, STEPS, TABLES, Followed, entries
@@ -27,7 +30,7 @@ def makes_a_step(node):
 def test_every_step_of_diagnose_is_followed_or_has_a_reason():
     found = {
         f"{path.stem}.{name}": number
-        for path in Path(space.__file__).parent.rglob("*.py")
+        for path in Path(diagnosis.__file__).parent.rglob("*.py")
         for name, number in counted(path, makes_a_step)
     }
     assert found == {name: len(listed) for name, listed in STEPS.items()}

@@ -6,14 +6,14 @@ from datetime import UTC, datetime
 import pytest
 
 from etcdmaint.api.connection import EtcdConnectionStatus
-from etcdmaint.cli.reports.conclusions import conclude
+from etcdmaint.cli.diagnosis.report import conclude
 from etcdmaint.compression.resources import Keyspace
-from etcdmaint.diagnosis._measuring.contents import ContentsReader
-from etcdmaint.diagnosis._measuring.reported import GROWS, TOO_LARGE, with_reported
-from etcdmaint.diagnosis.findings import Facts, State
-from etcdmaint.health._latency import slowest_disk
-from etcdmaint.health.checks import run_checks
-from etcdmaint.protection._reasons import NotProtected
+from etcdmaint.diagnosis.facts import Facts, State
+from etcdmaint.diagnosis.measuring.contents import ContentsReader
+from etcdmaint.diagnosis.measuring.reported import GROWS, TOO_LARGE, with_reported
+from etcdmaint.health.checks.checklist import run_checks
+from etcdmaint.health.checks.latency import slowest_disk
+from etcdmaint.protection.reasons import NotProtected
 from etcdmaint.storage.usage import file_bytes
 from tests.unit.health.surveys import FAST, SLOW, WELL, survey, took
 from tests.unit.storage.stores import Ranges

@@ -10,16 +10,16 @@ from dataclasses import replace
 
 import pytest
 
-from etcdmaint._purge.kin import Kin
-from etcdmaint.cli.reports.conclusions import conclude
+from etcdmaint.cli.diagnosis.report import conclude
 from etcdmaint.clock import SystemClock
 from etcdmaint.compression.resources import Keyspace
-from etcdmaint.diagnosis import evidence
-from etcdmaint.diagnosis._measuring.contents import ContentsReader
-from etcdmaint.diagnosis._model.pace import Pace, RetentionEstimate, TurnoverActivity
-from etcdmaint.diagnosis.findings import Evidence, Facts, Role
+from etcdmaint.diagnosis.facts import Evidence, Facts, Role
+from etcdmaint.diagnosis.measuring import counts as evidence
+from etcdmaint.diagnosis.measuring.contents import ContentsReader
+from etcdmaint.diagnosis.model.pace import Pace, RetentionEstimate, TurnoverActivity
 from etcdmaint.etcd.types import KeyValue
-from etcdmaint.health._identity import ClusterIdentity
+from etcdmaint.health.identity import ClusterIdentity
+from etcdmaint.purge.candidates.kin import Kin
 from tests.unit.cli.conftest import _expected_prefix as _expected_prefix
 from tests.unit.cli.conftest import etcdmaint as etcdmaint
 from tests.unit.cli.fake_plane import ENCRYPTED, FakePlane

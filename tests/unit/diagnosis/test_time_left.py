@@ -6,10 +6,10 @@ import pytest
 
 from etcdmaint.api.connection import ForecastStatus
 from etcdmaint.compression.resources import Keyspace
-from etcdmaint.diagnosis._model.pace import GrowthSigns, pace_of
+from etcdmaint.diagnosis.analysis.time_left import BY_OPERATOR, time_left
+from etcdmaint.diagnosis.model.pace import GrowthSigns, pace_of
 from etcdmaint.diagnosis.summary import ClusterSummary
-from etcdmaint.diagnosis.time_left import BY_OPERATOR, time_left
-from etcdmaint.storage.activity import Activity
+from etcdmaint.storage.writes.activity import Activity
 from tests.unit.diagnosis.diagnosing import member
 from tests.unit.diagnosis.paces import Stopwatch
 

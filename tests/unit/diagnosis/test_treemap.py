@@ -6,8 +6,8 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from etcdmaint.diagnosis.findings import Evidence
-from etcdmaint.diagnosis.treemap import treemap
+from etcdmaint.cli.diagnosis.treemap import treemap
+from etcdmaint.diagnosis.facts import Evidence
 
 EPSILON = 1e-9
 

@@ -6,14 +6,14 @@ import random
 
 import pytest
 
-from etcdmaint.cli.reports.conclusions import conclude
+from etcdmaint.cli.diagnosis.report import conclude
 from etcdmaint.compression import frame
 from etcdmaint.compression.encryption.chain import EncryptionChain
 from etcdmaint.compression.encryption.configuration import EncryptionConfiguration
 from etcdmaint.compression.resources import Keyspace
-from etcdmaint.diagnosis.evidence import with_live
-from etcdmaint.diagnosis.findings import Facts, State
-from etcdmaint.storage.storage_statistics import none_for
+from etcdmaint.diagnosis.facts import Facts, State
+from etcdmaint.diagnosis.measuring.counts import with_live
+from etcdmaint.storage.statistics import none_for
 from etcdmaint.storage.usage import Usage
 from tests.unit.compression import objects
 from tests.unit.diagnosis.diagnosing import FLAGS, MIB, member

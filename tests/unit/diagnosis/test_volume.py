@@ -6,10 +6,10 @@ from types import SimpleNamespace
 
 import pytest
 
-from etcdmaint.cli.source._failed_copies import failed_copies
-from etcdmaint.diagnosis._model.pace import Pace, RetentionEstimate
-from etcdmaint.diagnosis.findings import State
-from etcdmaint.etcd._local_disk import MeasuredDisk, measure_directory
+from etcdmaint.cli.diagnosis.failed_copies import failed_copies
+from etcdmaint.diagnosis.facts import State
+from etcdmaint.diagnosis.model.pace import Pace, RetentionEstimate
+from etcdmaint.etcd.local.disk import MeasuredDisk, measure_directory
 from etcdmaint.etcd.metrics import MemberMetrics
 from etcdmaint.etcd.snapshot.data_directory import MemberFiles
 from etcdmaint.storage.footprint import ByteRange

@@ -2,7 +2,7 @@
 
 from dataclasses import replace
 
-from etcdmaint.health._disk import disk_of
+from etcdmaint.health.room.disk import disk_of
 from tests.unit.diagnosis.diagnosing import MIB, member
 from tests.unit.health.observations import status
 

@@ -9,7 +9,7 @@ import sys
 import pytest
 
 from etcdmaint.errors import InvalidInput
-from etcdmaint.etcd.access import Access, Login, Tls
+from etcdmaint.etcd.transport.access import Access, Login, Tls
 from tests.controlplane.certificates import CertificateAuthority
 
 AUTHORITY = CertificateAuthority()

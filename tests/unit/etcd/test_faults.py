@@ -7,7 +7,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from etcdmaint import errors
-from etcdmaint.etcd.faults import classify, fault, quotable
+from etcdmaint.etcd.transport.faults import classify, fault, quotable
 
 # Code and text as etcd 3.5, 3.6 and 3.7 send them, and gRPC's own.
 KNOWN = [

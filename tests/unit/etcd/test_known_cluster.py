@@ -11,7 +11,7 @@ from etcdmaint.api.defrag import ClusterRef
 from etcdmaint.api.names import ACCEPT_CLUSTER_ID_ANNOTATION
 from etcdmaint.api.vocabulary import ClusterKind
 from etcdmaint.compression.frame import encode
-from etcdmaint.diagnosis.members import not_connected
+from etcdmaint.diagnosis.findings.members import not_connected
 from etcdmaint.errors import ClusterNotHealthy, MemberUnreachable, WrongMember
 from etcdmaint.etcd.cluster import ClusterClient, voters_of
 from etcdmaint.etcd.endpoint import AddressMap
@@ -139,7 +139,9 @@ def scene(monkeypatch):
         pass
 
     connection = SimpleNamespace(ready=ready, close=close, channel=None)
-    monkeypatch.setattr("etcdmaint.etcd.calls.MemberConnection", lambda *_, **__: connection)
+    monkeypatch.setattr(
+        "etcdmaint.etcd.transport.calls.MemberConnection", lambda *_, **__: connection
+    )
     return scene
 
 

@@ -8,9 +8,9 @@ from etcdmaint.api.connection import ETCD_CONNECTIONS
 from etcdmaint.api.defrag import ClusterRef
 from etcdmaint.api.vocabulary import ClusterKind
 from etcdmaint.errors import ClusterNotHealthy, MemberUnreachable
-from etcdmaint.etcd._last_seen import LastSeen, addresses_of
 from etcdmaint.etcd.endpoint import AddressMap, Endpoint
 from etcdmaint.etcd.known_cluster import KnownCluster
+from etcdmaint.etcd.transport.last_seen import LastSeen, addresses_of
 from etcdmaint.etcd.types import Member, MemberList
 from etcdmaint.handlers.clusters.connection import wanted_status
 from etcdmaint.health.measurement import unreachable

@@ -11,9 +11,9 @@ from types import SimpleNamespace
 
 import pytest
 
-from etcdmaint.etcd._local_disk import LocalMember
 from etcdmaint.etcd.host import KeptLog
-from etcdmaint.etcd.local_host import LocalHosts
+from etcdmaint.etcd.local.disk import LocalMember
+from etcdmaint.etcd.local.host import LocalHosts
 from tests.unit.health.observations import MIB, status
 
 HOUR = 3600

@@ -12,14 +12,14 @@ from weakref import WeakSet
 import pytest
 
 from etcdmaint.errors import MemberUnreachable, NotEtcd, RPCTimeout
-from etcdmaint.etcd import _metrics_connections
-from etcdmaint.etcd._metrics_connections import KEPT, MOST_KEPT, MetricsConnections
-from etcdmaint.etcd._metrics_request import LARGEST_PAGE, MetricsResponse, request_metrics
-from etcdmaint.etcd.access import Access
 from etcdmaint.etcd.cluster import ClusterClient
 from etcdmaint.etcd.endpoint import Endpoint
 from etcdmaint.etcd.metrics import read_metrics
 from etcdmaint.etcd.metrics_finder import MetricsFinder
+from etcdmaint.etcd.transport import metrics_connections
+from etcdmaint.etcd.transport.access import Access
+from etcdmaint.etcd.transport.metrics_connections import KEPT, MOST_KEPT, MetricsConnections
+from etcdmaint.etcd.transport.metrics_request import LARGEST_PAGE, MetricsResponse, request_metrics
 from etcdmaint.etcd.types import Member
 from tests.unit.defrag.pretended import timeless
 
@@ -43,7 +43,7 @@ def compressed(body):
 
 @pytest.fixture(autouse=True)
 def _no_connections_of_other_tests(monkeypatch):
-    monkeypatch.setattr(_metrics_connections, "_ALL_UNUSED", WeakSet())
+    monkeypatch.setattr(metrics_connections, "_ALL_UNUSED", WeakSet())
 
 
 async def answered(raw, *, piece=1 << 16, ends=True):
@@ -156,7 +156,7 @@ class WebServer:
 
 @pytest.fixture
 async def server(monkeypatch):
-    monkeypatch.setattr(_metrics_connections, "KEPT", 600)
+    monkeypatch.setattr(metrics_connections, "KEPT", 600)
     server = WebServer()
     await server.start()
     yield server

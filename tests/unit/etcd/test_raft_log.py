@@ -2,8 +2,8 @@
 
 import pytest
 
-from etcdmaint.etcd._raft_log import LogReading, RaftLog
 from etcdmaint.etcd.metrics import parse_metrics
+from etcdmaint.etcd.raft_log import LogReading, RaftLog
 
 MIB, MB = 1 << 20, 10**6
 

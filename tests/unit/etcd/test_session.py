@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 
 from etcdmaint.errors import AuthenticationFailed, MemberUnreachable, RPCTimeout
-from etcdmaint.etcd.calls import Session
+from etcdmaint.etcd.transport.calls import Session
 
 
 class Etcd:

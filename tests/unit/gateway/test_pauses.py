@@ -16,9 +16,9 @@ from collections.abc import Iterator
 import pytest
 
 from etcdmaint.compression.frame import decode, encode
-from etcdmaint.etcd.access import Access
 from etcdmaint.etcd.endpoint import Endpoint
 from etcdmaint.etcd.proto import etcd_pb2 as pb
+from etcdmaint.etcd.transport.access import Access
 from etcdmaint.gateway import buffering, server
 from etcdmaint.gateway.http2 import Stream
 from etcdmaint.gateway.messages import ANSWERS, unframed

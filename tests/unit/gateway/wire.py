@@ -16,8 +16,8 @@ import h2.settings
 from hyperframe.frame import Frame
 
 from etcdmaint.compression.gateway_policy import GatewayPolicy
+from etcdmaint.gateway.compressor import ValueTransformer
 from etcdmaint.gateway.http2 import Http2Connection
-from etcdmaint.gateway.policy import ValueTransformer
 from etcdmaint.gateway.relay import Relay
 from tests.unit.gateway.fakes import Recorder, Transport
 

@@ -1,6 +1,6 @@
 """A fake of the API server's discovery, by which the resolver learns whether EtcdCluster is installed."""
 
-from etcdmaint.kube.targets._resolver import ClusterResolver
+from etcdmaint.kube.targets.resolver import ClusterResolver
 
 SERVED = {"EtcdConnection": ["etcddefrags"], "EtcdCluster": ["etcddefrags", "etcdclusters"]}
 """The resources of Cozystack's group, by the kind that a clusterRef without one then means."""

@@ -15,14 +15,14 @@ from etcdmaint.compaction.election import KEY
 from etcdmaint.errors import EtcdmaintError
 from etcdmaint.etcd.endpoint import Endpoint
 from etcdmaint.etcd.metrics import MemberMetrics
+from etcdmaint.etcd.target import Target
 from etcdmaint.etcd.types import MemberStatus, RangeResult
 from etcdmaint.handlers.clusters.cluster import ClusterController
 from etcdmaint.handlers.clusters.connection import ConnectionController
-from etcdmaint.handlers.clusters.etcd_monitor import ConnectionIntervals
+from etcdmaint.handlers.monitor.etcd_monitor import ConnectionIntervals
 from etcdmaint.handlers.runtime.dependencies import Dependencies
 from etcdmaint.health.measurement import Measurement
 from etcdmaint.kube.resources import ETCD_CLUSTERS, ObjectRef
-from etcdmaint.target import Target
 from tests.unit.clock import FakeClock, settle
 from tests.unit.compaction.stepped import FakeCluster, WatchedStore
 from tests.unit.health.observations import MIB, status

@@ -11,11 +11,11 @@ from typing import Any
 from etcdmaint.api.conditions import Condition
 from etcdmaint.api.connection import ETCD_CONNECTIONS, ConnectionMember
 from etcdmaint.api.defrag import ETCD_DEFRAGS
-from etcdmaint.api.policy import DEFRAG_POLICIES, EtcdDefragPolicyStatus
+from etcdmaint.api.defrag_policy import DEFRAG_POLICIES, EtcdDefragPolicyStatus
 from etcdmaint.api.vocabulary import Role
 from etcdmaint.defrag.admission import RunQueue
 from etcdmaint.errors import ClusterNotReady
-from etcdmaint.handlers.policy import PolicyController
+from etcdmaint.handlers.defrag.policy_controller import PolicyController
 from etcdmaint.handlers.runtime.authority import Deferral
 from etcdmaint.handlers.runtime.controller import Controller, Tracked
 from etcdmaint.handlers.runtime.dependencies import Dependencies

@@ -8,15 +8,15 @@ import pytest
 
 from etcdmaint.api.connection import ETCD_CONNECTIONS
 from etcdmaint.api.defrag import ETCD_DEFRAGS
-from etcdmaint.defrag.sweep import Sweep
+from etcdmaint.defrag.runner import Sweep
 from etcdmaint.etcd.endpoint import AddressMap
-from etcdmaint.handlers import defrag as handler
+from etcdmaint.handlers.defrag import controller as handler
+from etcdmaint.handlers.defrag.environment import DefragEnvironment
 from etcdmaint.handlers.runtime.authority import Authority
 from etcdmaint.handlers.runtime.dependencies import Dependencies
-from etcdmaint.handlers.runtime.environment import DefragEnvironment
-from etcdmaint.handlers.runtime.status import read_state
-from etcdmaint.kube.targets._resolver import ClusterResolver
+from etcdmaint.handlers.runtime.run_status import read_state
 from etcdmaint.kube.targets.clusters import Clusters
+from etcdmaint.kube.targets.resolver import ClusterResolver
 from tests.unit.defrag.interference import Scene
 from tests.unit.defrag.pretended import timeless
 from tests.unit.kube.fakes import FakeApi

@@ -6,7 +6,7 @@ from contextlib import asynccontextmanager
 import pytest
 
 from etcdmaint.api.connection import ETCD_CONNECTIONS
-from etcdmaint.handlers.policy import PolicyController
+from etcdmaint.handlers.defrag.policy_controller import PolicyController
 from etcdmaint.kube.client import Unavailable
 from tests.unit.clock import settle
 from tests.unit.handlers.policies import Defrags, World

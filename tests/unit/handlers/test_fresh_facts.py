@@ -7,7 +7,7 @@ import pytest
 
 from etcdmaint.api.conditions import Condition
 from etcdmaint.api.defrag import ETCD_DEFRAGS
-from etcdmaint.api.policy import DEFRAG_POLICIES
+from etcdmaint.api.defrag_policy import DEFRAG_POLICIES
 from tests.unit.handlers.etcds import working
 from tests.unit.handlers.policies import CLUSTER, World, full
 

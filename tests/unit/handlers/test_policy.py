@@ -12,15 +12,15 @@ import pytest
 from etcdmaint.api.conditions import Condition
 from etcdmaint.api.connection import ETCD_CONNECTIONS
 from etcdmaint.api.defrag import ETCD_DEFRAGS
-from etcdmaint.api.policy import DEFRAG_POLICIES
+from etcdmaint.api.defrag_policy import DEFRAG_POLICIES
 from etcdmaint.errors import ClusterNotReady, KubeError
 from etcdmaint.etcd.types import AlarmKind
-from etcdmaint.handlers.defrag import DefragController
-from etcdmaint.handlers.policy import PolicyController
+from etcdmaint.handlers.defrag.controller import DefragController
+from etcdmaint.handlers.defrag.policy_controller import PolicyController
 from etcdmaint.handlers.runtime.authority import Authority, Deferral
 from etcdmaint.kube.client import Forbidden, Rejected, Unavailable
 from etcdmaint.kube.resources import ETCD_CLUSTERS, ObjectRef
-from etcdmaint.kube.targets._resolver import ClusterResolver
+from etcdmaint.kube.targets.resolver import ClusterResolver
 from tests.unit.clock import START, settle
 from tests.unit.handlers.policies import CLUSTER, Defrags, Json, World, full
 from tests.unit.handlers.scraping import shown

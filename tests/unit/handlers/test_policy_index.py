@@ -5,7 +5,7 @@ from dataclasses import replace
 import pytest
 
 from etcdmaint.api.connection import ETCD_CONNECTIONS
-from etcdmaint.handlers._policy_index import PolicyIndex
+from etcdmaint.handlers.defrag.policy_index import PolicyIndex
 from etcdmaint.handlers.runtime.controller import Tracked
 from etcdmaint.kube.resources import ETCD_CLUSTERS
 from tests.unit.handlers.policies import CLUSTER, Defrags, World, full

@@ -6,7 +6,7 @@ import pytest
 
 from etcdmaint.api.conditions import find_condition
 from etcdmaint.api.connection import ETCD_CONNECTIONS
-from etcdmaint.api.policy import DEFRAG_POLICIES
+from etcdmaint.api.defrag_policy import DEFRAG_POLICIES
 from etcdmaint.kube.client import Unavailable
 from tests.unit.handlers.policies import CLUSTER, World, full
 

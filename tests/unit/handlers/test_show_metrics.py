@@ -16,14 +16,14 @@ from etcdmaint.api.defrag import EtcdDefragStatus
 from etcdmaint.compaction.progress import Progress
 from etcdmaint.etcd.types import AlarmKind
 from etcdmaint.handlers.clusters.cluster_object import ClusterObject
-from etcdmaint.handlers.clusters.compaction import show_compactors
+from etcdmaint.handlers.compaction.compactors import show_compactors
 from etcdmaint.handlers.compression.controller import CompressionController, CompressionIntervals
-from etcdmaint.handlers.defrag import DefragController
-from etcdmaint.handlers.policy import PolicyController
+from etcdmaint.handlers.defrag.controller import DefragController
+from etcdmaint.handlers.defrag.policy_controller import PolicyController
 from etcdmaint.handlers.runtime.controller import Controller
-from etcdmaint.handlers.runtime.status import phase_of
+from etcdmaint.handlers.runtime.run_status import phase_of
 from etcdmaint.health.measurement import Measurement
-from etcdmaint.kube.targets._resolver import ClusterResolver
+from etcdmaint.kube.targets.resolver import ClusterResolver
 from etcdmaint.observability.metrics import MEMBER_DB_RECLAIMED
 from tests.unit.clock import FakeClock
 from tests.unit.handlers.runtime.house import House

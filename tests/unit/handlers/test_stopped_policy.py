@@ -6,7 +6,7 @@ from contextlib import nullcontext
 import pytest
 
 from etcdmaint.api.connection import ETCD_CONNECTIONS
-from etcdmaint.api.policy import DEFRAG_POLICIES
+from etcdmaint.api.defrag_policy import DEFRAG_POLICIES
 from etcdmaint.errors import ClusterNotReady
 from tests.unit.clock import settle
 from tests.unit.handlers.policies import STOPS, World

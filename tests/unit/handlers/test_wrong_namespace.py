@@ -6,7 +6,7 @@ from etcdmaint.api.defrag import ClusterRef
 from etcdmaint.api.vocabulary import ClusterKind
 from etcdmaint.errors import ClusterNotFound
 from etcdmaint.etcd.endpoint import AddressMap
-from etcdmaint.handlers.policy_runs import cluster_fault
+from etcdmaint.handlers.defrag.policy_runs import cluster_fault
 from etcdmaint.kube.targets.clusters import Clusters
 from tests.unit.kube.fakes import FakeApi
 

@@ -5,21 +5,21 @@ from dataclasses import replace
 
 import pytest
 
-from etcdmaint.cli.reports.conclusions import conclude
+from etcdmaint.cli.diagnosis.report import conclude
 from etcdmaint.compaction.manual import History
-from etcdmaint.diagnosis.evidence import of_summary
-from etcdmaint.diagnosis.overload import loads_behind
+from etcdmaint.diagnosis.findings.overload import loads_behind
+from etcdmaint.diagnosis.measuring.counts import of_summary
 from etcdmaint.diagnosis.summary import summarize
 from etcdmaint.errors import NoLeader, RPCTimeout
 from etcdmaint.etcd.metrics import LoadMetrics
 from etcdmaint.etcd.types import Header
-from etcdmaint.health._compacted import CompactionEvidence
-from etcdmaint.health.checks import run_checks
+from etcdmaint.health.check_result import CheckName
+from etcdmaint.health.checks.checklist import run_checks
+from etcdmaint.health.checks.load import raft_log_bytes
+from etcdmaint.health.checks.readings import readings
+from etcdmaint.health.compacted import CompactionEvidence
 from etcdmaint.health.consistency import Comparison, Difference
-from etcdmaint.health.load import raft_log_bytes
 from etcdmaint.health.measurement import measurement_of
-from etcdmaint.health.readings import readings
-from etcdmaint.health.result import CheckName
 from etcdmaint.health.survey import Scrape
 from etcdmaint.health.versions import find_data_defects
 from tests.unit.health.surveys import DAY, FAST, NOW, SLOW, loaded, survey, timed, took

@@ -4,14 +4,14 @@ from datetime import UTC, datetime, timedelta
 
 import pytest
 
-from etcdmaint.defrag._copy_room import unknown_disks, why_copy_does_not_fit
+from etcdmaint.defrag.copy_room import unknown_disks, why_copy_does_not_fit
 from etcdmaint.defrag.rule import MemberSizes
-from etcdmaint.etcd._raft_log import RaftLog
 from etcdmaint.etcd.metrics import MemberMetrics
+from etcdmaint.etcd.raft_log import RaftLog
 from etcdmaint.handlers.clusters.connection import wanted_status
-from etcdmaint.health import availability
-from etcdmaint.health._disk import disk_of
+from etcdmaint.health.checks import availability
 from etcdmaint.health.measurement import measurement_of
+from etcdmaint.health.room.disk import disk_of
 from etcdmaint.health.survey import Scrape, Survey
 from tests.unit.health.volumes import LEFTOVER, volume
 

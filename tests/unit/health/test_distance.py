@@ -7,10 +7,10 @@ import pytest
 from etcdmaint.compaction.manual import History
 from etcdmaint.defrag.members import transferee
 from etcdmaint.diagnosis.conclusions import findings_of
-from etcdmaint.diagnosis.evidence import of_summary
+from etcdmaint.diagnosis.measuring.counts import of_summary
 from etcdmaint.diagnosis.summary import summarize
 from etcdmaint.etcd.metrics import Durations, MemberMetrics, parse_metrics
-from etcdmaint.health._distance import distant_leader
+from etcdmaint.health.leadership.distance import distant_leader
 from tests.unit.health.surveys import SLOW, survey, timed, took
 
 from .observations import observation

@@ -5,7 +5,7 @@ import random
 
 import pytest
 
-from etcdmaint.health._filling import seconds_that_fit, seconds_until_full
+from etcdmaint.health.room.filling import seconds_that_fit, seconds_until_full
 
 
 @pytest.mark.parametrize("seed", range(30))

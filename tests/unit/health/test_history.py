@@ -4,7 +4,7 @@ from dataclasses import replace
 
 import pytest
 
-from etcdmaint.health._restore_detection import RestoreDetector
+from etcdmaint.health.restore_detection import RestoreDetector
 from tests.unit.health.observations import status
 
 BUMP = 10**9

@@ -6,12 +6,12 @@ from datetime import UTC, datetime
 import pytest
 
 from etcdmaint.api.vocabulary import SizeSource
-from etcdmaint.defrag._copy_room import unknown_disks, why_copy_does_not_fit
+from etcdmaint.defrag.copy_room import unknown_disks, why_copy_does_not_fit
 from etcdmaint.defrag.rule import MemberSizes
 from etcdmaint.etcd.host import Host, Size
-from etcdmaint.health._disk import disk_of
-from etcdmaint.health.hosts import hosts_of, with_other_volume
-from etcdmaint.target import Controllers, Target
+from etcdmaint.etcd.target import Controllers, Target
+from etcdmaint.health.room.disk import disk_of
+from etcdmaint.health.room.hosts import hosts_of, with_other_volume
 from tests.unit.health.observations import MIB, observation, status
 from tests.unit.health.volumes import volume
 

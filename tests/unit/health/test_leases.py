@@ -2,8 +2,8 @@
 
 import pytest
 
-from etcdmaint.health._lease_sample import strata
-from etcdmaint.health._leases import Lease, LeasedKey, LeaseSample
+from etcdmaint.health.leadership.lease_sample import strata
+from etcdmaint.health.leadership.leases import Lease, LeasedKey, LeaseSample
 
 
 def flow(first, last, per_minute=100):

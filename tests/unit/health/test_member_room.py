@@ -6,9 +6,9 @@ import pytest
 
 from etcdmaint.cli.commands.defrag import _all_have_room
 from etcdmaint.etcd.metrics import MemberMetrics
+from etcdmaint.etcd.target import Target
 from etcdmaint.etcd.types import DesiredMember, Header, MemberStatus
-from etcdmaint.health._member_room import quota_of, stated_quota
-from etcdmaint.target import Target
+from etcdmaint.health.room.members import quota_of, stated_quota
 from tests.unit.storage.fake_etcd import FakeEtcd
 
 STATUS = MemberStatus(Header(1, 1), "3.5.21", 1, 1, 1, 1, 1, 1)

@@ -2,8 +2,8 @@
 
 import pytest
 
-from etcdmaint.health._compacted import CompactionEvidence, needs_compactor
-from etcdmaint.health.result import CheckName
+from etcdmaint.health.check_result import CheckName
+from etcdmaint.health.compacted import CompactionEvidence, needs_compactor
 
 
 @pytest.mark.parametrize("urgent", [False, True])

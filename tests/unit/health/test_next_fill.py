@@ -6,12 +6,12 @@ import pytest
 
 from etcdmaint.api.vocabulary import SizeSource
 from etcdmaint.errors import RPCTimeout
-from etcdmaint.etcd._local_disk import MeasuredDisk
-from etcdmaint.etcd._raft_log import LogReading, RaftLog
 from etcdmaint.etcd.host import Host, KeptLog, Size
+from etcdmaint.etcd.local.disk import MeasuredDisk
 from etcdmaint.etcd.metrics import MemberMetrics
-from etcdmaint.health._next_fill import NextFill, Writer, overloads
-from etcdmaint.target import Controllers, Target
+from etcdmaint.etcd.raft_log import LogReading, RaftLog
+from etcdmaint.etcd.target import Controllers, Target
+from etcdmaint.health.room.next_fill import NextFill, Writer, overloads
 from tests.unit.health.observations import member, observation, status
 
 KB, MIB, GIB = 1000, 1 << 20, 1 << 30

@@ -7,11 +7,11 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from etcdmaint.defrag.rule import MemberSizes, lacking_room
-from etcdmaint.etcd._raft_log import RaftLog
 from etcdmaint.etcd.metrics import MemberMetrics
-from etcdmaint.health import room
-from etcdmaint.health.room import QuotaUsage, ValueSizes
-from etcdmaint.storage.estimate import Fill, forecast_file
+from etcdmaint.etcd.raft_log import RaftLog
+from etcdmaint.health.room import fit as room
+from etcdmaint.health.room.fit import QuotaUsage, ValueSizes
+from etcdmaint.storage.savings import Fill, forecast_file
 from tests.unit.health.observations import status
 
 MB, MIB, GIB = 10**6, 1 << 20, 1 << 30

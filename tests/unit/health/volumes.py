@@ -1,7 +1,7 @@
 """Targets whose volumes have a fake measurement."""
 
-from etcdmaint.etcd._local_disk import MeasuredDisk
-from etcdmaint.target import Target
+from etcdmaint.etcd.local.disk import MeasuredDisk
+from etcdmaint.etcd.target import Target
 from tests.unit.health.observations import MIB
 
 LEFTOVER = (("/data/member/snap/db.tmp.7", 20 * MIB),)

@@ -8,10 +8,10 @@ from pathlib import Path
 import pytest
 import yaml
 
-from etcdmaint.host._installers import INSTALLER_BY_PROFILE
-from etcdmaint.host._member_file import host_profile_of
 from etcdmaint.host.clusters import main_cluster
 from etcdmaint.host.configuration import HostConfiguration
+from etcdmaint.host.installers import INSTALLER_BY_PROFILE
+from etcdmaint.host.member_file import host_profile_of
 from etcdmaint.host.profiles import INSTALLERS
 from etcdmaint.host.root import HostRoot
 

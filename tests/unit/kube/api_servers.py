@@ -9,8 +9,8 @@ from typing import Any, cast
 
 from etcdmaint.api.names import Resource
 from etcdmaint.compression.resources import Keyspace, Location
-from etcdmaint.kube._known_servers import known_servers
-from etcdmaint.kube.api_servers import Routes, check_routes
+from etcdmaint.kube.api_servers.gateway_routes import Routes, check_routes
+from etcdmaint.kube.api_servers.known_servers import known_servers
 from etcdmaint.kube.client import Forbidden, KubeApi, NotFound, Unavailable, format_micro_time
 from etcdmaint.kube.resources import LEASES, PODS
 from tests.unit.kube.fakes import FakeApi

@@ -6,9 +6,14 @@ from unittest.mock import AsyncMock, Mock
 import pytest
 
 from etcdmaint.api.brake import BRAKE_POLICY, Brake, BrakeScope
-from etcdmaint.handlers.clusters.brakes import AutomaticBrakes
-from etcdmaint.kube.brakes import is_in_force, read_policy, set_after_rescue, set_brake
+from etcdmaint.handlers.protection.brakes import AutomaticBrakes
 from etcdmaint.kube.client import Conflict, Forbidden, Unavailable
+from etcdmaint.protection.brakes.objects import (
+    is_in_force,
+    read_policy,
+    set_after_rescue,
+    set_brake,
+)
 from tests.unit.clock import START, FakeClock
 
 BRAKE = Brake("shop-events", BrakeScope("events", "shop"), START)

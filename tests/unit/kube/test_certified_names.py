@@ -9,7 +9,7 @@ import grpc
 import pytest
 from cryptography import x509
 
-from etcdmaint.kube._pods.credentials import certified_names, name_to_verify
+from etcdmaint.kube.pods.credentials import certified_names, name_to_verify
 from tests.controlplane import certificates
 
 CA = certificates.CertificateAuthority()

@@ -13,9 +13,9 @@ from hypothesis import strategies as st
 
 from etcdmaint.compression.frame import encode
 from etcdmaint.etcd.client import MemberClient
-from etcdmaint.kube import cluster_identity
+from etcdmaint.kube.api_servers import cluster_identity
+from etcdmaint.kube.api_servers.cluster_identity import unproven_reason
 from etcdmaint.kube.client import Forbidden, NotFound
-from etcdmaint.kube.cluster_identity import unproven_reason
 from etcdmaint.storage.kube_system import stored_uid
 from tests.unit.kube.identity import UID, Reachable, protobuf
 from tests.unit.storage.fake_etcd import FakeEtcd

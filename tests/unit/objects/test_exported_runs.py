@@ -4,7 +4,7 @@ import json
 
 import pytest
 
-from etcdmaint.cli.reports.export_output import report_gaps, report_written
+from etcdmaint.cli.storage.export_output import report_gaps, report_written
 from etcdmaint.compression.resources import Keyspace
 from etcdmaint.etcd.types import KeyValue
 from etcdmaint.objects.restoring import Omission

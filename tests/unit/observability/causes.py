@@ -14,18 +14,18 @@ from etcdmaint.compression.gateway_policy import GatewayRecord
 from etcdmaint.defrag.rule import MemberSizes
 from etcdmaint.errors import MemberUnreachable, NamespaceNotAllowed
 from etcdmaint.etcd.types import AlarmKind
-from etcdmaint.handlers import _ended_brakes
-from etcdmaint.handlers.clusters import compaction
-from etcdmaint.handlers.clusters.compaction import STALLED
-from etcdmaint.handlers.runtime._kopf_loop import keep_kopf_running
+from etcdmaint.handlers.compaction import compactors as compaction
+from etcdmaint.handlers.compaction.compactors import STALLED
+from etcdmaint.handlers.process.kopf_loop import keep_kopf_running
+from etcdmaint.handlers.protection import ended_brakes as _ended_brakes
 from etcdmaint.handlers.runtime.authority import Deferral
+from etcdmaint.health.check_result import Check, CheckName, CheckResult
 from etcdmaint.health.measurement import measurement_of
 from etcdmaint.health.observation import Observation
-from etcdmaint.health.result import Check, CheckName, CheckResult
 from etcdmaint.health.survey import Survey
 from etcdmaint.kube.client import Forbidden
-from etcdmaint.protection._floods.flood import Flood, Source
-from etcdmaint.protection._reasons import NotProtected
+from etcdmaint.protection.brakes.flood import Flood, Source
+from etcdmaint.protection.reasons import NotProtected
 from tests.unit.clock import FakeClock, settle
 from tests.unit.handlers.clusters import looks
 from tests.unit.observability.replica import GIB, MEMBER, NOW, WELL_FOR, stamp

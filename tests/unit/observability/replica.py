@@ -16,7 +16,7 @@ from prometheus_client import REGISTRY
 from etcdmaint import operator
 from etcdmaint.api.conditions import Condition
 from etcdmaint.api.connection import ConnectionMember
-from etcdmaint.cli.runs.protecting import KIND
+from etcdmaint.cli.protection.protecting import KIND
 from etcdmaint.clock import SystemClock
 from etcdmaint.defrag.rule import MemberSizes
 from etcdmaint.etcd.endpoint import AddressMap
@@ -24,7 +24,7 @@ from etcdmaint.health.measurement import Measurement
 from etcdmaint.kube.leases import LeaseTiming
 from etcdmaint.observability import gateway, metrics
 from etcdmaint.observability.protection import show_protection, show_sizes
-from etcdmaint.storage.gateway_keys import GatewayKeys
+from etcdmaint.storage.frames.gateway_keys import GatewayKeys
 from tests.unit.kube.fakes import FakeApi
 
 WELL_FOR = 20 * 60

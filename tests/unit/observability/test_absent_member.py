@@ -5,7 +5,7 @@ from dataclasses import replace
 import pytest
 
 from etcdmaint.etcd.types import AlarmKind
-from etcdmaint.health.result import CheckName
+from etcdmaint.health.check_result import CheckName
 from tests.unit.observability.causes import HOUR, loses_members, runs_protect
 from tests.unit.observability.stories import firing, labelled, page
 

@@ -8,7 +8,7 @@ import yaml
 
 from etcdmaint.api.conditions import Condition
 from etcdmaint.compression.gateway_policy import GatewayRecord
-from etcdmaint.storage.gateway_keys import GatewayKeys
+from etcdmaint.storage.frames.gateway_keys import GatewayKeys
 from tests.unit.observability.alerts import RULES
 from tests.unit.observability.causes import CAUSES, Cause
 from tests.unit.observability.promtool import promtool

@@ -9,11 +9,11 @@ from dataclasses import dataclass
 
 import pytest
 
-from etcdmaint.defrag._cluster import metrics_retries
-from etcdmaint.defrag._duration.turn_limit import DOUBTED_FOR
+from etcdmaint.defrag.cluster import metrics_retries
+from etcdmaint.defrag.duration.turn_limit import DOUBTED_FOR
 from etcdmaint.defrag.run import Timing
-from etcdmaint.defrag.scheduling import _back_off
-from etcdmaint.protection._rescue import healer
+from etcdmaint.defrag.scheduling import back_off
+from etcdmaint.protection.rescue import healer
 from tests.unit.observability.alerts import ROOT
 from tests.unit.observability.causes import CAUSES, DAY, HOUR, protection
 from tests.unit.observability.replica import WELL_FOR, scrapes
@@ -152,7 +152,7 @@ STATES = {
         Raises("EtcdNotDefragmented", "skipped"),
         Deliberate("skip a member with less than 100 MiB free"),
     ],
-    "a policy's back-off": [Ends("A policy waits", _back_off._LONGEST_WAIT.total_seconds())],
+    "a policy's back-off": [Ends("A policy waits", back_off._LONGEST_WAIT.total_seconds())],
     "minInterval": [Deliberate("`minIntervalSeconds`")],
     "missed or forbidden ticks": [Deliberate("one or two scheduled times"), NO_SUCCESS],
     "a suspended policy, dry runs, no policy": [

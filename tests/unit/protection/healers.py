@@ -4,11 +4,11 @@ import contextlib
 
 import pytest
 
-from etcdmaint.defrag._locking.tickets import TICKETS_KEY, TicketLock, refill
+from etcdmaint.defrag.locking.tickets import TICKETS_KEY, TicketLock, refill
 from etcdmaint.defrag.rule import MemberSizes
 from etcdmaint.defrag.run import Timing
 from etcdmaint.errors import EtcdmaintError
-from etcdmaint.protection._rescue import healer
+from etcdmaint.protection.rescue import healer
 from tests.unit.defrag.pretended import QUOTA, PretendedClient, Rival, now
 from tests.unit.protection.rescues import FakeHistory, full
 

@@ -1,7 +1,7 @@
 """What the planner of early compaction is given."""
 
 from etcdmaint.etcd.types import Header, MemberStatus
-from etcdmaint.protection._early_compaction.growth import Retention
+from etcdmaint.protection.early_compaction.growth import Retention
 
 QUOTA = 1 << 30
 DEFAULT = Retention(75, 10)

@@ -4,15 +4,15 @@ from dataclasses import replace
 from unittest.mock import AsyncMock
 
 from etcdmaint.defrag.run import Timing
-from etcdmaint.etcd._raft_log import RaftLog
-from etcdmaint.health.room import ValueSizes
-from etcdmaint.protection import _raft_log_guard
-from etcdmaint.protection._early_compaction import prevention
-from etcdmaint.protection._early_compaction.growth import Retention
-from etcdmaint.protection._recent_writes import PastWrites
-from etcdmaint.protection._rescue.live_data import LiveData
+from etcdmaint.etcd.raft_log import RaftLog
+from etcdmaint.health.room.fit import ValueSizes
+from etcdmaint.protection import raft_log_guard
 from etcdmaint.protection.contents import Contents
+from etcdmaint.protection.early_compaction import prevention
+from etcdmaint.protection.early_compaction.growth import Retention
 from etcdmaint.protection.protector import Protection, Protector, rescue_dependencies
+from etcdmaint.protection.recent_writes import PastWrites
+from etcdmaint.protection.rescue.live_data import LiveData
 from tests.unit.compaction.history import HistoryScene
 from tests.unit.defrag.pretended import MIB, QUOTA, World
 from tests.unit.protection.parts import ROOMY
@@ -28,7 +28,7 @@ class Protected(HistoryScene):
         self.wanted, self.values, self.brake = True, ValueSizes(), None
         monkeypatch.setattr(prevention, "read_changes", AsyncMock(return_value=([], 0)))
         self.entry = self.past = None
-        monkeypatch.setattr(_raft_log_guard, "read_past_writes", self._past_writes)
+        monkeypatch.setattr(raft_log_guard, "read_past_writes", self._past_writes)
         monkeypatch.setattr(Contents, "values", self._answer("values"))
         monkeypatch.setattr(LiveData, "count_values", self._answer("values"))
         for owner, name in (Contents, "live_bytes"), (LiveData, "estimate"), (LiveData, "measure"):

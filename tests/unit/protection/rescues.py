@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import dataclass, field, replace
 
-from etcdmaint.protection._rescue.rescue import Findings, Rescue, Rescued
+from etcdmaint.protection.rescue.rescue import Findings, Rescue, Rescued
 from tests.unit.defrag.pretended import MIB, Rival, World
 
 

@@ -3,7 +3,7 @@
 import asyncio
 import contextlib
 
-from etcdmaint.protection._rescue.rescue import Rescue
+from etcdmaint.protection.rescue.rescue import Rescue
 from tests.unit.defrag.pretended import MIB, Rival
 from tests.unit.protection.rescues import FakeHistory
 

@@ -6,7 +6,7 @@ from collections import defaultdict
 import pytest
 
 from etcdmaint.errors import PermissionDenied, RPCTimeout, WrongMember
-from etcdmaint.protection._rescue.activity import SHORT_TURN
+from etcdmaint.protection.rescue.activity import SHORT_TURN
 from tests.unit.defrag.pretended import QUOTA, now, timeless
 from tests.unit.protection.protected import RESCUE, Protection, fill, with_tickets
 from tests.unit.protection.restarting import beside

@@ -7,9 +7,9 @@ from datetime import UTC, datetime
 import pytest
 
 from etcdmaint.api.brake import Brake, BrakeScope
-from etcdmaint.protection._floods.brake_testing import TEST_BRAKE_REASON, BrakeTestResult
-from etcdmaint.protection._floods.decision import BrakeAction, BrakeInputs, decide
-from etcdmaint.protection._floods.flood import Flood, Source
+from etcdmaint.protection.brakes.brake_testing import TEST_BRAKE_REASON, BrakeTestResult
+from etcdmaint.protection.brakes.decision import BrakeAction, BrakeInputs, decide
+from etcdmaint.protection.brakes.flood import Flood, Source
 from etcdmaint.storage.footprint import ByteRange
 
 PERCENT, REPORTS = 1000, "reports.example.com"

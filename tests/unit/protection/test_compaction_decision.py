@@ -2,15 +2,15 @@
 
 import pytest
 
-from etcdmaint.health.room import ValueSizes
-from etcdmaint.protection._early_compaction.decision import (
+from etcdmaint.health.room.fit import ValueSizes
+from etcdmaint.protection.early_compaction.decision import (
     CompactionInputs,
     SkipReason,
     decide,
     may_pass_bulk_deletion,
     overdue_round,
 )
-from etcdmaint.protection._early_compaction.growth import Growth, Retention
+from etcdmaint.protection.early_compaction.growth import Growth, Retention
 from tests.unit.protection.planning import DEFAULT, QUOTA, status
 
 SLOW, FAST = 1e-5, 0.0006

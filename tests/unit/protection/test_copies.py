@@ -9,13 +9,13 @@ import pytest
 from etcdmaint.compaction.election import Result, State, run_round
 from etcdmaint.errors import NoDiskSpace, RPCTimeout
 from etcdmaint.etcd.metrics import MemberMetrics
-from etcdmaint.health.quota import HEADROOM_LIMIT
-from etcdmaint.health.room import ValueSizes
-from etcdmaint.protection._recent_writes import PastWrites
-from etcdmaint.protection._rescue import copies
-from etcdmaint.protection._rescue.live_data import LiveData
+from etcdmaint.etcd.target import Controllers
+from etcdmaint.health.room.fit import ValueSizes
+from etcdmaint.health.room.quota import HEADROOM_LIMIT
 from etcdmaint.protection.protector import Protection
-from etcdmaint.target import Controllers
+from etcdmaint.protection.recent_writes import PastWrites
+from etcdmaint.protection.rescue import copies
+from etcdmaint.protection.rescue.live_data import LiveData
 from tests.unit.clock import FakeClock
 from tests.unit.compaction.stepped import WatchedStore
 from tests.unit.defrag.pretended import MIB, QUOTA, timeless

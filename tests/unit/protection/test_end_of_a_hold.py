@@ -7,7 +7,7 @@ from dataclasses import replace
 
 import pytest
 
-from etcdmaint.defrag._locking.tickets import SUPPLY
+from etcdmaint.defrag.locking.tickets import SUPPLY
 from etcdmaint.defrag.record import Ending, RunState
 from etcdmaint.defrag.rule import Rule
 from tests.unit.defrag.pretended import MIB, QUOTA, Fault, timeless

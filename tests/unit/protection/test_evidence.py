@@ -7,9 +7,9 @@ from unittest.mock import AsyncMock, Mock
 import pytest
 
 from etcdmaint.errors import AuthenticationFailed, MemberUnreachable, TLSFailed
-from etcdmaint.etcd.access import Access, Tls
-from etcdmaint.protection._credentials import CredentialCheck
+from etcdmaint.etcd.transport.access import Access, Tls
 from etcdmaint.protection.contents import Contents
+from etcdmaint.protection.credentials import CredentialCheck
 from etcdmaint.protection.protector import Protection
 from tests.controlplane.certificates import CertificateAuthority
 from tests.unit.clock import FakeClock

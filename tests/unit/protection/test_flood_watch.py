@@ -7,15 +7,15 @@ import pytest
 from etcdmaint.api.brake import BrakeScope
 from etcdmaint.compression.resources import Keyspace
 from etcdmaint.defrag.rule import MemberSizes
-from etcdmaint.protection._floods.flood_watch import (
+from etcdmaint.protection.brakes.flood_watch import (
     FloodWatch,
     changes_by_prefix,
     fullest,
     new_share,
 )
-from etcdmaint.protection._floods.late_brake import read_flood_size
-from etcdmaint.storage import value_sizes
+from etcdmaint.protection.brakes.late_brake import read_flood_size
 from etcdmaint.storage.footprint import ByteRange
+from etcdmaint.storage.room import value_sizes
 from tests.unit.clock import FakeClock
 from tests.unit.handlers.clusters.flooded import KEYS, Etcd, first_answer, key_of, value_of
 

@@ -6,19 +6,19 @@ from unittest.mock import AsyncMock
 import pytest
 
 from etcdmaint.api.protection import IncidentCause
-from etcdmaint.cli.runs import _log_warning
-from etcdmaint.cli.runs._log_warning import log_warning
+from etcdmaint.cli.protection import log_warning as _log_warning
+from etcdmaint.cli.protection.log_warning import log_warning
 from etcdmaint.compaction.election import KEY
-from etcdmaint.defrag.sweep import Sweep
-from etcdmaint.etcd._local_disk import MeasuredDisk
-from etcdmaint.health.room import ValueSizes
-from etcdmaint.protection._early_compaction.growth import Retention
-from etcdmaint.protection._raft_log_guard import RaftLogGuard
-from etcdmaint.protection._recent_writes import PastWrites
-from etcdmaint.protection._rescue.live_data import LiveData
+from etcdmaint.defrag.runner import Sweep
+from etcdmaint.etcd.local.disk import MeasuredDisk
+from etcdmaint.etcd.target import Fields
+from etcdmaint.health.room.fit import ValueSizes
 from etcdmaint.protection.contents import Contents
+from etcdmaint.protection.early_compaction.growth import Retention
 from etcdmaint.protection.protector import Protection
-from etcdmaint.target import Fields
+from etcdmaint.protection.raft_log_guard import RaftLogGuard
+from etcdmaint.protection.recent_writes import PastWrites
+from etcdmaint.protection.rescue.live_data import LiveData
 from tests.unit.defrag.pretended import MIB, QUOTA, timeless
 
 from .protected import BOTH, RESCUE, fill, on_volume, runs, with_log, with_tickets

@@ -12,7 +12,7 @@ from dataclasses import replace
 
 import pytest
 
-from etcdmaint.defrag._locking.tickets import HOLD_MARK, RESERVE, TICKETS_KEY
+from etcdmaint.defrag.locking.tickets import HOLD_MARK, RESERVE, TICKETS_KEY
 from etcdmaint.defrag.record import Ending, RunOver
 from etcdmaint.errors import KubeError, RPCTimeout
 from tests.unit.defrag.pretended import (

@@ -6,11 +6,11 @@ from dataclasses import replace
 import pytest
 
 from etcdmaint.api.conditions import Condition
-from etcdmaint.defrag._locking.tickets import HOLD_MARK, RESERVE, TicketLock
+from etcdmaint.defrag.locking.tickets import HOLD_MARK, RESERVE, TicketLock
 from etcdmaint.defrag.rule import MemberSizes
 from etcdmaint.defrag.run import Timing
 from etcdmaint.errors import MemberUnreachable
-from etcdmaint.protection._rescue.healer import Healer
+from etcdmaint.protection.rescue.healer import Healer
 from tests.unit.defrag.lost_calls import LOST, writes
 from tests.unit.defrag.pretended import QUOTA, Fault, PretendedClient, Rival, now, timeless
 from tests.unit.protection.healers import TAKEOVER, Replica, client, heal, hold, keep_healing

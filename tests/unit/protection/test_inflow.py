@@ -4,7 +4,7 @@ import math
 
 import pytest
 
-from etcdmaint.protection._floods.flood import Change, Inflow, with_deleted_sizes
+from etcdmaint.protection.brakes.flood import Change, Inflow, with_deleted_sizes
 
 NEW, DELETED = Change("shop", "trivy", 100), Change("shop", "", 0)
 

@@ -6,8 +6,8 @@ from dataclasses import replace
 import pytest
 
 from etcdmaint.etcd.metrics import MemberMetrics
+from etcdmaint.etcd.target import Controllers, Target
 from etcdmaint.protection.outlook import outlook
-from etcdmaint.target import Controllers, Target
 from tests.unit.health.observations import observation, status
 
 GIB = 1 << 30

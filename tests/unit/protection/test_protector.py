@@ -17,17 +17,17 @@ from etcdmaint.errors import (
     UnknownCluster,
     WrongMember,
 )
-from etcdmaint.etcd._last_seen import LastSeen
-from etcdmaint.etcd.access import Access
 from etcdmaint.etcd.metrics import MemberMetrics
-from etcdmaint.health.room import ValueSizes
+from etcdmaint.etcd.target import Target
+from etcdmaint.etcd.transport.access import Access
+from etcdmaint.etcd.transport.last_seen import LastSeen
+from etcdmaint.health.room.fit import ValueSizes
 from etcdmaint.protection import protector
-from etcdmaint.protection._early_compaction import election as early_compaction
-from etcdmaint.protection._early_compaction import prevention
-from etcdmaint.protection._early_compaction.growth import Retention
-from etcdmaint.protection._rescue.dialler import RescueDialler
+from etcdmaint.protection.early_compaction import election as early_compaction
+from etcdmaint.protection.early_compaction import prevention
+from etcdmaint.protection.early_compaction.growth import Retention
+from etcdmaint.protection.rescue.dialler import RescueDialler
 from etcdmaint.protection.sampler import Sampler
-from etcdmaint.target import Target
 from tests.unit.clock import FakeClock
 from tests.unit.protection.parts import GIB, QUOTA, SHORT_PROBE, TARGET, cluster_of, rescuer, using
 

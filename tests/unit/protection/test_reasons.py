@@ -5,7 +5,7 @@ from pathlib import Path
 
 from etcdmaint import errors
 from etcdmaint.kube import client
-from etcdmaint.protection._reasons import NotProtected
+from etcdmaint.protection.reasons import NotProtected
 
 ROOT = Path(__file__).resolve().parents[3]
 SOURCE = ROOT / "src" / "etcdmaint"
@@ -49,7 +49,7 @@ def rows():
 
 
 def test_quota_protection_has_no_reason_outside_its_closed_set():
-    places = "protection/**/*.py", "handlers/clusters/protection.py", "handlers/clusters/floods.py"
+    places = "protection/**/*.py", "handlers/protection/*.py"
     assert words(r'Condition\(\s*False,\s*("\w+"|NotProtected)', *places) == {"NotProtected"}
 
 

@@ -7,12 +7,12 @@ import pytest
 
 from etcdmaint.compaction.manual import History
 from etcdmaint.errors import RPCTimeout
-from etcdmaint.etcd._raft_log import LogReading
 from etcdmaint.etcd.metrics import MemberMetrics
+from etcdmaint.etcd.raft_log import LogReading
 from etcdmaint.etcd.types import KeyValue
-from etcdmaint.protection import _recent_writes
-from etcdmaint.protection._early_compaction.growth import Growth
-from etcdmaint.protection._recent_writes import PastWrites, RecentWrites, read_past_writes
+from etcdmaint.protection import recent_writes
+from etcdmaint.protection.early_compaction.growth import Growth
+from etcdmaint.protection.recent_writes import PastWrites, RecentWrites, read_past_writes
 from tests.unit.health.observations import status
 
 MB = 10**6
@@ -140,7 +140,7 @@ async def test_the_latest_changes_count_by_revision_and_as_far_as_they_were_read
         yield [*puts, KeyValue(b"deleted", b"", 0, 0, 9)]
         raise RPCTimeout("slow")
 
-    monkeypatch.setattr(_recent_writes, "latest_changes", latest_changes)
+    monkeypatch.setattr(recent_writes, "latest_changes", latest_changes)
     history = History(revision=9, compacted_revision=1, key_version=0, key_revision=None)
-    monkeypatch.setattr(_recent_writes, "read_history", AsyncMock(return_value=history))
+    monkeypatch.setattr(recent_writes, "read_history", AsyncMock(return_value=history))
     assert await read_past_writes(None) == PastWrites(150, 8)

@@ -9,11 +9,11 @@ from dataclasses import replace
 
 import pytest
 
-from etcdmaint.cli.reports.rescue_report import result_of
+from etcdmaint.cli.protection.rescue_report import result_of
 from etcdmaint.defrag.record import Ending, RunOver
 from etcdmaint.defrag.rule import Rule
 from etcdmaint.errors import RPCTimeout
-from etcdmaint.protection._rescue.progress import LoggedProgress
+from etcdmaint.protection.rescue.progress import LoggedProgress
 from tests.unit.defrag.pretended import MIB, PretendedClient, World, timeless
 from tests.unit.protection.rescues import FakeHistory, full, heal, look, rescuing
 

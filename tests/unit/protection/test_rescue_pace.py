@@ -7,7 +7,7 @@ from unittest.mock import patch
 import pytest
 
 from etcdmaint.defrag.record import Ending, RunOver
-from etcdmaint.protection._rescue.rescue import Rescue
+from etcdmaint.protection.rescue.rescue import Rescue
 from tests.unit.defrag.pretended import MIB, PretendedClient, Rival, now, timeless
 from tests.unit.protection.healers import prepared as prepared
 from tests.unit.protection.rescues import FakeHistory, full

@@ -5,13 +5,13 @@ from dataclasses import replace
 import pytest
 
 from etcdmaint.api.brake import Brake, BrakeScope
-from etcdmaint.protection._floods.brake_testing import (
+from etcdmaint.protection.brakes.brake_testing import (
     TEST_BRAKE_REASON,
     BrakeTest,
     BrakeTestResult,
     is_test_brake,
 )
-from etcdmaint.protection._floods.flood import Flood, Source
+from etcdmaint.protection.brakes.flood import Flood, Source
 from tests.unit.clock import START
 
 RUNNING, WENT_ON, STOPPED, CAME_BACK = BrakeTestResult

@@ -8,11 +8,11 @@ from types import SimpleNamespace
 
 import pytest
 
-from etcdmaint.defrag._checks import cluster
+from etcdmaint.defrag.checks import cluster
 from etcdmaint.defrag.record import Ending
 from etcdmaint.defrag.rule import Rule
 from etcdmaint.defrag.run import Timing
-from etcdmaint.protection._rescue.rescue import Rescue
+from etcdmaint.protection.rescue.rescue import Rescue
 from tests.unit.defrag.pretended import MIB, QUOTA, Rival, World, now, timeless
 
 from .rescues import FakeHistory

@@ -7,8 +7,8 @@ import pytest
 
 from etcdmaint.api.vocabulary import SizeSource
 from etcdmaint.etcd.host import Host, Size
-from etcdmaint.protection._unknown_sizes import UnknownSizes
-from etcdmaint.target import Fields
+from etcdmaint.etcd.target import Fields
+from etcdmaint.protection.unknown_sizes import UnknownSizes
 from tests.unit.defrag.pretended import MIB, QUOTA, timeless
 from tests.unit.protection.parts import GIB, ROOMY
 from tests.unit.protection.protected import BOTH, RESCUE, fill, with_tickets

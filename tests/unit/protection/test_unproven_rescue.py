@@ -5,11 +5,11 @@ from unittest.mock import AsyncMock
 
 import pytest
 
-from etcdmaint.cli.runs.disk_check import DiskCheck
+from etcdmaint.cli.compaction.disk_check import DiskCheck
 from etcdmaint.errors import RPCTimeout
-from etcdmaint.health.room import ValueSizes
-from etcdmaint.protection._rescue.live_data import LiveData
+from etcdmaint.health.room.fit import ValueSizes
 from etcdmaint.protection.protector import Protection
+from etcdmaint.protection.rescue.live_data import LiveData
 from tests.unit.defrag.pretended import MIB, QUOTA, PretendedClient, timeless
 from tests.unit.protection.protected import Protected
 

@@ -2,9 +2,9 @@
 
 import json
 
-from etcdmaint._purge import disposable
-from etcdmaint._purge.outline import outline_of
 from etcdmaint.compression.resources import Keyspace
+from etcdmaint.purge.outline import outline_of
+from etcdmaint.purge.safety import disposable
 
 CREATED, LATER = "2027-01-01T00:00:00Z", "2027-01-01T00:05:00Z"
 ENDED = {

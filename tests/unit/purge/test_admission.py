@@ -4,8 +4,8 @@ import json
 
 import pytest
 
-from etcdmaint._purge.admission import DeletionHooks, deletion_hooks
 from etcdmaint.compression.resources import Keyspace
+from etcdmaint.purge.safety.admission import DeletionHooks, deletion_hooks
 from tests.unit.storage.fake_etcd import FakeEtcd
 
 WEBHOOKS = "validatingwebhookconfigurations"

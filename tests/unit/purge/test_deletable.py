@@ -1,7 +1,7 @@
 """Which resources may be deleted in etcd."""
 
-from etcdmaint._purge.deletable import skipped_in_etcd
 from etcdmaint.compression.resources import BUILT_IN
+from etcdmaint.purge.safety.deletable import skipped_in_etcd
 
 
 def allowed(**how):

@@ -5,13 +5,13 @@ from pathlib import Path
 
 import pytest
 
-from etcdmaint._purge import disposable
-from etcdmaint._purge.disposable import Ancestor, MissingOwner, Reason
-from etcdmaint._purge.disposal import certificates_of, disposal_by_references
-from etcdmaint._purge.kin import SampledObject
-from etcdmaint._purge.origin import LAST_APPLIED, TRACKING_ID
-from etcdmaint._purge.outline import Owner
 from etcdmaint.compression.resources import Location
+from etcdmaint.purge.candidates.disposal import certificates_of, disposal_by_references
+from etcdmaint.purge.candidates.kin import SampledObject
+from etcdmaint.purge.origin import LAST_APPLIED, TRACKING_ID
+from etcdmaint.purge.outline import Owner
+from etcdmaint.purge.safety import disposable
+from etcdmaint.purge.safety.disposable import Ancestor, MissingOwner, Reason
 from tests.unit.purge.objects import LATER, manager, reason, stored
 
 LABELS = {"f:metadata": {"f:labels": {}}}

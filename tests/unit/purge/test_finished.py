@@ -4,8 +4,8 @@ import json
 
 import pytest
 
-from etcdmaint._purge.outline import outline_of
 from etcdmaint.compression.resources import Keyspace
+from etcdmaint.purge.outline import outline_of
 
 AT = "2027-01-01T00:00:00Z"
 

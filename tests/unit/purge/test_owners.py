@@ -4,11 +4,11 @@ import json
 
 import pytest
 
-from etcdmaint._purge.definitions import CustomResources
-from etcdmaint._purge.disposable import Reason
-from etcdmaint._purge.relatives import Relatives
 from etcdmaint.compression.resources import Keyspace
 from etcdmaint.etcd.types import KeyValue, RangeResult
+from etcdmaint.purge.definitions import CustomResources
+from etcdmaint.purge.safety.disposable import Reason
+from etcdmaint.purge.safety.relatives import Relatives
 from tests.unit.purge.objects import stored
 
 DEFINITION = b"/registry/apiextensions.k8s.io/customresourcedefinitions/charts.a.io"

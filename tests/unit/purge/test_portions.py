@@ -5,14 +5,14 @@ import math
 
 import pytest
 
-from etcdmaint._purge.compaction_count import (
+from etcdmaint.health.room.fit import QuotaUsage, ValueSizes, tombstones_need_portions
+from etcdmaint.purge.deletion.compaction_count import (
     CompactionCount,
     DeletionsNeedingRoom,
     count_compactions,
 )
-from etcdmaint._purge.neighbors import Neighbors
-from etcdmaint._purge.portions import PendingDeletion, PortionedPurge, PurgeEnd
-from etcdmaint.health.room import QuotaUsage, ValueSizes, tombstones_need_portions
+from etcdmaint.purge.deletion.portions import PendingDeletion, PortionedPurge, PurgeEnd
+from etcdmaint.storage.room.neighbors import Neighbors
 from etcdmaint.storage.usage import size_of
 from tests.unit.clock import FakeClock
 from tests.unit.compression.objects import entry

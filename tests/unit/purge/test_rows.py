@@ -4,8 +4,8 @@ from dataclasses import dataclass, field
 
 import pytest
 
-from etcdmaint._purge.disposable import KINDS, ROWS, TABLE, Ancestor, MissingOwner, Reason
-from etcdmaint.objects._finished import can_finish
+from etcdmaint.objects.finished import can_finish
+from etcdmaint.purge.safety.disposable import KINDS, ROWS, TABLE, Ancestor, MissingOwner, Reason
 from tests.unit.purge.objects import manager, reason, stored
 
 

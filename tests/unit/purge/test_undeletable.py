@@ -4,9 +4,9 @@ import json
 
 import pytest
 
-from etcdmaint._purge.picks import ValueSample
-from etcdmaint._purge.undeletable import Undeletable, orphaned_keys
 from etcdmaint.compression.resources import Keyspace
+from etcdmaint.purge.candidates.picks import ValueSample
+from etcdmaint.purge.candidates.undeletable import Undeletable, orphaned_keys
 from tests.unit.storage.fake_etcd import FakeEtcd
 
 ORPHANED = Undeletable(orphaned=True, prefix="/registry/example.com/reports/")

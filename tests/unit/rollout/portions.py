@@ -1,7 +1,7 @@
 """Runs `Batches` on a model of etcd, for values whose sizes are upper bounds."""
 
-from etcdmaint.rollout._batches import Batches, RoomMaker
-from etcdmaint.rollout._worklist import Worklist
+from etcdmaint.rollout.rewrite.batches import Batches, RoomMaker
+from etcdmaint.rollout.rewrite.worklist import Worklist
 
 
 async def migrate_in_portions(values, writer, *, history=0):

@@ -8,10 +8,10 @@ from unittest.mock import AsyncMock
 import pytest
 
 from etcdmaint.errors import ClusterNotHealthy
-from etcdmaint.health.room import QuotaUsage, ValueSizes, file_room, headroom, room_in_batch
-from etcdmaint.rollout._batches import Batches, RoomMaker, UnwrittenValues
-from etcdmaint.rollout._worklist import Worklist
+from etcdmaint.health.room.fit import QuotaUsage, ValueSizes, file_room, headroom, room_in_batch
 from etcdmaint.rollout.plan import PendingValue
+from etcdmaint.rollout.rewrite.batches import Batches, RoomMaker, UnwrittenValues
+from etcdmaint.rollout.rewrite.worklist import Worklist
 from etcdmaint.storage.scan import EVERYTHING
 
 MIB = 1 << 20

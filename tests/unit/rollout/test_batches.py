@@ -8,13 +8,13 @@ import pytest
 from etcdmaint.clock import SystemClock
 from etcdmaint.compression.resources import Keyspace
 from etcdmaint.errors import ClusterNotHealthy
-from etcdmaint.health.room import QuotaUsage
-from etcdmaint.rollout import _batches
-from etcdmaint.rollout._batch_plan import forecast_batches, is_worth_defragmenting
-from etcdmaint.rollout._batches import Batches, RoomMaker, UnwrittenValues
-from etcdmaint.rollout._worklist import Worklist
+from etcdmaint.health.room.fit import QuotaUsage
 from etcdmaint.rollout.plan import PendingValue
-from etcdmaint.rollout.rewrite import Goal, RewritePass, Rewriter
+from etcdmaint.rollout.rewrite import batches as _batches
+from etcdmaint.rollout.rewrite.batch_plan import forecast_batches, is_worth_defragmenting
+from etcdmaint.rollout.rewrite.batches import Batches, RoomMaker, UnwrittenValues
+from etcdmaint.rollout.rewrite.in_etcd import Goal, RewritePass, Rewriter
+from etcdmaint.rollout.rewrite.worklist import Worklist
 from etcdmaint.storage.scan import EVERYTHING, Scanner, ScanProgress
 from etcdmaint.storage.source import ClusterSource
 from tests.unit.cli.compressed_pods import FRAME, KEY

@@ -8,7 +8,7 @@ from etcdmaint.api.names import Resource
 from etcdmaint.compression.resources import Location
 from etcdmaint.kube.client import Conflict
 from etcdmaint.objects.definition import Definition
-from etcdmaint.rollout.checked_write import ChangedByWrite, CheckedWrite, WouldChange
+from etcdmaint.rollout.migration.checked_write import ChangedByWrite, CheckedWrite, WouldChange
 
 FIELDS = {"v1": "a", "v2": "ab", "v3": "abc", "v4": "abc"}
 SCHEMAS = {

@@ -4,8 +4,8 @@ from types import SimpleNamespace
 
 import pytest
 
-from etcdmaint.health.room import QuotaUsage
-from etcdmaint.rollout.portions import fits
+from etcdmaint.health.room.fit import QuotaUsage
+from etcdmaint.rollout.migration.room import fits
 
 
 @pytest.mark.parametrize(

@@ -5,7 +5,7 @@ import re
 import pytest
 
 from etcdmaint.kube.resources import CONFIG_MAPS
-from etcdmaint.rollout.kubeadm import downgrade_warnings
+from etcdmaint.rollout.servers.kubeadm import downgrade_warnings
 from tests.unit.kube.api_servers import GATEWAY, entry
 from tests.unit.kube.fakes import FakeApi
 from tests.unit.rollout.kubeadm import SETTINGS, condition

@@ -8,13 +8,13 @@ from unittest.mock import AsyncMock
 import pytest
 
 from etcdmaint.compression.policy import Policy
-from etcdmaint.kube import api_servers
-from etcdmaint.kube._known_servers import known_servers
+from etcdmaint.kube.api_servers import gateway_routes as api_servers
+from etcdmaint.kube.api_servers.known_servers import known_servers
 from etcdmaint.kube.client import MaybeUnreadable, Unavailable
 from etcdmaint.kube.resources import CONFIG_MAPS, LEASES, PODS
-from etcdmaint.rollout import fleet
-from etcdmaint.rollout.kubeadm import survives_upgrade
-from etcdmaint.rollout.routes import RouteChecker
+from etcdmaint.rollout.servers import fleet
+from etcdmaint.rollout.servers.kubeadm import survives_upgrade
+from etcdmaint.rollout.servers.routes import RouteChecker
 from tests.unit.clock import FakeClock
 from tests.unit.kube.api_servers import ApiServers
 from tests.unit.storage.fake_etcd import FakeEtcd

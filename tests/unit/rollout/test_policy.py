@@ -17,7 +17,7 @@ from etcdmaint.api.conditions import Condition
 from etcdmaint.api.vocabulary import CompressionStage as Stage
 from etcdmaint.compression.policy import Policy, judge
 from etcdmaint.kube.resources import ObjectRef
-from etcdmaint.rollout.policy import (
+from etcdmaint.rollout.published_policy import (
     PolicyFile,
     config_map,
     is_owned,

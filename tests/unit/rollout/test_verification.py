@@ -10,7 +10,7 @@ from etcdmaint.compression.policy import Policy
 from etcdmaint.compression.resources import OTHERS, Keyspace
 from etcdmaint.etcd.types import KeyValue
 from etcdmaint.rollout.verification import ApiServer, DowngradeFinding, fleet_faults, judge
-from etcdmaint.storage.storage_statistics import StorageStatistics
+from etcdmaint.storage.statistics import StorageStatistics
 from tests.unit.compression import objects
 from tests.unit.compression.objects import entry
 

@@ -6,10 +6,10 @@ import pytest
 
 from etcdmaint.compression.resources import OTHERS, Keyspace
 from etcdmaint.etcd.types import KeyValue
-from etcdmaint.storage import activity as module
-from etcdmaint.storage.activity import DELETED, Activity, common_name
 from etcdmaint.storage.groups import Group
-from etcdmaint.storage.storage_statistics import none_for
+from etcdmaint.storage.statistics import none_for
+from etcdmaint.storage.writes import activity as module
+from etcdmaint.storage.writes.activity import DELETED, Activity, common_name
 from tests.unit.clock import FakeClock
 from tests.unit.compression import objects
 

@@ -7,7 +7,12 @@ import pytest
 from etcdmaint.compression.gateway_policy import policy_key
 from etcdmaint.errors import PermissionDenied, RPCTimeout
 from etcdmaint.etcd.client import MemberClient
-from etcdmaint.storage.gateway_keys import read_keys, replace_policy, stop_compressing, unmark
+from etcdmaint.storage.frames.gateway_keys import (
+    read_keys,
+    replace_policy,
+    stop_compressing,
+    unmark,
+)
 from tests.unit.compression.policies import gateway_policy
 from tests.unit.storage.fake_etcd import FakeEtcd
 

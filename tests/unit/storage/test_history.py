@@ -10,7 +10,7 @@ from etcdmaint.etcd.types import KeyValue
 from etcdmaint.storage.groups import By, Group, Grouper, ValueCount
 from etcdmaint.storage.history import RevisionHistory, compare, held, oldest_revision
 from etcdmaint.storage.scan import Scanner, ScanProgress
-from etcdmaint.storage.storage_statistics import none_for
+from etcdmaint.storage.statistics import none_for
 from tests.unit.storage.memory import Alone, MemoryEtcd
 
 KEY = b"/registry/leases/a/l"

@@ -2,9 +2,9 @@
 
 import pytest
 
-from etcdmaint.cli.values.stored_object import Decoder
+from etcdmaint.cli.storage.stored_object import Decoder
 from etcdmaint.compression.resources import Keyspace
-from etcdmaint.storage.storage_statistics import StorageStatistics
+from etcdmaint.storage.statistics import StorageStatistics
 from tests.unit.compression import objects
 
 KEYSPACE = Keyspace(tenants=[b"/tenant/"])

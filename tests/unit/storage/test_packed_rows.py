@@ -6,7 +6,7 @@ import tracemalloc
 
 import pytest
 
-from etcdmaint.storage._packed_rows import PackedList, PackedRows
+from etcdmaint.storage.packed_rows import PackedList, PackedRows
 
 
 def events(count):

@@ -1,7 +1,7 @@
 """The margins of the loop that all writes share. The fake etcd is one number: its room."""
 
-from etcdmaint.health.room import QuotaUsage
-from etcdmaint.storage._portions import Portions
+from etcdmaint.health.room.fit import QuotaUsage
+from etcdmaint.storage.room.portions import Portions
 
 
 class Writer(Portions):

@@ -6,7 +6,7 @@ import pytest
 
 from etcdmaint.errors import ClusterNotHealthy
 from etcdmaint.etcd.metrics import MemberMetrics
-from etcdmaint.storage.quota_usage import usage_of
+from etcdmaint.storage.room.quota_usage import usage_of
 from tests.unit.health.observations import status
 
 

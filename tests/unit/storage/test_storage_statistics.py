@@ -15,10 +15,10 @@ from etcdmaint.compression.policy import Policy
 from etcdmaint.compression.resources import OTHERS, Keyspace
 from etcdmaint.compression.stored_value import Content
 from etcdmaint.etcd.types import Chunk, KeyValue
-from etcdmaint.storage import storage_statistics as module
+from etcdmaint.storage import statistics as module
 from etcdmaint.storage.groups import ValueCount
 from etcdmaint.storage.scan import Scanner, ScanProgress
-from etcdmaint.storage.storage_statistics import StorageStatistics
+from etcdmaint.storage.statistics import StorageStatistics
 from tests.unit.compression import objects
 from tests.unit.compression.objects import entry
 from tests.unit.storage.memory import Alone, MemoryEtcd

@@ -2,9 +2,9 @@
 
 import pytest
 
-from etcdmaint._purge.neighbors import Neighbors
 from etcdmaint.etcd.types import KeyValue
-from etcdmaint.storage._adjacent_values import AdjacentValues
+from etcdmaint.storage.room.adjacent_values import AdjacentValues
+from etcdmaint.storage.room.neighbors import Neighbors
 from etcdmaint.storage.usage import size_of
 
 

@@ -8,8 +8,8 @@ import pytest
 
 from etcdmaint.compression.resources import Keyspace
 from etcdmaint.etcd.types import KeyValue
-from etcdmaint.storage.activity import Activity, follow
-from etcdmaint.storage.latest_changes import latest_changes
+from etcdmaint.storage.writes.activity import Activity, follow
+from etcdmaint.storage.writes.latest_changes import latest_changes
 from tests.unit.storage.fake_etcd import FakeEtcd
 
 MIB = 1 << 20

@@ -36,9 +36,9 @@ from etcdmaint.errors import InvalidInput, KubeError
 
 if TYPE_CHECKING:
     from etcdmaint.api.brake import Brake, BrakeScope
-    from etcdmaint.cli.runs.braking import BrakeRequest
-    from etcdmaint.kube.brakes import BrakePolicy
+    from etcdmaint.cli.protection.braking import BrakeRequest
     from etcdmaint.kube.client import KubeApi
+    from etcdmaint.protection.brakes.objects import BrakePolicy
 
 
 @dataclass(frozen=True, slots=True)
@@ -134,7 +134,7 @@ def brake(
     Nothing is deleted, and existing objects can still be changed. Run it again to set a new end. Without a
     RESOURCE, it lists the brakes. It needs the chart value brake.enabled, and only the Kubernetes API.
     """
-    from etcdmaint.cli.runs.braking import BrakeRequest
+    from etcdmaint.cli.protection.braking import BrakeRequest
 
     narrowing = namespace, braked_user, manager
     if name and not lift:
@@ -174,7 +174,7 @@ def brake(
 
 def _offer_deletion(api: KubeApi, brakes: list[Brake], policy: BrakePolicy | None) -> None:
     """Print a note on how to delete the brakes that have ended, if any are left over."""
-    from etcdmaint.kube._ended_brakes import deletion_advice, leftover_brakes
+    from etcdmaint.protection.brakes.objects import deletion_advice, leftover_brakes
 
     # `leftover_brakes` leaves out those that the operator has set and will delete itself.
     if policy and (ended := leftover_brakes(brakes, policy, api.server_now())):
@@ -182,8 +182,12 @@ def _offer_deletion(api: KubeApi, brakes: list[Brake], policy: BrakePolicy | Non
 
 
 async def _delete_ended(api: KubeApi, *, dry_run: bool) -> Brakes:
-    from etcdmaint.kube._ended_brakes import delete_if_ended, leftover_brakes
-    from etcdmaint.kube.brakes import list_brakes, read_policy
+    from etcdmaint.protection.brakes.objects import (
+        delete_if_ended,
+        leftover_brakes,
+        list_brakes,
+        read_policy,
+    )
 
     ended = leftover_brakes(await list_brakes(api), await read_policy(api), api.server_now())
     if not dry_run:
@@ -197,7 +201,7 @@ async def _delete_ended(api: KubeApi, *, dry_run: bool) -> Brakes:
 
 
 async def _list(api: KubeApi) -> Brakes:
-    from etcdmaint.kube.brakes import list_brakes, read_policy
+    from etcdmaint.protection.brakes.objects import list_brakes, read_policy
 
     brakes = await list_brakes(api)
     policy = await read_policy(api)
@@ -218,9 +222,9 @@ async def _set(
     api: KubeApi, request: BrakeRequest, kubernetes: Kubernetes, *, dry_run: bool
 ) -> Brakes:
     """Store the brake, and wait until the API server enforces it. Also name other brakes on the resource."""
-    from etcdmaint.cli.runs.braking import CONFIRM_SECONDS
+    from etcdmaint.cli.protection.braking import CONFIRM_SECONDS
     from etcdmaint.clock import SystemClock
-    from etcdmaint.kube.brakes import is_in_force, list_brakes, read_policy, set_brake
+    from etcdmaint.protection.brakes.objects import is_in_force, list_brakes, read_policy, set_brake
 
     # Raises if such a brake would deny nothing.
     await replace(request, api_flags=kubernetes.flags).check(api)
@@ -282,7 +286,7 @@ async def _set(
 
 async def _lift(api: KubeApi, wanted: BrakeScope, name: str | None, *, dry_run: bool) -> Brakes:
     """Lift the resource's brakes that have every narrowing of `wanted`, and the `name` if one is given."""
-    from etcdmaint.kube.brakes import lift_brake, list_brakes
+    from etcdmaint.protection.brakes.objects import lift_brake, list_brakes
 
     async def matching() -> list[Brake]:
         brakes = (each for each in await list_brakes(api) if each.scope.resource == wanted.resource)

@@ -27,7 +27,7 @@ from etcdmaint.cli.compression.rewriting import with_history
 from etcdmaint.cli.exits import ExitCode
 from etcdmaint.cli.signals import run
 from etcdmaint.cli.source.connection import ConnectionOptions, with_connection
-from etcdmaint.compression.policy_edit import with_entry, without
+from etcdmaint.compression.policy import with_entry, without
 from etcdmaint.compression.resources import named
 from etcdmaint.quantities import format_list
 
@@ -57,7 +57,7 @@ def disable(
     from etcdmaint.cli.compression.hosts import print_host_steps, warn_of_restarts
     from etcdmaint.cli.compression.migration import Follower
     from etcdmaint.cli.compression.plan import control_plane, file_of
-    from etcdmaint.kube.api_servers import served_resource
+    from etcdmaint.kube.api_servers.gateway_routes import served_resource
     from etcdmaint.rollout.plan import EVENTS
 
     names = format_list(named(*each) for each in resources) or "all resources"

@@ -29,7 +29,7 @@ from etcdmaint.cli.exits import ExitCode
 from etcdmaint.cli.options import TEXT
 from etcdmaint.cli.signals import run
 from etcdmaint.cli.source.connection import ConnectionOptions, with_connection
-from etcdmaint.compression.policy_edit import with_entry
+from etcdmaint.compression.policy import with_entry
 from etcdmaint.compression.resources import named
 from etcdmaint.quantities import format_list, format_size
 
@@ -65,7 +65,7 @@ def enable(
     )
     from etcdmaint.cli.compression.migration import Follower
     from etcdmaint.cli.compression.plan import control_plane, file_of
-    from etcdmaint.kube.api_servers import served_resource
+    from etcdmaint.kube.api_servers.gateway_routes import served_resource
 
     names = format_list(named(*each) for each in resources)
 

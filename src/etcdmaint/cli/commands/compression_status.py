@@ -93,8 +93,8 @@ async def _read(connection: ConnectionOptions) -> CompressionResult:
     from etcdmaint.api.metadata import generation_of
     from etcdmaint.cli.compression.plan import file_of
     from etcdmaint.compression.policy_selectors import written
-    from etcdmaint.rollout.fleet import BEHIND_GATEWAY, converged, read_fleet, server_rows
-    from etcdmaint.rollout.kubeadm import survives_upgrade
+    from etcdmaint.rollout.servers.fleet import BEHIND_GATEWAY, converged, read_fleet, server_rows
+    from etcdmaint.rollout.servers.kubeadm import survives_upgrade
 
     async with connection.kubernetes.api() as api:
         objects = CompressionObject(api, connection.object_name)

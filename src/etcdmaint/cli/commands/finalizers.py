@@ -13,9 +13,11 @@ from collections.abc import Sequence
 
 import click
 
-from etcdmaint._chart.secrets import delete_secrets
 from etcdmaint.api.defrag import ETCD_DEFRAGS
 from etcdmaint.api.names import FINALIZER
+from etcdmaint.chart.secrets import delete_secrets
+from etcdmaint.chart.uninstall.hook import UninstallHook
+from etcdmaint.chart.uninstall.leftovers import mark_connections, release_lease
 from etcdmaint.cli import console
 from etcdmaint.cli.console import print_line, print_note
 from etcdmaint.cli.options import (
@@ -29,8 +31,6 @@ from etcdmaint.cli.options import (
 )
 from etcdmaint.cli.signals import run
 from etcdmaint.clock import Clock, SystemClock
-from etcdmaint.kube._uninstall.hook import UninstallHook
-from etcdmaint.kube._uninstall.leftovers import mark_connections, release_lease
 from etcdmaint.kube.client import Forbidden, KubeApi, NotFound
 from etcdmaint.kube.finalizer import has_finalizer, set_finalizer
 from etcdmaint.kube.resources import DEPLOYMENTS, JOBS, LEASES, PODS, ObjectRef

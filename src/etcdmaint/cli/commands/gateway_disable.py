@@ -16,8 +16,9 @@ from typing import TYPE_CHECKING
 import click
 
 from etcdmaint.cli import console
-from etcdmaint.cli.compression._consent import ProposedRewrite
-from etcdmaint.cli.compression._gateway_api import REQUEST_TIMEOUT, refuse_after_the_move
+from etcdmaint.cli.compaction.compacting import compact_until_now
+from etcdmaint.cli.compression.consent import ProposedRewrite
+from etcdmaint.cli.compression.gateway_api import REQUEST_TIMEOUT, refuse_after_the_move
 from etcdmaint.cli.compression.gateway_object import GatewayObject, condition_of
 from etcdmaint.cli.compression.object import RESOURCE, describe_other
 from etcdmaint.cli.compression.rewriting import (
@@ -29,7 +30,6 @@ from etcdmaint.cli.compression.rewriting import (
 )
 from etcdmaint.cli.compression.room_to_stop import require_room
 from etcdmaint.cli.exits import ExitCode
-from etcdmaint.cli.runs.compacting import compact_until_now
 from etcdmaint.cli.signals import run
 from etcdmaint.cli.source.connection import ConnectionOptions, with_connection
 from etcdmaint.cli.source.scanning import (
@@ -131,7 +131,7 @@ async def _stop_gateways(connection: ConnectionOptions, names: list[str], scope:
 
     Raises ClickException if another object would bring them back.
     """
-    from etcdmaint.storage.gateway_keys import read_keys, stop_compressing
+    from etcdmaint.storage.frames.gateway_keys import read_keys, stop_compressing
 
     prefix = scope.keyspace.root.decode()
     async with await connection.open() as cluster:
@@ -177,7 +177,7 @@ async def _conclude(connection: ConnectionOptions, names: list[str], everything:
     It removes each resource's mark in etcd, which says that it may have compressed values. Raises
     ClickException if one was compressed again.
     """
-    from etcdmaint.storage.gateway_keys import read_keys, unmark
+    from etcdmaint.storage.frames.gateway_keys import read_keys, unmark
 
     async with reading_cluster(connection, everything, serializable=False) as etcd:
         keys = await read_keys(etcd.cluster, everything.keyspace.root.decode())

@@ -12,11 +12,11 @@ from typing import TYPE_CHECKING, Any
 
 import click
 
-from etcdmaint._event_loop import run_in_new_loop
 from etcdmaint.cli.exits import ExitCode
 from etcdmaint.cli.options import FILE, option, reworded
 from etcdmaint.cli.source.connection import CONNECTION_OPTIONS
 from etcdmaint.errors import InvalidInput
+from etcdmaint.event_loop import run_in_new_loop
 from etcdmaint.quantities import format_count
 
 if TYPE_CHECKING:

@@ -6,7 +6,6 @@ from typing import Any
 
 import click
 
-from etcdmaint._event_loop import run_in_new_loop
 from etcdmaint.cli.options import (
     ADDRESS_MAP,
     DURATION,
@@ -18,7 +17,8 @@ from etcdmaint.cli.options import (
     Parsed,
     option,
 )
-from etcdmaint.kube._lean_import import skip_kubernetes_init
+from etcdmaint.event_loop import run_in_new_loop
+from etcdmaint.kube.lean_import import skip_kubernetes_init
 
 _OPTIONS = (
     *KUBERNETES_OPTIONS,

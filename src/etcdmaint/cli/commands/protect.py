@@ -14,12 +14,12 @@ from typing import Any
 
 import click
 
-from etcdmaint._event_loop import run_in_new_loop
+from etcdmaint.cli.defrag.options import with_limits
 from etcdmaint.cli.exits import ExitCode
 from etcdmaint.cli.options import DURATION, Parsed
-from etcdmaint.cli.runs.run_options import with_limits
 from etcdmaint.cli.source.connection import ConnectionOptions, with_connection
 from etcdmaint.errors import InvalidInput
+from etcdmaint.event_loop import run_in_new_loop
 
 
 def _cluster_id(text: str) -> int:
@@ -95,9 +95,9 @@ def protect(
     members are defragmented one at a time, and the alarm is disarmed. No live data is deleted. Several
     copies can run for one cluster.
     """
-    from etcdmaint.cli.runs.protecting import serve
+    from etcdmaint.cli.protection.protecting import serve
     from etcdmaint.observability.logging import LogFormat, configure
-    from etcdmaint.protection._early_compaction.growth import Retention
+    from etcdmaint.protection.early_compaction.growth import Retention
     from etcdmaint.protection.protector import Protection
 
     if keep_when_critical and keep_when_critical > keep:

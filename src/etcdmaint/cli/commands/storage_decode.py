@@ -7,8 +7,8 @@ import click
 from etcdmaint.cli import console
 from etcdmaint.cli.exits import ExitCode
 from etcdmaint.cli.options import output_option
-from etcdmaint.cli.values.etcdctl_output import stored_value
-from etcdmaint.cli.values.stored_object import (
+from etcdmaint.cli.storage.etcdctl_output import stored_value
+from etcdmaint.cli.storage.stored_object import (
     CODES_OF_VALUES,
     Decoder,
     input_name,

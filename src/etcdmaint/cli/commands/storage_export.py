@@ -28,7 +28,7 @@ from etcdmaint.cli.source.scanning import (
     reading,
     storage_prefix,
 )
-from etcdmaint.cli.values.stored_object import CODES_OF_VALUES, Decoder
+from etcdmaint.cli.storage.stored_object import CODES_OF_VALUES, Decoder
 from etcdmaint.compression.resources import Location
 from etcdmaint.errors import InvalidInput
 from etcdmaint.objects.labels import LabelCondition, parse_selector
@@ -167,8 +167,8 @@ def export(
 
     Fields that the server sets are removed, and Namespaces and CRDs come first. No cluster is changed.
     """
-    from etcdmaint.cli.reports.export_output import check_folder
-    from etcdmaint.cli.source.export_reading import ExportReader
+    from etcdmaint.cli.storage.export_output import check_folder
+    from etcdmaint.cli.storage.export_reading import ExportReader
     from etcdmaint.storage.export import Export
 
     if deleted and revision:
@@ -213,7 +213,7 @@ def _write(exported: Export, revision: int, folder: Path | None, style: str, *, 
 
     If an object is unreadable or missing, nothing is written without `force`.
     """
-    from etcdmaint.cli.reports import export_output
+    from etcdmaint.cli.storage import export_output
 
     # Prints what was left out, unreadable or missing. `exported.locations` are the objects that can be written.
     code = export_output.report_gaps(exported)

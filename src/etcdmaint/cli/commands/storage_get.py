@@ -22,15 +22,15 @@ from etcdmaint.cli.signals import run
 from etcdmaint.cli.source.connection import ConnectionOptions, with_connection
 from etcdmaint.cli.source.file_input import opened
 from etcdmaint.cli.source.resource_names import resource_named
-from etcdmaint.cli.values.stored_object import CODES_OF_VALUES, Decoder, show_decoded, with_decoder
-from etcdmaint.compression._other_keys import only_looks_framed
+from etcdmaint.cli.storage.stored_object import CODES_OF_VALUES, Decoder, show_decoded, with_decoder
+from etcdmaint.compression.other_keys import only_looks_framed
 from etcdmaint.compression.resources import Location, shown
 from etcdmaint.compression.stored_value import Content, examine
 from etcdmaint.errors import InvalidInput
 from etcdmaint.quantities import format_size
 
 if TYPE_CHECKING:
-    from etcdmaint.cli.source.key_reader import KeyReader
+    from etcdmaint.cli.storage.key_reader import KeyReader
     from etcdmaint.etcd.types import KeyValue
 
 _MAX_LISTED = 500
@@ -138,7 +138,7 @@ def get(
 @asynccontextmanager
 async def _reader(connection: ConnectionOptions, key: bytes) -> AsyncIterator[KeyReader]:
     """Open the file or a member for reading keys, and close it at the end."""
-    from etcdmaint.cli.source.key_reader import FileKeyReader, MemberKeyReader
+    from etcdmaint.cli.storage.key_reader import FileKeyReader, MemberKeyReader
 
     if connection.file is None:
         async with await connection.open() as cluster:
@@ -220,7 +220,7 @@ async def _list(reader: KeyReader, prefix: bytes, namespace: str, style: str | N
 
 async def _history(reader: KeyReader, key: bytes, decoder: Decoder, style: str | None) -> int:
     """Show every revision of a key that is left, also of a deleted one."""
-    from etcdmaint.cli.source.key_reader import SearchLimitReached
+    from etcdmaint.cli.storage.key_reader import SearchLimitReached
 
     items: list[Item] = []
     codes: set[int] = set()

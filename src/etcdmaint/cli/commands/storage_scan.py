@@ -21,7 +21,7 @@ from etcdmaint.cli.source.scanning import (
     watched,
     with_scope,
 )
-from etcdmaint.cli.values.stored_object import CODES_OF_VALUES
+from etcdmaint.cli.storage.stored_object import CODES_OF_VALUES
 from etcdmaint.errors import EtcdmaintError, InvalidInput
 from etcdmaint.etcd.types import KeyValue
 from etcdmaint.storage.groups import By, Grouper
@@ -104,11 +104,11 @@ def scan(
     policy = read_policy(policy_file) if policy_file else None
 
     async def work() -> int:
-        from etcdmaint.cli.reports.saved_scan import read_earlier
-        from etcdmaint.cli.reports.scan_csv import print_csv
-        from etcdmaint.cli.reports.scan_report import Scanned, build_report
+        from etcdmaint.cli.storage.saved_scan import read_earlier
+        from etcdmaint.cli.storage.scan_csv import print_csv
+        from etcdmaint.cli.storage.scan_report import Scanned, build_report
         from etcdmaint.storage.scan import ScanProgress
-        from etcdmaint.storage.storage_statistics import StorageStatistics, none_for
+        from etcdmaint.storage.statistics import StorageStatistics, none_for
 
         earlier = read_earlier(since, By(by)) if since else None
         statistics = StorageStatistics(

@@ -15,8 +15,8 @@ from etcdmaint.host.api_server_manifest import FILE_FLAG, VERSION_FLAG, VOLUME, 
 from etcdmaint.kube.client import KubeApi, NotFound
 from etcdmaint.kube.resources import CONFIG_MAPS
 from etcdmaint.quantities import format_count
-from etcdmaint.rollout.fleet import Fleet, FleetServer, has_policy
-from etcdmaint.rollout.policy import PolicyFile, load_refusal, read_version
+from etcdmaint.rollout.published_policy import PolicyFile, load_refusal, read_version
+from etcdmaint.rollout.servers.fleet import Fleet, FleetServer, has_policy
 
 FIRST_RELEASE: Final = "1.38"
 NO_ROLLBACK: Final = (

@@ -67,7 +67,7 @@ class CompressionObject:
     async def _found_by_fallback(self, objects: list[Json]) -> list[Json]:
         """Return the objects that reach this EtcdConnection by its name alone, as the operator finds them."""
         from etcdmaint.api.objects import part_of
-        from etcdmaint.kube.targets._resolver import ClusterResolver
+        from etcdmaint.kube.targets.resolver import ClusterResolver
 
         resolver = ClusterResolver(self._api)
         return [
@@ -171,7 +171,7 @@ class CompressionObject:
         from etcdmaint.api.conditions import find_condition
         from etcdmaint.api.defrag import ETCD_DEFRAGS, DefragCondition, EtcdDefragStatus
         from etcdmaint.defrag.record import AT_WORK
-        from etcdmaint.rollout.migrations import defragmentation
+        from etcdmaint.rollout.migration.by_api import defragmentation
 
         run = defragmentation({"generateName": "after-compression-"}, self._cluster)
         created = await self._api.create(ETCD_DEFRAGS, self._connection.namespace, run)

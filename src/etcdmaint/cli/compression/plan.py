@@ -24,7 +24,7 @@ from etcdmaint.api.compression import (
 )
 from etcdmaint.api.schema import parse
 from etcdmaint.cli import console
-from etcdmaint.cli.compression._batching import measure_for_forecast, print_forecast
+from etcdmaint.cli.compression.batching import measure_for_forecast, print_forecast
 from etcdmaint.cli.compression.object import CompressionObject
 from etcdmaint.cli.source.apiserver import check_etcd
 from etcdmaint.cli.source.scanning import Scope, reading_cluster, watched
@@ -33,12 +33,10 @@ from etcdmaint.compression.encryption.configuration import EncryptionConfigurati
 from etcdmaint.compression.resources import Keyspace
 from etcdmaint.errors import ClusterNotHealthy, EtcdmaintError, InvalidInput
 from etcdmaint.etcd.types import KeyValue
-from etcdmaint.health.room import has_room
+from etcdmaint.health.room.fit import has_room
 from etcdmaint.host.api_server_manifest import ApiServerManifest
 from etcdmaint.quantities import format_list, format_size
-from etcdmaint.rollout._selected import Selected
-from etcdmaint.rollout._worklist import Worklist
-from etcdmaint.rollout.fleet import Fleet, read_fleet
+from etcdmaint.rollout.migration.room import fits
 from etcdmaint.rollout.plan import (
     EVENTS,
     MigrationPlan,
@@ -46,15 +44,17 @@ from etcdmaint.rollout.plan import (
     group_and_plural,
     unchanged,
 )
-from etcdmaint.rollout.policy import (
+from etcdmaint.rollout.published_policy import (
     PolicyFile,
     can_compress,
     read_version,
     render_policy,
     unreleased_field,
 )
-from etcdmaint.rollout.portions import fits
-from etcdmaint.storage.quota_usage import measured_usage
+from etcdmaint.rollout.rewrite.worklist import Worklist
+from etcdmaint.rollout.selected import Selected
+from etcdmaint.rollout.servers.fleet import Fleet, read_fleet
+from etcdmaint.storage.room.quota_usage import measured_usage
 from etcdmaint.storage.scan import ScanProgress
 
 if TYPE_CHECKING:

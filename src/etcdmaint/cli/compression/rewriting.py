@@ -22,15 +22,15 @@ from etcdmaint.cli.source.scanning import ClusterReading, Scope, reading_cluster
 from etcdmaint.compression.resources import Keyspace
 from etcdmaint.errors import EncryptionKeyMissing, EtcdError, InvalidInput
 from etcdmaint.quantities import format_count
-from etcdmaint.storage._read_rate import DEFAULT_BYTES_PER_SECOND
+from etcdmaint.storage.read_rate import DEFAULT_BYTES_PER_SECOND
 
 if TYPE_CHECKING:
     from etcdmaint.compression.encryption.chain import ResourceChain
     from etcdmaint.compression.gateway_policy import GatewayPolicy
     from etcdmaint.etcd.cluster import ClusterClient
     from etcdmaint.etcd.types import Compare
-    from etcdmaint.rollout.rewrite import Goal, RewritePass, UnopenedKey
-    from etcdmaint.storage.frame_count import FrameCount
+    from etcdmaint.rollout.rewrite.in_etcd import Goal, RewritePass, UnopenedKey
+    from etcdmaint.storage.frames.count import FrameCount
 
 
 BARE = "bare"
@@ -112,9 +112,9 @@ async def rewrite_all(
     A *batch* is the writes between two compactions. `room_maker` supplies the compactions, and `defragment`, to
     `Rewriter`, which writes a pass and counts the outcomes in its `report`.
     """
-    from etcdmaint.cli.compression._batching import room_maker
+    from etcdmaint.cli.compression.batching import room_maker
     from etcdmaint.clock import SystemClock
-    from etcdmaint.rollout.rewrite import Rewriter
+    from etcdmaint.rollout.rewrite.in_etcd import Rewriter
 
     written = 0
     async with reading_cluster(connection, scope, serializable=False) as etcd:
@@ -156,7 +156,7 @@ async def find_values(
     scope: Scope, etcd: ClusterReading, form: str, *, encrypted: bool
 ) -> RewritePass:
     """Scan etcd, and return one pass with the values to write. Raises as `rewrite_all`."""
-    from etcdmaint.rollout.rewrite import RewritePass
+    from etcdmaint.rollout.rewrite.in_etcd import RewritePass
     from etcdmaint.storage.scan import ScanProgress
 
     goal = await _goal(scope, etcd.cluster, form)
@@ -179,7 +179,7 @@ async def request_audit(cluster: ClusterClient, scope: Scope, *, has_written: bo
 
     A failure is only printed, because it merely delays the operator's status.
     """
-    from etcdmaint.storage.gateway_keys import note_rewrite, read_keys
+    from etcdmaint.storage.frames.gateway_keys import note_rewrite, read_keys
 
     prefix = scope.keyspace.root.decode()
     try:
@@ -193,7 +193,7 @@ async def request_audit(cluster: ClusterClient, scope: Scope, *, has_written: bo
 
 async def count_frames(scope: Scope, etcd: ClusterReading) -> FrameCount:
     """Count the compressed values, also inside the encryption if `scope` has keys. Raises EtcdError."""
-    from etcdmaint.storage.frame_count import FrameCount
+    from etcdmaint.storage.frames.count import FrameCount
     from etcdmaint.storage.scan import ScanProgress
 
     count = FrameCount(scope.keyspace, partial(_chain_for, scope) if scope.chain else None)
@@ -231,7 +231,7 @@ async def gateway_policy(scope: Scope, cluster: ClusterClient) -> tuple[GatewayP
 async def _goal(scope: Scope, cluster: ClusterClient, form: str) -> Goal:
     """Return what values have to become. Raises InvalidInput if no policy lets frames be written."""
     from etcdmaint.compression.gateway_policy import transformers
-    from etcdmaint.rollout.rewrite import Goal
+    from etcdmaint.rollout.rewrite.in_etcd import Goal
 
     if form == BARE:
         return Goal()

@@ -12,7 +12,7 @@ import click
 
 if TYPE_CHECKING:
     from etcdmaint.etcd.cluster import ClusterClient
-    from etcdmaint.storage.frame_count import FrameCount
+    from etcdmaint.storage.frames.count import FrameCount
 
 
 async def require_room(cluster: ClusterClient, quota: int | None, count: FrameCount) -> None:
@@ -20,8 +20,8 @@ async def require_room(cluster: ClusterClient, quota: int | None, count: FrameCo
 
     `quota` is for members that do not report theirs.
     """
-    from etcdmaint.health.room import can_hold
-    from etcdmaint.storage.quota_usage import measured_usage
+    from etcdmaint.health.room.fit import can_hold
+    from etcdmaint.storage.room.quota_usage import measured_usage
 
     if not count.growth:
         return

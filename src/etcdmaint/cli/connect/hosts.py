@@ -11,7 +11,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from datetime import timedelta
 
-from etcdmaint._chart.writes import retry_on_conflict
+from etcdmaint.chart.writes import retry_on_conflict
 from etcdmaint.cli import console
 from etcdmaint.cli.connect.measure import Measurement, measure
 from etcdmaint.cli.source.connection import ConnectionOptions

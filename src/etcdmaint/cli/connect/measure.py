@@ -12,11 +12,11 @@ from datetime import UTC, datetime
 from pathlib import Path
 
 from etcdmaint.cli.source.connection import ConnectionOptions
-from etcdmaint.etcd._raft_log import OPEN_SEGMENTS, SEGMENT
 from etcdmaint.etcd.cluster import ClusterClient
 from etcdmaint.etcd.discovery import advertised
 from etcdmaint.etcd.endpoint import Endpoint, hosts_of
-from etcdmaint.etcd.process_memory import available_memory, total_memory
+from etcdmaint.etcd.local.process_memory import available_memory, total_memory
+from etcdmaint.etcd.raft_log import OPEN_SEGMENTS, SEGMENT
 from etcdmaint.etcd.types import Member, MemberStatus
 from etcdmaint.host.addresses import is_on_this_host
 from etcdmaint.host.clusters import HostCluster

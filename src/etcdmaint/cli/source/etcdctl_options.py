@@ -8,13 +8,13 @@ from __future__ import annotations
 import ssl
 from dataclasses import replace
 
-from etcdmaint.cli.source._credential_flags import read_file, read_login, require_pair
+from etcdmaint.cli.source.credential_flags import read_file, read_login, require_pair
 from etcdmaint.errors import InvalidInput
-from etcdmaint.etcd.access import Access, Tls
 from etcdmaint.etcd.endpoint import AddressMap, Endpoint
-from etcdmaint.host._selinux import advice_in_pod
+from etcdmaint.etcd.target import Target
+from etcdmaint.etcd.transport.access import Access, Tls
 from etcdmaint.host.known_places import DEFAULT_ENDPOINT, LOCAL_ENDPOINTS, KnownPlace
-from etcdmaint.target import Target
+from etcdmaint.host.selinux import advice_in_pod
 
 
 def target_from(

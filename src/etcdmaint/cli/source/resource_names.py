@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from etcdmaint.compression._kubectl_names import SHORT_NAMES, built_in_named
+from etcdmaint.compression.kubectl_names import SHORT_NAMES, built_in_named
 from etcdmaint.compression.resources import stored_as
 from etcdmaint.errors import InvalidInput
 from etcdmaint.quantities import quoted

@@ -24,7 +24,7 @@ from etcdmaint.cli.source.resource_names import resource_named
 from etcdmaint.clock import SystemClock
 from etcdmaint.errors import InvalidInput
 from etcdmaint.quantities import format_size
-from etcdmaint.storage._read_rate import DEFAULT_BYTES_PER_SECOND
+from etcdmaint.storage.read_rate import DEFAULT_BYTES_PER_SECOND
 
 if TYPE_CHECKING:
     from etcdmaint.cli.source.connection import ConnectionOptions
@@ -113,7 +113,7 @@ class Scope:
 
 def _scope(kms_rate: float, **values: Any) -> Scope:
     """Build the Scope from the options, and apply the KMS options to its encryption keys."""
-    from etcdmaint.compression.encryption.pace import Pace
+    from etcdmaint.compression.encryption.rate_limit import Pace
 
     if not kms_rate > 0:
         raise InvalidInput("--kms-rate", "must be more than 0")
@@ -306,7 +306,7 @@ async def reading_cluster(
     keys_only: bool = False,
 ) -> AsyncIterator[ClusterReading]:
     """Open the cluster and the KMS plugins for a scan, and close the cluster at the end."""
-    from etcdmaint.defrag._locking.lock import ClusterLockObserver
+    from etcdmaint.defrag.locking.lock import ClusterLockObserver
     from etcdmaint.storage.scan import Scanner
     from etcdmaint.storage.source import ClusterSource
 

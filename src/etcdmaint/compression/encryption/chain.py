@@ -22,7 +22,6 @@ from functools import partial
 from typing import TYPE_CHECKING, Self
 
 from etcdmaint.clock import Clock, SystemClock
-from etcdmaint.compression._missing_key import missing_key
 from etcdmaint.compression.encryption.ciphers import Box, Cbc, Cipher, Gcm
 from etcdmaint.compression.encryption.configuration import (
     NEVER_ENCRYPTED,
@@ -35,7 +34,7 @@ from etcdmaint.compression.encryption.configuration import (
 )
 from etcdmaint.compression.resource_arguments import checked_resource
 from etcdmaint.compression.resources import stored_as
-from etcdmaint.compression.stored_value import ENCRYPTED_MAGIC, Decrypted
+from etcdmaint.compression.stored_value import ENCRYPTED_MAGIC, Decrypted, missing_key
 from etcdmaint.errors import (
     DecryptionFailed,
     EncryptionError,

@@ -7,8 +7,8 @@ from __future__ import annotations
 
 from etcdmaint.api.vocabulary import Severity
 from etcdmaint.errors import InvalidInput
-from etcdmaint.handlers.clusters._compaction_interval import interval_of
 from etcdmaint.handlers.clusters.cluster_object import ClusterObject, ClusterObjectController
+from etcdmaint.handlers.compaction.interval import interval_of
 from etcdmaint.kube.resources import ETCD_CLUSTERS
 
 

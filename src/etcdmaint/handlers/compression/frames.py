@@ -35,6 +35,7 @@ from etcdmaint.api.vocabulary import ClusterKind, Severity
 from etcdmaint.compression.resources import Keyspace
 from etcdmaint.errors import ClusterNotHealthy, EtcdmaintError
 from etcdmaint.etcd.cluster import ClusterClient
+from etcdmaint.etcd.target import Target
 from etcdmaint.etcd.types import prefix_end
 from etcdmaint.handlers.compression.audit import background_scanner
 from etcdmaint.handlers.compression.controller import (
@@ -45,23 +46,27 @@ from etcdmaint.handlers.compression.controller import (
 from etcdmaint.handlers.compression.gateway import GatewayPublisher
 from etcdmaint.handlers.runtime.controller import Controller, Tracked
 from etcdmaint.handlers.runtime.dependencies import Dependencies
-from etcdmaint.health.room import can_hold
+from etcdmaint.health.room.fit import can_hold
+from etcdmaint.kube.api_servers.cluster_identity import unproven_reason
 from etcdmaint.kube.client import Json, NotFound
-from etcdmaint.kube.cluster_identity import unproven_reason
 from etcdmaint.kube.resources import ObjectRef
 from etcdmaint.observability import metrics
 from etcdmaint.quantities import format_list
-from etcdmaint.rollout._readers import faults_of, old_servers, probe_routes, readable_condition
-from etcdmaint.rollout.fleet import read_fleet
 from etcdmaint.rollout.gateway_control import controls_gateways
-from etcdmaint.rollout.policy import can_compress, read_version
-from etcdmaint.rollout.report import reversible
-from etcdmaint.rollout.routes import RouteChecker
-from etcdmaint.storage.frame_count import FrameCount
-from etcdmaint.storage.gateway_keys import GatewayKeys, mark, read_keys, unmark
-from etcdmaint.storage.quota_usage import quota_usage
+from etcdmaint.rollout.published_policy import can_compress, read_version
+from etcdmaint.rollout.reconcile.report import reversible
+from etcdmaint.rollout.servers.fleet import read_fleet
+from etcdmaint.rollout.servers.readers import (
+    faults_of,
+    old_servers,
+    probe_routes,
+    readable_condition,
+)
+from etcdmaint.rollout.servers.routes import RouteChecker
+from etcdmaint.storage.frames.count import FrameCount
+from etcdmaint.storage.frames.gateway_keys import GatewayKeys, mark, read_keys, unmark
+from etcdmaint.storage.room.quota_usage import quota_usage
 from etcdmaint.storage.scan import ScanProgress, spans_of
-from etcdmaint.target import Target
 
 # Values are counted at every sixth check of the routes: once an hour.
 _CHECKS_PER_COUNT: Final = 6

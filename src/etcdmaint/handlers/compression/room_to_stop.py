@@ -15,10 +15,10 @@ from etcdmaint.etcd.cluster import ClusterClient
 from etcdmaint.etcd.types import prefix_end
 from etcdmaint.handlers.compression.audit import background_scanner
 from etcdmaint.handlers.runtime.dependencies import Dependencies
-from etcdmaint.health.room import can_hold
-from etcdmaint.storage.frame_count import FrameCount
-from etcdmaint.storage.gateway_keys import GatewayKeys
-from etcdmaint.storage.quota_usage import quota_usage
+from etcdmaint.health.room.fit import can_hold
+from etcdmaint.storage.frames.count import FrameCount
+from etcdmaint.storage.frames.gateway_keys import GatewayKeys
+from etcdmaint.storage.room.quota_usage import quota_usage
 from etcdmaint.storage.scan import ScanProgress, spans_of
 
 _RECOUNT_SECONDS: Final = 3600.0

@@ -14,7 +14,7 @@ from dataclasses import dataclass, field
 
 from etcdmaint.api.objects import part_of
 from etcdmaint.errors import CredentialsUnavailable, InvalidInput
-from etcdmaint.etcd.access import Login, Tls
+from etcdmaint.etcd.transport.access import Login, Tls
 from etcdmaint.kube.client import Forbidden, KubeApi, NotFound
 from etcdmaint.kube.resources import SECRETS
 

@@ -17,8 +17,8 @@ from etcdmaint.api.vocabulary import SizeSource
 from etcdmaint.etcd.host import Host, Size
 from etcdmaint.kube.client import Forbidden, Json, KubeApi, NotFound
 from etcdmaint.kube.resources import SECRETS
-from etcdmaint.kube.targets._namespace_hint import CONNECTIONS
 from etcdmaint.kube.targets.credentials import SecretData
+from etcdmaint.kube.targets.namespace_hint import CONNECTIONS
 
 ANNOTATION = "etcdmaint.io/hosts"
 NAMESPACE = "kube-system"

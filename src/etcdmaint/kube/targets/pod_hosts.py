@@ -18,11 +18,11 @@ from etcdmaint.clock import Clock
 from etcdmaint.errors import KubeError
 from etcdmaint.etcd.host import Host
 from etcdmaint.etcd.types import Member
-from etcdmaint.kube._pods.host import host_of
-from etcdmaint.kube._pods.pod import EtcdPod
-from etcdmaint.kube._pods.reader import NamespaceReader
-from etcdmaint.kube._pods.volume import CLAIMS, volume_size
 from etcdmaint.kube.client import Forbidden, Json, KubeApi
+from etcdmaint.kube.pods.host import host_of
+from etcdmaint.kube.pods.pod import EtcdPod
+from etcdmaint.kube.pods.reader import NamespaceReader
+from etcdmaint.kube.pods.volume import CLAIMS, volume_size
 from etcdmaint.kube.targets.probes import find_own_pod
 
 log = logging.getLogger(__name__)

@@ -7,18 +7,18 @@ from unittest.mock import AsyncMock
 import click
 import pytest
 
-from etcdmaint.cli.compression._gateway_api import refuse_after_the_move
-from etcdmaint.kube import _known_servers
+from etcdmaint.cli.compression.gateway_api import refuse_after_the_move
+from etcdmaint.kube.api_servers import known_servers
 from etcdmaint.kube.client import Unavailable
-from etcdmaint.rollout import fleet
+from etcdmaint.rollout.servers import fleet
 
-PODS = (_known_servers.ServerPod("a", {"--storage-compression-config": "file"}),)
+PODS = (known_servers.ServerPod("a", {"--storage-compression-config": "file"}),)
 ONE_DOWN = fleet.Fleet((fleet.FleetServer("b"),), "a is down", PODS)
 
 
 async def check(monkeypatch, servers, pods):
     monkeypatch.setattr(fleet, "read_fleet", AsyncMock(side_effect=[servers]))
-    monkeypatch.setattr(_known_servers, "server_pods", AsyncMock(side_effect=[pods]))
+    monkeypatch.setattr(known_servers, "server_pods", AsyncMock(side_effect=[pods]))
     await refuse_after_the_move(SimpleNamespace(api=nullcontext), "enable pods")
 
 

@@ -13,7 +13,7 @@ from etcdmaint.compression.frame import encode
 from etcdmaint.compression.policy import file_hash
 from etcdmaint.host.api_server_manifest import FILE_FLAG, VERSION_FLAG
 from etcdmaint.host.compression_install import Installation, exclusively
-from etcdmaint.rollout.fleet import Fleet, FleetServer, LoadedPolicy
+from etcdmaint.rollout.servers.fleet import Fleet, FleetServer, LoadedPolicy
 from tests.unit.cli.fake_host import ADDRESS, COMMAND, MANIFEST, Host
 from tests.unit.cli.fake_plane import key_of
 from tests.unit.compression.objects import protobuf

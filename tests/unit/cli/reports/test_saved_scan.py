@@ -5,7 +5,7 @@ import math
 
 import pytest
 
-from etcdmaint.cli.reports.saved_scan import read_earlier
+from etcdmaint.cli.storage.saved_scan import read_earlier
 from etcdmaint.errors import InvalidInput
 from etcdmaint.storage.groups import By, Group
 

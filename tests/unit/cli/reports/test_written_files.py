@@ -5,8 +5,8 @@ from types import SimpleNamespace
 
 import pytest
 
-from etcdmaint.cli.reports.export_output import check_folder, print_manifests, write_folder
-from etcdmaint.cli.reports.html_report import check_destination
+from etcdmaint.cli.diagnosis.html_report import check_destination
+from etcdmaint.cli.storage.export_output import check_folder, print_manifests, write_folder
 from etcdmaint.compression.resources import Location
 from etcdmaint.errors import InvalidInput
 

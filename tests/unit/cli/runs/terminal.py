@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-from etcdmaint.cli.runs.terminal import TerminalRun
+from etcdmaint.cli.defrag.run import TerminalRun
 from etcdmaint.cli.source.connection import ConnectionOptions
 from etcdmaint.etcd.endpoint import Endpoint
-from etcdmaint.target import Target
+from etcdmaint.etcd.target import Target
 
 
 def run_of(**limits: int) -> TerminalRun:

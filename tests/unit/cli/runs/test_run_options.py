@@ -7,7 +7,7 @@ from typing import Any
 
 import pytest
 
-from etcdmaint.cli.runs.run_options import rule_from
+from etcdmaint.cli.defrag.options import rule_from
 from etcdmaint.defrag.rule import Rule
 from etcdmaint.errors import InvalidInput
 

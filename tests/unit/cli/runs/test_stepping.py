@@ -4,10 +4,10 @@ from unittest.mock import AsyncMock, Mock
 
 import pytest
 
-from etcdmaint.cli.runs import _stepping
+from etcdmaint.cli.compaction import stepping
 from etcdmaint.errors import ClusterNotHealthy, MemberUnreachable
+from etcdmaint.etcd.target import Target
 from etcdmaint.storage.scan import MOST_FAILURES
-from etcdmaint.target import Target
 from tests.unit.clock import FakeClock
 from tests.unit.storage.fake_etcd import FakeEtcd
 
@@ -35,15 +35,15 @@ class Steps:
 @pytest.fixture
 def steps(monkeypatch):
     steps = Steps()
-    monkeypatch.setattr(_stepping, "SteppedCompaction", lambda *_: steps)
-    monkeypatch.setattr(_stepping, "SystemClock", lambda: steps.clock)
-    monkeypatch.setattr(_stepping, "require_same_data", steps.compare)
+    monkeypatch.setattr(stepping, "SteppedCompaction", lambda *_: steps)
+    monkeypatch.setattr(stepping, "SystemClock", lambda: steps.clock)
+    monkeypatch.setattr(stepping, "require_same_data", steps.compare)
     return steps
 
 
 async def compact():
     target = Target(seeds=())
-    await _stepping.compact_after(Mock(command_timeout=5, target=target), FakeEtcd(), HISTORY, None)
+    await stepping.compact_after(Mock(command_timeout=5, target=target), FakeEtcd(), HISTORY, None)
 
 
 async def test_a_fault_during_the_wait_does_not_shorten_the_history(steps):

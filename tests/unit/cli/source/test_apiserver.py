@@ -14,8 +14,8 @@ import pytest
 
 from etcdmaint.kube.auth.access import load_access
 from etcdmaint.kube.client import Unavailable
-from etcdmaint.rollout import api_server
-from etcdmaint.rollout.api_server import ApiServerClient, ListExpired
+from etcdmaint.rollout.servers import api_server
+from etcdmaint.rollout.servers.api_server import ApiServerClient, ListExpired
 
 HASH = "sha256:" + "ab" * 32
 METRICS = (

@@ -13,9 +13,9 @@ from cryptography.hazmat.primitives.serialization import Encoding, NoEncryption,
 from etcdmaint.cli.source.connection import CONNECTION_OPTIONS, ConnectionOptions, with_connection
 from etcdmaint.cli.source.etcdctl_options import target_from
 from etcdmaint.errors import AuthNotEnabled, InvalidInput
-from etcdmaint.etcd.access import Access
 from etcdmaint.etcd.cluster import ClusterClient
 from etcdmaint.etcd.endpoint import Endpoint
+from etcdmaint.etcd.transport.access import Access
 from tests.controlplane.certificates import CertificateAuthority
 from tests.unit.cli.commandline import CONNECTION_VARIABLES, CommandLine, one_sentence
 

@@ -9,9 +9,9 @@ from typing import Any
 import pytest
 
 from etcdmaint.cli.commands import storage_get
-from etcdmaint.cli.source.export_reading import ExportReader
-from etcdmaint.cli.source.key_reader import MAX_GAP, MemberKeyReader, SearchLimitReached
-from etcdmaint.cli.values.stored_object import Decoder
+from etcdmaint.cli.storage.export_reading import ExportReader
+from etcdmaint.cli.storage.key_reader import MAX_GAP, MemberKeyReader, SearchLimitReached
+from etcdmaint.cli.storage.stored_object import Decoder
 from etcdmaint.compression.resources import Keyspace, Location
 from etcdmaint.errors import InvalidInput, NoLeader, RevisionCompacted
 from etcdmaint.etcd.types import Header, Member, RangeResult

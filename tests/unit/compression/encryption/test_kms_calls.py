@@ -6,7 +6,7 @@ import grpc
 import pytest
 
 from etcdmaint.compression.encryption.chain import EncryptionChain
-from etcdmaint.compression.encryption.pace import Pace
+from etcdmaint.compression.encryption.rate_limit import Pace
 from etcdmaint.errors import EncryptionUnsupported, KmsUnavailable
 from tests.controlplane.processes import wait_until
 from tests.unit.compression.encryption.chains import KEY, v1_value

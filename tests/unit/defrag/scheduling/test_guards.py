@@ -6,10 +6,10 @@ from datetime import timedelta
 import pytest
 
 from etcdmaint.api.conditions import Condition
+from etcdmaint.api.defrag_policy import EtcdDefragPolicy, EtcdDefragPolicyStatus
 from etcdmaint.api.fields import format_time
-from etcdmaint.api.policy import EtcdDefragPolicy, EtcdDefragPolicyStatus
 from etcdmaint.api.vocabulary import Cause, Phase, PolicyResult, Role
-from etcdmaint.defrag.scheduling.policy import decide
+from etcdmaint.defrag.scheduling.decision import decide
 from etcdmaint.defrag.scheduling.policy_record import Attempt, NewRun, OwnRun, Situation
 from tests.unit.defrag.policies import MIB, START, World, measured
 

@@ -15,8 +15,8 @@ from etcdmaint.errors import (
 )
 from etcdmaint.etcd.discovery import why_no_list
 from etcdmaint.etcd.reachability import Unreachable
-from etcdmaint.handlers.clusters._absences import AbsenceLog
 from etcdmaint.handlers.clusters.connection import wanted_status
+from etcdmaint.handlers.monitor.absences import AbsenceLog
 from etcdmaint.health.measurement import unreachable
 from etcdmaint.health.observation import Observation
 from tests.unit.handlers.clusters.looks import MEMBERS, NOW, look, measured, obj, status

@@ -6,9 +6,9 @@ from unittest.mock import AsyncMock, Mock
 import pytest
 
 from etcdmaint.api.brake import Brake, BrakeScope
-from etcdmaint.handlers.clusters._brake_tests import BrakeTests
-from etcdmaint.protection._floods.brake_testing import TEST_BRAKE_REASON, BrakeTestResult
-from etcdmaint.protection._floods.flood import Flood, Source
+from etcdmaint.handlers.protection.brake_tests import BrakeTests
+from etcdmaint.protection.brakes.brake_testing import TEST_BRAKE_REASON, BrakeTestResult
+from etcdmaint.protection.brakes.flood import Flood, Source
 from tests.unit.clock import START
 
 

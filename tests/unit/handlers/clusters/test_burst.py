@@ -4,8 +4,8 @@ from unittest.mock import AsyncMock, Mock
 
 from etcdmaint.api.conditions import Condition
 from etcdmaint.api.connection import ETCD_CONNECTIONS
-from etcdmaint.handlers.clusters.etcd_monitor import ConnectionIntervals
-from etcdmaint.handlers.clusters.protection import ConnectionProtection
+from etcdmaint.handlers.monitor.etcd_monitor import ConnectionIntervals
+from etcdmaint.handlers.protection.protectors import ConnectionProtection
 from tests.unit.handlers.etcds import World
 
 

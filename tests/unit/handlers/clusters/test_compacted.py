@@ -5,9 +5,9 @@ from contextlib import asynccontextmanager
 import pytest
 
 from etcdmaint.errors import PermissionDenied
-from etcdmaint.handlers.clusters.compaction import show_compactors
-from etcdmaint.health._compacted import CompactionEvidence, judge_by_reads, needs_compactor
-from etcdmaint.health.result import CheckName
+from etcdmaint.handlers.compaction.compactors import show_compactors
+from etcdmaint.health.check_result import CheckName
+from etcdmaint.health.compacted import CompactionEvidence, judge_by_reads, needs_compactor
 from etcdmaint.observability import metrics
 from tests.unit.handlers.etcds import working
 

@@ -8,7 +8,7 @@ import pytest
 
 from etcdmaint.compaction.progress import Progress
 from etcdmaint.errors import MemberUnreachable, NoLeader, PermissionDenied, SpaceExceeded
-from etcdmaint.handlers.clusters.compaction import condition_of
+from etcdmaint.handlers.compaction.compactors import condition_of
 from tests.unit.clock import FakeClock, settle
 from tests.unit.handlers.etcds import COMPACT, working
 

@@ -8,8 +8,8 @@ import pytest
 
 from etcdmaint.api.connection import ETCD_CONNECTIONS
 from etcdmaint.compaction.compactor import Compactors
-from etcdmaint.handlers.clusters._contenders import ClusterContenders, ConnectionContenders
-from etcdmaint.handlers.clusters.etcd_monitor import ConnectionIntervals
+from etcdmaint.handlers.compaction.contenders import ClusterContenders, ConnectionContenders
+from etcdmaint.handlers.monitor.etcd_monitor import ConnectionIntervals
 from etcdmaint.kube.client import Unavailable
 from etcdmaint.kube.resources import ETCD_CLUSTERS
 from tests.unit.clock import settle

@@ -6,7 +6,7 @@ from functools import partial
 import pytest
 
 from etcdmaint.api.conditions import Condition
-from etcdmaint.storage import value_sizes
+from etcdmaint.storage.room import value_sizes
 from tests import floods
 from tests.floods import BYSTANDER, HISTORY, REPORTS, SECRETS, Plot, Writer
 from tests.sampling import soak

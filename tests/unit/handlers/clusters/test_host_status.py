@@ -9,7 +9,7 @@ from etcdmaint.api.vocabulary import SizeSource
 from etcdmaint.errors import MemberUnreachable
 from etcdmaint.etcd.host import Host, Size
 from etcdmaint.handlers.clusters.connection import wanted_status
-from etcdmaint.handlers.clusters.etcd_monitor import ConnectionIntervals, EtcdMonitor
+from etcdmaint.handlers.monitor.etcd_monitor import ConnectionIntervals, EtcdMonitor
 from etcdmaint.health.measurement import unreachable
 from etcdmaint.kube.resources import ETCD_CLUSTERS, PODS, ObjectRef
 from etcdmaint.kube.targets.pod_hosts import PodHosts

@@ -6,7 +6,7 @@ import pytest
 
 from etcdmaint.api.connection import ETCD_CONNECTIONS
 from etcdmaint.api.protection import Incident
-from etcdmaint.handlers.clusters import incidents
+from etcdmaint.handlers.protection import incidents
 from etcdmaint.kube.client import Unavailable
 from etcdmaint.kube.resources import ObjectRef
 from tests.unit.handlers.etcds import World

@@ -8,8 +8,8 @@ import pytest
 from etcdmaint.api.conditions import Condition
 from etcdmaint.api.connection import ETCD_CONNECTIONS
 from etcdmaint.api.protection import Incident
-from etcdmaint.handlers.clusters.etcd_monitor import ConnectionIntervals
-from etcdmaint.handlers.clusters.protection import ConnectionProtection
+from etcdmaint.handlers.monitor.etcd_monitor import ConnectionIntervals
+from etcdmaint.handlers.protection.protectors import ConnectionProtection
 from tests.unit.handlers.etcds import World
 from tests.unit.handlers.scraping import LABELS, shown
 

@@ -3,7 +3,7 @@
 import tracemalloc
 
 from etcdmaint.etcd.metrics import Durations, MemberMetrics
-from etcdmaint.handlers.clusters._scrape_history import ScrapeHistory
+from etcdmaint.handlers.monitor.scrape_history import ScrapeHistory
 from etcdmaint.health.survey import Scrape
 
 

@@ -6,7 +6,7 @@ import pytest
 
 from etcdmaint.api.connection import ETCD_CONNECTIONS
 from etcdmaint.errors import MemberUnreachable, WrongMember
-from etcdmaint.handlers.clusters.etcd_monitor import ConnectionIntervals, EtcdMonitor
+from etcdmaint.handlers.monitor.etcd_monitor import ConnectionIntervals, EtcdMonitor
 from etcdmaint.handlers.runtime.connection_pool import ConnectionPool
 from etcdmaint.kube.client import Unavailable
 from etcdmaint.kube.resources import ObjectRef

@@ -7,10 +7,10 @@ import pytest
 from etcdmaint.api.conditions import Condition
 from etcdmaint.api.connection import ETCD_CONNECTIONS
 from etcdmaint.etcd.endpoint import Endpoint
-from etcdmaint.handlers.clusters.etcd_monitor import ConnectionIntervals
-from etcdmaint.handlers.clusters.protection import ConnectionProtection
-from etcdmaint.protection._early_compaction import prevention
-from etcdmaint.target import Target
+from etcdmaint.etcd.target import Target
+from etcdmaint.handlers.monitor.etcd_monitor import ConnectionIntervals
+from etcdmaint.handlers.protection.protectors import ConnectionProtection
+from etcdmaint.protection.early_compaction import prevention
 from tests.unit.handlers.etcds import World, working
 
 KEY = ("etcdconnections", "ns", "etcd")

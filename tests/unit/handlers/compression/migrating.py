@@ -6,9 +6,9 @@ from unittest.mock import Mock
 from etcdmaint.api.compression import MigrationStatus
 from etcdmaint.api.names import Resource
 from etcdmaint.handlers.compression.rollout import RolloutCache
-from etcdmaint.rollout import migrations
-from etcdmaint.rollout.migrations import MIGRATIONS
-from etcdmaint.rollout.observation import child_name
+from etcdmaint.rollout.migration import by_api as migrations
+from etcdmaint.rollout.migration.by_api import MIGRATIONS
+from etcdmaint.rollout.reconcile.observation import child_name
 from tests.unit.handlers.compression.world import V1_38, Api
 from tests.unit.rollout.states import APPLIED
 from tests.unit.storage.fake_etcd import FakeEtcd

@@ -20,13 +20,13 @@ from etcdmaint.clock import SystemClock
 from etcdmaint.compression.frame import encode
 from etcdmaint.compression.resources import Keyspace
 from etcdmaint.errors import MemberUnreachable
+from etcdmaint.etcd.target import Target
 from etcdmaint.etcd.types import KeyValue
 from etcdmaint.handlers.compression.audit import count_stored, summarize
-from etcdmaint.rollout.report import audited, damaged
-from etcdmaint.storage.frame_count import FrameCount
+from etcdmaint.rollout.reconcile.report import audited, damaged
+from etcdmaint.storage.frames.count import FrameCount
 from etcdmaint.storage.scan import ScanProgress
-from etcdmaint.storage.storage_statistics import StorageStatistics
-from etcdmaint.target import Target
+from etcdmaint.storage.statistics import StorageStatistics
 from tests.unit.api.compression_cases import PODS, policy
 from tests.unit.api.documents import stored
 from tests.unit.compression.objects import NEWER

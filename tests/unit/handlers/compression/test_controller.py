@@ -15,7 +15,7 @@ from etcdmaint.compression.policy_file import PolicyEntry, render, render_draft
 from etcdmaint.errors import ClusterNotFound, ClusterNotReady, LeadershipLost, MemberUnreachable
 from etcdmaint.kube.client import Forbidden, NotFound
 from etcdmaint.kube.resources import CONFIG_MAPS
-from etcdmaint.rollout.fleet import FleetServer, LoadedPolicy
+from etcdmaint.rollout.servers.fleet import FleetServer, LoadedPolicy
 from tests.unit.api.compression_cases import KEP_SAMPLE, entry
 from tests.unit.handlers.compression.world import (
     AUDITED,

@@ -8,13 +8,13 @@ from etcdmaint.api.compression import COMPRESSIONS
 from etcdmaint.compression.frame import encode
 from etcdmaint.compression.gateway_policy import markers_prefix
 from etcdmaint.etcd.client import MemberClient
+from etcdmaint.etcd.target import Target
 from etcdmaint.handlers.compression import frames
 from etcdmaint.handlers.compression.controller import CompressionController, CompressionIntervals
-from etcdmaint.kube.api_servers import Routes
-from etcdmaint.rollout._readers import old_servers, readable_condition
-from etcdmaint.rollout.fleet import Fleet
-from etcdmaint.storage.gateway_keys import read_keys
-from etcdmaint.target import Target
+from etcdmaint.kube.api_servers.gateway_routes import Routes
+from etcdmaint.rollout.servers.fleet import Fleet
+from etcdmaint.rollout.servers.readers import old_servers, readable_condition
+from etcdmaint.storage.frames.gateway_keys import read_keys
 from tests.unit.cli.compressed_pods import BARE, FRAME, KEY, POD
 from tests.unit.cli.fake_servers import FakeServer, objects_of, servers
 from tests.unit.handlers.compression.migrating import Scene

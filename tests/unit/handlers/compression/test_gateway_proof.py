@@ -11,11 +11,11 @@ from etcdmaint.errors import MessageTooLarge
 from etcdmaint.etcd.client import MemberClient
 from etcdmaint.etcd.types import DeleteOp
 from etcdmaint.handlers.compression import gateway
-from etcdmaint.kube._known_servers import KnownServers
-from etcdmaint.kube._kubeadm_flags import KubeadmSettings
-from etcdmaint.kube._refused_probe import refusal_of
-from etcdmaint.kube.api_servers import Routes
-from etcdmaint.rollout import routes
+from etcdmaint.kube.api_servers.gateway_routes import Routes
+from etcdmaint.kube.api_servers.known_servers import KnownServers
+from etcdmaint.kube.api_servers.kubeadm_flags import KubeadmSettings
+from etcdmaint.kube.api_servers.refused_probe import refusal_of
+from etcdmaint.rollout.servers import routes
 from tests.unit.cli.compressed_pods import BARE, FRAME, KEY, MARKER, POLICY
 from tests.unit.cli.fake_plane import ENCRYPTED, key_of
 from tests.unit.clock import FakeClock

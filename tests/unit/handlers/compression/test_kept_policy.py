@@ -9,15 +9,15 @@ import pytest
 from etcdmaint.api.compression import StorageCompressionSpec
 from etcdmaint.compression.gateway_policy import GatewayPolicy, GatewayRecord, records_prefix
 from etcdmaint.etcd.client import MemberClient
+from etcdmaint.etcd.target import Target
 from etcdmaint.handlers.compression import frames, gateway
 from etcdmaint.handlers.compression.controller import CompressionController, CompressionIntervals
 from etcdmaint.handlers.compression.room_to_stop import RoomToStop
-from etcdmaint.kube._known_servers import KnownServers
-from etcdmaint.kube.api_servers import Routes
+from etcdmaint.kube.api_servers.gateway_routes import Routes
+from etcdmaint.kube.api_servers.known_servers import KnownServers
 from etcdmaint.kube.resources import NAMESPACES
-from etcdmaint.rollout import routes
 from etcdmaint.rollout.gateway_control import controls_gateways
-from etcdmaint.target import Target
+from etcdmaint.rollout.servers import routes
 from tests.unit.cli.compressed_pods import BARE, FRAME, KEY, POD, POLICY, compress
 from tests.unit.cli.fake_servers import servers
 from tests.unit.compression.policies import gateway_policy

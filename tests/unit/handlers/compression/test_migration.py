@@ -11,10 +11,10 @@ from etcdmaint.api.compression import COMPRESSIONS
 from etcdmaint.api.conditions import Condition
 from etcdmaint.compression.frame import encode
 from etcdmaint.handlers.compression.migration import Migration
-from etcdmaint.health.room import QuotaUsage
-from etcdmaint.rollout import fleet
+from etcdmaint.health.room.fit import QuotaUsage
 from etcdmaint.rollout.plan import ResourcePlan
-from etcdmaint.rollout.policy import read_policy
+from etcdmaint.rollout.published_policy import read_policy
+from etcdmaint.rollout.servers import fleet
 from tests.unit.api.compression_cases import entry
 from tests.unit.compression import objects
 from tests.unit.handlers.compression.migrating import MigrationsApi

@@ -4,11 +4,11 @@ from unittest.mock import AsyncMock
 
 import pytest
 
-from etcdmaint.handlers.compression import _readable, controller
+from etcdmaint.handlers.compression import controller, readable
 from etcdmaint.handlers.runtime.dependencies import Dependencies
-from etcdmaint.kube.api_servers import Routes
-from etcdmaint.rollout.fleet import FleetServer, LoadedPolicy
-from etcdmaint.storage.gateway_keys import read_keys
+from etcdmaint.kube.api_servers.gateway_routes import Routes
+from etcdmaint.rollout.servers.fleet import FleetServer, LoadedPolicy
+from etcdmaint.storage.frames.gateway_keys import read_keys
 from tests.unit.cli.compressed_pods import BARE, FRAME, KEY, MARKER
 from tests.unit.handlers.compression.gateways import Policies
 from tests.unit.handlers.compression.world import AUDITED, CONFLICT, LATER, V1_38, World
@@ -36,8 +36,8 @@ async def world(monkeypatch, etcd):
     monkeypatch.setattr(Dependencies, "dial", AsyncMock(return_value=etcd))
     monkeypatch.setattr(controller, "read_keys", read_keys)
     monkeypatch.setattr(controller, "GatewayPublisher", lambda *_: policies)
-    monkeypatch.setattr(_readable, "probe_routes", AsyncMock(return_value={"configmaps": DIRECT}))
-    monkeypatch.setattr(_readable, "old_servers", AsyncMock(return_value=DIRECT.direct))
+    monkeypatch.setattr(readable, "probe_routes", AsyncMock(return_value={"configmaps": DIRECT}))
+    monkeypatch.setattr(readable, "old_servers", AsyncMock(return_value=DIRECT.direct))
     async with world.running():
         yield world
 

@@ -9,7 +9,7 @@ from etcdmaint.api.compression import COMPRESSIONS
 from etcdmaint.api.conditions import find_condition
 from etcdmaint.kube.client import Forbidden, MaybeUnreadable, NotFound
 from etcdmaint.kube.resources import CONFIG_MAPS
-from etcdmaint.rollout import _readers, routes
+from etcdmaint.rollout.servers import readers, routes
 from tests.unit.clock import FakeClock
 from tests.unit.handlers.compression.world import Api, World
 from tests.unit.kube.api_servers import ApiServers, One
@@ -50,11 +50,11 @@ async def test_a_refused_config_map_is_named_with_the_value_that_grants_it(
 async def test_frames_do_not_count_as_readable_while_their_probe_is_refused(monkeypatch, gateways):
     servers = ApiServers({"a": itertools.repeat(True)})
     servers.may_get = False
-    monkeypatch.setattr(_readers, "read_records", AsyncMock(return_value=gateways))
+    monkeypatch.setattr(readers, "read_records", AsyncMock(return_value=gateways))
     monkeypatch.setattr(routes, "count_probes", AsyncMock(return_value=0))
     checker = routes.RouteChecker(servers, FakeClock(), "/registry", 600)
-    found = await _readers.probe_routes(checker, Mock(), ["configmaps"])
-    condition = _readers.readable_condition(found, old=["a:6443"])
+    found = await readers.probe_routes(checker, Mock(), ["configmaps"])
+    condition = readers.readable_condition(found, old=["a:6443"])
     assert condition.status is None
     assert "right to get and list configmaps named etcdmaint-probe" in condition.message
 
@@ -69,14 +69,14 @@ async def test_a_refused_probe_hides_no_old_server_that_the_next_resource_shows(
         await get(self, resource, *rest)
 
     monkeypatch.setattr(One, "get", refusing)
-    monkeypatch.setattr("etcdmaint.kube.api_servers._COUNT_TIMEOUT_SECONDS", 0.05)
-    monkeypatch.setattr(_readers, "read_records", AsyncMock(return_value=[]))
+    monkeypatch.setattr("etcdmaint.kube.api_servers.gateway_routes._COUNT_TIMEOUT_SECONDS", 0.05)
+    monkeypatch.setattr(readers, "read_records", AsyncMock(return_value=[]))
     monkeypatch.setattr(routes, "count_probes", AsyncMock(return_value=0))
     monkeypatch.setattr(routes, "reporting_fault", AsyncMock(return_value=""))
     checker = routes.RouteChecker(servers, FakeClock(), "/registry", 600)
-    found = await _readers.probe_routes(checker, Mock(), ["widgets.example.com", "configmaps"])
-    assert _readers.readable_condition(found, old=["a:6443"]).status is False
-    assert "right to get and list widgets" in _readers.readable_condition(found, old=[]).message
+    found = await readers.probe_routes(checker, Mock(), ["widgets.example.com", "configmaps"])
+    assert readers.readable_condition(found, old=["a:6443"]).status is False
+    assert "right to get and list widgets" in readers.readable_condition(found, old=[]).message
 
 
 @pytest.mark.parametrize("hosts", ["a", "ab"], ids=["all answer", "one is down"])
@@ -84,11 +84,11 @@ async def test_under_an_alarm_only_the_first_resource_is_probed(monkeypatch, hos
     """Each probe takes seconds, and `diagnose` of a full etcd would run out of time."""
     servers = ApiServers({"a": itertools.repeat(False)}, hosts, hosts)
     count = AsyncMock(return_value=0)
-    monkeypatch.setattr("etcdmaint.kube.api_servers._COUNT_TIMEOUT_SECONDS", 0.05)
-    monkeypatch.setattr(_readers, "read_records", AsyncMock(return_value=[]))
+    monkeypatch.setattr("etcdmaint.kube.api_servers.gateway_routes._COUNT_TIMEOUT_SECONDS", 0.05)
+    monkeypatch.setattr(readers, "read_records", AsyncMock(return_value=[]))
     monkeypatch.setattr(routes, "count_probes", count)
     monkeypatch.setattr(routes, "reporting_fault", AsyncMock(return_value="NOSPACE"))
     checker = routes.RouteChecker(servers, FakeClock(), "/registry", 600)
-    found = await _readers.probe_routes(checker, Mock(), ["configmaps", "widgets.example.com"])
+    found = await readers.probe_routes(checker, Mock(), ["configmaps", "widgets.example.com"])
     assert [each.fault for each in found.values()] == ["NOSPACE", "NOSPACE"]
     assert {"widgets" in call.args[-1] for call in count.call_args_list} == {False}

@@ -15,16 +15,16 @@ from etcdmaint.api.names import Resource
 from etcdmaint.api.vocabulary import Severity
 from etcdmaint.errors import ClusterNotFound
 from etcdmaint.etcd.endpoint import Endpoint
+from etcdmaint.etcd.target import Target
 from etcdmaint.handlers.compression import controller as compression
 from etcdmaint.handlers.compression.controller import CompressionController, CompressionIntervals
 from etcdmaint.handlers.runtime.dependencies import Dependencies
 from etcdmaint.kube.client import Conflict
 from etcdmaint.kube.resources import CONFIG_MAPS, ObjectRef
-from etcdmaint.kube.targets._resolver import ClusterResolver
-from etcdmaint.rollout import fleet as compression_fleet
-from etcdmaint.rollout.fleet import Fleet, FleetServer, LoadedPolicy
-from etcdmaint.storage.gateway_keys import GatewayKeys
-from etcdmaint.target import Target
+from etcdmaint.kube.targets.resolver import ClusterResolver
+from etcdmaint.rollout.servers import fleet as compression_fleet
+from etcdmaint.rollout.servers.fleet import Fleet, FleetServer, LoadedPolicy
+from etcdmaint.storage.frames.gateway_keys import GatewayKeys
 from tests.unit.api.compression_cases import entry
 from tests.unit.clock import FakeClock
 from tests.unit.kube.fakes import FakeApi, FakeLeadership

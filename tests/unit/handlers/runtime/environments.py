@@ -10,13 +10,13 @@ import yaml
 
 from etcdmaint.api.defrag import ETCD_DEFRAGS, EtcdDefrag
 from etcdmaint.etcd.endpoint import AddressMap
+from etcdmaint.handlers.defrag.environment import DefragEnvironment
 from etcdmaint.handlers.runtime.authority import Authority
 from etcdmaint.handlers.runtime.dependencies import Dependencies
-from etcdmaint.handlers.runtime.environment import DefragEnvironment
 from etcdmaint.kube.events import EventSink
 from etcdmaint.kube.resources import EVENTS, ObjectRef
-from etcdmaint.kube.targets._resolver import ClusterResolver
 from etcdmaint.kube.targets.clusters import Clusters
+from etcdmaint.kube.targets.resolver import ClusterResolver
 from tests.unit.kube.fakes import FakeApi, FakeLeadership
 
 ROOT = Path(__file__).parents[4]

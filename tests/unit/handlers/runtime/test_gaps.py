@@ -15,7 +15,7 @@ from yarl import URL
 
 from etcdmaint import operator
 from etcdmaint.etcd.endpoint import AddressMap
-from etcdmaint.handlers.runtime import kopf_setup
+from etcdmaint.handlers.process import kopf_setup
 from etcdmaint.kube import client
 from etcdmaint.kube.leases import LeaseTiming
 from etcdmaint.observability import metrics

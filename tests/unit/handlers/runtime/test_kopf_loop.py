@@ -14,11 +14,11 @@ from prometheus_client import REGISTRY
 
 from etcdmaint.api.names import Resource
 from etcdmaint.clock import SystemClock
-from etcdmaint.handlers.runtime import _served_kinds
-from etcdmaint.handlers.runtime._kopf_loop import keep_kopf_running
-from etcdmaint.handlers.runtime._served_kinds import ServedKinds
-from etcdmaint.handlers.runtime._watch_guard import WatchGuard
-from etcdmaint.handlers.runtime.kopf_setup import make_settings, register_login
+from etcdmaint.handlers.process import served_kinds
+from etcdmaint.handlers.process.kopf_loop import keep_kopf_running
+from etcdmaint.handlers.process.kopf_setup import make_settings, register_login
+from etcdmaint.handlers.process.served_kinds import ServedKinds
+from etcdmaint.handlers.process.watch_guard import WatchGuard
 from etcdmaint.kube.auth.access import ApiAccess
 from etcdmaint.kube.client import KubeApi
 from tests.unit.clock import FakeClock, settle
@@ -124,7 +124,7 @@ async def watching(api, monkeypatch):
     before = restarts()
     seen = SimpleNamespace(rescues=[], restarts=[], failures=lambda: restarts() - before)
     monkeypatch.setattr(loop, "add_signal_handler", lambda *_: None)
-    monkeypatch.setattr(_served_kinds, "_POLL_SECONDS", 0.5)
+    monkeypatch.setattr(served_kinds, "_POLL_SECONDS", 0.5)
 
     async def start_rescue(**_):
         seen.rescues.append(asyncio.create_task(stop.wait()))

@@ -13,7 +13,7 @@ import pytest
 from aiohttp import web
 from kubernetes.aio.client.configuration import Configuration
 
-from etcdmaint.handlers.runtime import kopf_setup
+from etcdmaint.handlers.process import kopf_setup
 from etcdmaint.kube.auth.access import ApiAccess
 
 

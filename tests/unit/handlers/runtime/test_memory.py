@@ -14,7 +14,7 @@ ROOT = Path(__file__).parents[4]
 BURST = """
 import asyncio, gc, resource, threading
 from pathlib import Path
-from etcdmaint.handlers.runtime._memory import limit_buffers, release_free_memory
+from etcdmaint.handlers.process.memory import limit_buffers, release_free_memory
 from tests.unit.clock import FakeClock, settle
 
 def resident():
@@ -42,7 +42,7 @@ asyncio.run(main())
 TLS_CONNECTION = """
 import asyncio, ssl, tracemalloc
 from asyncio import sslproto
-from etcdmaint.handlers.runtime._memory import limit_buffers
+from etcdmaint.handlers.process.memory import limit_buffers
 
 limit_buffers()
 loop = asyncio.new_event_loop()

@@ -3,7 +3,7 @@
 import json
 import weakref
 
-from etcdmaint.handlers.runtime._object_cache import shared_copy
+from etcdmaint.handlers.runtime.object_cache import shared_copy
 from tests.unit.handlers.runtime.house import Connections, House
 
 

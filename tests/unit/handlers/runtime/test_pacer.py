@@ -5,13 +5,13 @@ from collections import Counter
 
 import pytest
 
-from etcdmaint.handlers.clusters._contenders import ConnectionContenders
 from etcdmaint.handlers.clusters.cluster import ClusterController
 from etcdmaint.handlers.clusters.connection import ConnectionController
-from etcdmaint.handlers.clusters.floods import ConnectionFloods
-from etcdmaint.handlers.clusters.protection import ConnectionProtection
-from etcdmaint.handlers.defrag import DefragController
-from etcdmaint.handlers.policy import PolicyController
+from etcdmaint.handlers.compaction.contenders import ConnectionContenders
+from etcdmaint.handlers.defrag.controller import DefragController
+from etcdmaint.handlers.defrag.policy_controller import PolicyController
+from etcdmaint.handlers.protection.floods import ConnectionFloods
+from etcdmaint.handlers.protection.protectors import ConnectionProtection
 from tests.unit.handlers.runtime.house import House
 
 OBJECTS = 50

@@ -2,7 +2,7 @@
 
 import pytest
 
-from etcdmaint.handlers.runtime._precedence import LONGEST_WAIT, Precedence
+from etcdmaint.handlers.runtime.precedence import LONGEST_WAIT, Precedence
 from tests.unit.clock import settle
 from tests.unit.handlers.runtime.house import House
 

@@ -7,7 +7,7 @@ import aiohttp
 import pytest
 from yarl import URL
 
-from etcdmaint.handlers.runtime._watch_guard import WatchGuard
+from etcdmaint.handlers.process.watch_guard import WatchGuard
 
 SERVER, PATH = "https://proxy/clusters/one", "/apis/etcdmaint.io/v1alpha1/etcdconnections"
 WATCH = "watch=true&resourceVersion=500"

@@ -10,10 +10,10 @@ import pytest
 from aiohttp import web
 
 from etcdmaint.errors import KubeError
-from etcdmaint.handlers.runtime import kopf_setup
-from etcdmaint.kube._pods.port_forward import PortForward
+from etcdmaint.handlers.process import kopf_setup
 from etcdmaint.kube.auth.access import load_access
 from etcdmaint.kube.client import KubeApi
+from etcdmaint.kube.pods.port_forward import PortForward
 from etcdmaint.kube.resources import SECRETS
 from tests.controlplane.certificates import CertificateAuthority
 

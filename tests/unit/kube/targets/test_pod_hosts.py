@@ -10,8 +10,8 @@ from etcdmaint.api.names import MEMORY_SIZE_ANNOTATION
 from etcdmaint.api.vocabulary import ClusterKind, SizeSource
 from etcdmaint.etcd.endpoint import AddressMap
 from etcdmaint.etcd.types import Member
-from etcdmaint.kube._pods.volume import CLAIMS
 from etcdmaint.kube.client import Forbidden, Unavailable
+from etcdmaint.kube.pods.volume import CLAIMS
 from etcdmaint.kube.resources import ETCD_CLUSTERS, ETCD_MEMBERS, PODS
 from etcdmaint.kube.targets import pod_hosts
 from etcdmaint.kube.targets.clusters import Clusters

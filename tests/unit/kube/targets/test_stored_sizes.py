@@ -6,7 +6,7 @@ from etcdmaint.api.connection import ETCD_CONNECTIONS
 from etcdmaint.api.defrag import ClusterRef
 from etcdmaint.errors import ClusterNotReady
 from etcdmaint.etcd.endpoint import AddressMap
-from etcdmaint.health._disk import volume_of
+from etcdmaint.health.room.disk import volume_of
 from etcdmaint.kube.targets.clusters import Clusters
 from tests.unit.kube.fakes import FakeApi
 from tests.unit.kube.targets.objects import cluster

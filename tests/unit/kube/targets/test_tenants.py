@@ -8,8 +8,8 @@ import pytest
 from etcdmaint.api.connection import ETCD_CONNECTIONS
 from etcdmaint.api.defrag import ClusterRef
 from etcdmaint.errors import AuthenticationRequired, NamespaceNotAllowed, TLSFailed
-from etcdmaint.etcd.access import Access
 from etcdmaint.etcd.endpoint import AddressMap
+from etcdmaint.etcd.transport.access import Access
 from etcdmaint.etcd.types import Header, KeyValue, RangeResult
 from etcdmaint.kube.resources import ETCD_CLUSTERS, ETCD_MEMBERS, ObjectRef
 from etcdmaint.kube.targets import own_etcd

@@ -1,0 +1,118 @@
+"""Builds the log of the chart's Job: what is on now, and where that differs from the values or the host."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Iterator, Sequence
+from typing import Protocol
+
+from etcdmaint.api.metadata import is_dry_run, is_paused
+from etcdmaint.api.objects import part_of
+from etcdmaint.chart.change import (
+    ACTION_FIELDS,
+    POLICY_STOP_FIELDS,
+    PROTECTION_FIELDS,
+    ObjectChange,
+    is_action_on,
+)
+from etcdmaint.chart.fields import Json, flatten, is_below
+from etcdmaint.chart.model import ConnectMode
+
+SUMMARIES = {
+    ConnectMode.OBSERVE: "This is a trial: the operator measures, and the policy makes dry runs. etcd is NOT "
+    "protected. To end the trial, set connect.mode=protect.",
+    ConnectMode.OFF: "The chart's compaction, quota protection and policy are off, and do NOT protect etcd. "
+    "The operator still measures, finishes a run that has begun, and runs your own EtcdDefrags.",
+}
+
+
+class JobLog(Protocol):
+    """Where the Job's sentences go."""
+
+    def print_line(self, text: str) -> None:
+        """Say what became of an object."""
+
+    def print_note(self, text: str) -> None:
+        """Give a warning or an explanation."""
+
+
+def title(obj: Json) -> str:
+    """Name an object with its kind."""
+    return f"{obj['kind']} {obj['metadata']['namespace']}/{obj['metadata']['name']}"
+
+
+def makes_real_runs(policy: Json) -> bool:
+    """Return whether a policy defragments, that is, it is not suspended, paused or a dry run."""
+    annotations = part_of(policy, "metadata", "annotations")
+    stopped = is_dry_run(annotations) or is_paused(annotations)
+    return not (stopped or any(policy["spec"].get(name) for name in POLICY_STOP_FIELDS))
+
+
+def actions_of(connection: Json) -> list[str]:
+    """The fields with which a connection changes etcd."""
+    fields = flatten(connection["spec"])
+    return [f"spec.{path}" for path in ACTION_FIELDS if is_action_on(fields.get(path))]
+
+
+def is_trial(changes: Sequence[ObjectChange]) -> bool:
+    """Return whether these changes leave policies that make dry runs, and nothing that changes etcd."""
+    policies = [each.result for each in changes if each.wanted.is_policy]
+    acts = any(is_action_on(each.result.get(path)) for each in changes for path in ACTION_FIELDS)
+    return bool(policies) and all(each.get("dryRun") for each in policies) and not acts
+
+
+def describe_overridden_fields(change: ObjectChange) -> Iterator[str]:
+    """One sentence for each field that this change takes from other owners for `off`, and what follows."""
+    taken = {p: each for p, each in change.record.overridden.items() if p in change.taken_over}
+    for path, earlier in taken.items():
+        managers = " and ".join(sorted({manager for manager, _ in earlier.owners}))
+        yield f"{managers} had set spec.{path} to {json.dumps(earlier.value)}; connect.mode=off overrides that"
+    if taken:
+        yield "a GitOps tool can put its fields back, which turns them on again. Change them in Git too"
+
+
+def describe_kept_patches(change: ObjectChange) -> Iterator[str]:
+    """Yield a warning for each setting of another owner that stays although the values differ."""
+    for text in change.kept_patches.values():
+        yield (
+            f"warning: {title(change.wanted.header)}: {text}. That setting stays, because it was made "
+            "after the value was applied. Put it into the values, or set connect.forceConflicts=true "
+            "once to replace it"
+        )
+
+
+def describe_differences(change: ObjectChange, mode: ConnectMode, after: Json) -> Iterator[str]:
+    """One sentence for each setting that a reader of the values would not expect."""
+    wanted = change.wanted
+    fields = flatten(after["spec"])
+    stated = [
+        *wanted.values,
+        *change.kept_patches,
+        *(["rule"] if wanted.values.get("rule.all") else []),
+    ]
+
+    def differing(expected: Json, source: str) -> Iterator[str]:
+        """Describe each field that is not as `expected`, unless the values or a warning already explain it."""
+        for path, value in expected.items():
+            if fields.get(path, False) != value and not is_below(path, *stated):
+                actual = json.dumps(fields[path]) if path in fields else "unset"
+                yield f"spec.{path} stays {actual}; {source} {json.dumps(value)}"
+
+    yield from differing(wanted.found or {}, "this host gives")
+    yield from differing(wanted.flags, "connect.extraArgs gives")
+    # In the modes `observe` and `off`, it is expected that nothing is on.
+    if mode.is_passive:
+        return
+    if mode or change.record.protects_without_mode:
+        running = dict.fromkeys(POLICY_STOP_FIELDS, False) if wanted.is_policy else {}
+        yield from differing(wanted.preset | running, "a new installation with protection has")
+    elif still_on := (
+        ["defragmentation"] * makes_real_runs(after) if wanted.is_policy else actions_of(after)
+    ):
+        yield (
+            f"no mode is set, and this stays on: {', '.join(still_on)}. "
+            "To turn it off, set connect.mode=off"
+        )
+    protected = any(is_action_on(fields.get(path)) for path in PROTECTION_FIELDS)
+    if not (wanted.is_policy or protected or mode):
+        yield "quota protection is off. To turn it on, set connect.mode=protect"

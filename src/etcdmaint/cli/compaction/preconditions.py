@@ -1,0 +1,45 @@
+"""The checks that `compact` and `storage purge` make first. `diagnose` makes them before it advises those."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from etcdmaint.compression.resources import named
+from etcdmaint.errors import ClusterNotReady, InvalidInput
+
+if TYPE_CHECKING:
+    from etcdmaint.api.names import Resource
+    from etcdmaint.compaction.election import State
+    from etcdmaint.etcd.cluster import ClusterClient
+    from etcdmaint.etcd.target import Target
+    from etcdmaint.kube.client import KubeApi
+
+
+def require_unpaused(target: Target) -> None:
+    """Raise ClusterNotReady if the connection is paused."""
+    if target.paused:
+        raise ClusterNotReady("Paused", target.paused)
+
+
+async def state_before_round(cluster: ClusterClient, timeout: float) -> State:
+    """Check that the members have the same data, and read the state of the compactors' election.
+
+    Raises EtcdError, and MembersDiffer.
+    """
+    from etcdmaint.compaction.election import KEY, State
+    from etcdmaint.etcd.cluster import ask_any
+    from etcdmaint.health.consistency import require_same_data
+
+    await require_same_data(cluster, timeout=timeout, thorough=False)
+    _, response = await ask_any(cluster, lambda client: client.range(KEY, timeout=timeout))
+    return State(response.kvs[0].version if response.kvs else 0, response.header.revision)
+
+
+async def require_served(api: KubeApi, group: str, plural: str) -> Resource:
+    """Return the resource as the API server serves it. Raises InvalidInput, and KubeError."""
+    from etcdmaint.kube.api_servers.gateway_routes import served_resource
+
+    resource = await served_resource(api, group, plural)
+    if resource is None:
+        raise InvalidInput("RESOURCE", f"{named(group, plural)} is not served by the API server")
+    return resource

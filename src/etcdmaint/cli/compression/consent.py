@@ -1,0 +1,99 @@
+"""Asks the user before a rewrite of values in etcd, after it has printed a forecast of the batches.
+
+`storage rewrite`, `gateway enable` and `gateway disable` use it. A *batch* is the values that are written
+between two compactions.
+"""
+
+from __future__ import annotations
+
+import sys
+from dataclasses import dataclass
+from functools import partial
+from typing import TYPE_CHECKING
+
+from etcdmaint.cli import console
+from etcdmaint.cli.compression.defragment import defragment_members
+from etcdmaint.cli.compression.rewriting import Rewritten, find_values, rewrite_all
+from etcdmaint.cli.source.connection import ConnectionOptions
+from etcdmaint.cli.source.scanning import Scope, reading_cluster
+from etcdmaint.errors import EtcdmaintError
+
+if TYPE_CHECKING:
+    from etcdmaint.health.room.fit import QuotaUsage
+    from etcdmaint.rollout.rewrite.in_etcd import RewritePass
+
+
+@dataclass
+class ProposedRewrite:
+    """The arguments of a call of `rewrite_all`, which `confirm` proposes and `run` makes.
+
+    With `defragments`, the operator defragments the members between batches where that helps. `confirm` clears
+    it unless the user agrees.
+    """
+
+    connection: ConnectionOptions
+    scope: Scope
+    form: str
+    history: float
+    defragments: bool = False
+    encrypted: bool = False
+    _first_pass: RewritePass | None = None
+
+    async def confirm(self, question: str, otherwise: str = "nothing was changed") -> bool:
+        """Ask the question, and then for the defragmentations. Nothing is written."""
+        from etcdmaint.cli.compression.batching import print_forecast
+
+        usage = await self._scan_and_measure()
+        # Without values, without a measurement, or if all fits at once, there are no batches to forecast.
+        if self._first_pass is None or usage is None or self._first_pass.work.fits_at_once(usage):
+            self.defragments = False
+            return console.confirm(question, otherwise)
+        # Ask this extra question only at a terminal. A script's answers are meant for the other questions.
+        self.defragments &= bool(sys.stdin and sys.stdin.isatty())
+        forecast = partial(print_forecast, self._first_pass.work, usage, self.history)
+        forecast(defragments=self.defragments)
+        if not console.confirm(question, otherwise):
+            return False
+        if self.defragments and not console.confirm(
+            "A defragmentation blocks each member in turn. Defragment between the batches, where that helps?",
+            "going on while anything fits",
+        ):
+            self.defragments = False
+            forecast(defragments=False)
+        return True
+
+    async def run(self) -> Rewritten:
+        """Rewrite the values. Raises as `rewrite_all`."""
+        return await rewrite_all(
+            self.connection,
+            self.scope,
+            self.form,
+            encrypted=self.encrypted,
+            history=self.history,
+            defragment=partial(defragment_members, self.connection) if self.defragments else None,
+            found=self._first_pass,
+        )
+
+    async def _scan_and_measure(self) -> QuotaUsage | None:
+        """Find the values to rewrite, and return etcd's usage. Return None without values, or on error.
+
+        An error is only noted, because the rewrite itself waits for its cause or reports it.
+        """
+        from etcdmaint.cli.compression.batching import measure_for_forecast
+
+        try:
+            async with reading_cluster(self.connection, self.scope, serializable=False) as etcd:
+                first_pass = await find_values(
+                    self.scope, etcd, self.form, encrypted=self.encrypted
+                )
+                # Do not keep an empty scan. It is from before the question, so it does not prove that no
+                # value is left.
+                if first_pass.work.values:
+                    usage = await measure_for_forecast(
+                        self.connection, self.scope, etcd, first_pass.work
+                    )
+                    self._first_pass = first_pass
+                    return usage
+        except EtcdmaintError as error:
+            console.print_note(f"it is not known whether all values fit at once: {error}")
+        return None

@@ -1,0 +1,48 @@
+"""Gives `gateway enable` and `disable` a timeout for the Kubernetes API, and a check of its servers.
+
+An API server may be waiting for its gateway. It may also need none, because it compresses by itself.
+"""
+
+from __future__ import annotations
+
+from contextlib import suppress
+from typing import Final
+
+import click
+
+from etcdmaint.cli import console
+from etcdmaint.cli.options import Kubernetes
+from etcdmaint.errors import KubeError
+
+REQUEST_TIMEOUT: Final = 60.0
+"""Seconds, as an API server's own limit. Requests wait while a kubelet delays its gateway's restart."""
+
+
+async def refuse_after_the_move(kubernetes: Kubernetes, command: str) -> None:
+    """Raise ClickException if the cluster has moved from gateways to API servers that compress.
+
+    That is so if an API server has a compression file, also one that is down. An API server that does not
+    answer only leads to a note, after the usual timeout.
+    """
+    from etcdmaint.host.api_server_manifest import FILE_FLAG
+    from etcdmaint.kube.api_servers.known_servers import server_pods
+    from etcdmaint.rollout.servers.fleet import Fleet, read_fleet
+
+    async with kubernetes.api() as api:
+        try:
+            fleet = await read_fleet(api)
+        except KubeError as error:
+            fleet = Fleet(missing=str(error))
+        pods = fleet.pods
+        if fleet.missing and not fleet.servers:
+            # Nothing was listed. Pods are usually not read through a gateway.
+            with suppress(KubeError):
+                pods = await server_pods(api)
+    if fleet.files or (fleet.fault and any(pod.flags.get(FILE_FLAG) for pod in pods)):
+        raise click.ClickException(
+            f"the API servers of this cluster compress by themselves: use `etcdmaint compression {command}`"
+        )
+    if fleet.fault:
+        console.print_note(
+            f"it is not known whether an API server compresses by itself: {fleet.fault}"
+        )

@@ -1,0 +1,60 @@
+"""Names the next step for each reason for which a defragmentation or a rescue is refused."""
+
+from __future__ import annotations
+
+from etcdmaint.cli.source_flag_advice import ACCEPT_DOWN, refusal_advice
+
+FULL = (
+    "etcd is full (NOSPACE) and takes no writes.\n"
+    "`etcdmaint rescue` makes room. `etcdmaint diagnose` says what fills it."
+)
+STILL_ARMED = (
+    "etcd takes no writes: NOSPACE is still armed, although no member is full.\n"
+    "`etcdmaint rescue` disarms it."
+)
+BREAK_LOCK = "--break-lock takes it if its holder is gone for good"
+
+_ADDRESSES = (
+    "if the members run but their addresses do not work from here, list an address of each in --endpoints "
+    "(one port-forward for each), or use --etcd-address-map"
+)
+_NOT_ANSWERING = f"{_ADDRESSES}; {ACCEPT_DOWN}"
+_ELECTION = (
+    "run this again after the election. If one member stays cut off from the others, stop it and name it "
+    "in --accept-down; `etcdmaint diagnose` shows which"
+)
+_BUSY = "run this again when that has finished"
+
+NEXT_STEPS = {
+    **dict.fromkeys(("MemberUnreachable", "ConnectionLost"), _NOT_ANSWERING),
+    "RPCTimeout": "read the member's log. If it is being defragmented, wait for that, and end a backup of it "
+    f"that is stuck. Otherwise, {_NOT_ANSWERING}",
+    **dict.fromkeys(("WrongMember", "NotEtcd"), _ADDRESSES),
+    **dict.fromkeys(
+        ("NoLeader", "LeaderDisagreement", "TermDisagreement", "LeaderUnknown"), _ELECTION
+    ),
+    **dict.fromkeys(("SnapshotInProgress", "RaftSnapshotInProgress"), _BUSY),
+    "DefragmentationInFlight": f"{_BUSY}. If a backup of that member is stuck, end the backup "
+    "first. Do not restart the member",
+    "TLSFailed": "check --cacert, --cert and --key, and the member's own certificate; --accept-down MEMBER "
+    "goes on without that member",
+    "NoQuorum": f"start the members that are down; {_ADDRESSES}",
+    "MemberNotStarted": "start that member. If the others are a majority, you can also remove it with "
+    "`etcdctl member remove ID --endpoints=URL`, or go on without it with --accept-down ID",
+    "MemberBusy": "run this again when the member answers, or give a longer --command-timeout",
+    "RaftLag": "run this again when the member has caught up, or stop it and name it in --accept-down",
+    "CorruptAlarm": "save a snapshot, replace the member whose data differs, and then run "
+    "`etcdctl alarm disarm --endpoints=URL`",
+    "MixedClusters": "list only members of one cluster in --endpoints",
+    "DowngradeEnabled": "finish the downgrade, or run `etcdctl downgrade cancel --endpoints=URL`",
+    "Paused": "remove the annotation, or use --profile or --endpoints instead of --connection",
+    "ForeignDefragmentation": "run this again when the other client has finished",
+    "NoDiskSpace": "enlarge the member's volume, and run this again; --volume-size overrides its stated or "
+    "measured size",
+}
+"""By the reason of a run. The messages of other reasons name the next step themselves."""
+
+
+def next_step(reason: str) -> str:
+    """Return the step that fits the running command's flags; "" if the message names it."""
+    return refusal_advice(reason) or NEXT_STEPS.get(reason, "")

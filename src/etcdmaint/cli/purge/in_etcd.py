@@ -1,0 +1,201 @@
+"""`storage purge --in-etcd`: counts the objects, asks, and deletes their keys in etcd itself.
+
+No API server takes part, so this file makes checks of its own: that the resource may be deleted like that, that
+the key prefix is unambiguous, and that the members have the same data. `etcd_run` carries out the deletions.
+"""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from typing import Final
+
+from etcdmaint.api.names import Resource
+from etcdmaint.cli import console
+from etcdmaint.cli.exits import ExitCode
+from etcdmaint.cli.purge.etcd_run import KeyPurge
+from etcdmaint.cli.purge.preview import Preview, question
+from etcdmaint.cli.purge.request import PurgeRequest
+from etcdmaint.cli.purge.room import has_nospace
+from etcdmaint.cli.source.scanning import ClusterReading, reading_cluster
+from etcdmaint.clock import SystemClock
+from etcdmaint.compression.resources import Keyspace, shown
+from etcdmaint.errors import InvalidInput
+from etcdmaint.etcd.cluster import ask_any, voters_of
+from etcdmaint.health.consistency import require_same_data
+from etcdmaint.objects.finished import JOBS, PODS
+from etcdmaint.purge.definitions import CustomResources, read_from_any
+from etcdmaint.purge.deletion.key_deleter import KeyDeleter
+from etcdmaint.purge.outline import is_custom
+from etcdmaint.purge.safety.admission import deletion_hooks
+from etcdmaint.purge.safety.deletable import EVENTS, skipped_in_etcd
+from etcdmaint.storage.prefixes import detect, nested
+
+_KINDS: Final = {
+    "configmaps": "ConfigMap",
+    "events": "Event",
+    "jobs": "Job",
+    "pods": "Pod",
+    "secrets": "Secret",
+}
+_MAX_HOOKS_NAMED: Final = 5
+
+
+async def purge_in_etcd(request: PurgeRequest, rate: int | None, *, has_prefix: bool) -> int:
+    """Check, count, ask and delete. Return the exit code.
+
+    `rate` limits the objects a second. `has_prefix` says that the user has given --storage-prefix.
+    """
+    connection = request.connection
+    scope = request.scope
+    result = request.result
+    # Refuse before connecting where possible. `_resource` checks again once it has looked for the CRD.
+    _require_deletable(request, is_defined=True)
+    async with reading_cluster(connection, scope) as etcd:
+        if not has_prefix:
+            await _require_one_tenant(etcd, scope.keyspace)
+        resource = await _resource(request, etcd)
+        are_events = request.resource == EVENTS
+        await require_same_data(etcd.cluster, timeout=etcd.timeout, thorough=False)
+        clock = SystemClock()
+        selection = replace(
+            request.selection, now=clock.now(), namespaced=resource.namespaced, readable=True
+        )
+        count = await request.count(etcd, selection, resource.kind)
+        objects = count.found
+        result.warn_of_unread(has_keys=scope.chain is not None)
+        deleter = KeyDeleter(
+            etcd.cluster, clock, etcd.timeout, result, are_events=are_events, rate=rate
+        )
+        purge = KeyPurge(
+            connection, etcd, scope, deleter, request.history, result=result, plain=objects
+        )
+        purge.is_full = await has_nospace(etcd.cluster, etcd.timeout)
+        if objects.number and not are_events:
+            # Objects whose dependents Kubernetes' garbage collector writes again need more room. They move from
+            # `purge.plain` to `purge.owners`.
+            await purge.set_owners_apart(resource, count.relatives)
+            request.name_examples(purge.plain if purge.plain.number else purge.owners)
+        preview = Preview(request, count, (purge.plain, purge.owners))
+        if result.dry_run or not result.to_delete:
+            return preview.as_result()
+        warnings = await purge.check_disks()
+        preview.before_deletion()
+        if request.is_for_people:
+            await _describe(request, etcd)
+        for warning in warnings:
+            console.print_note(f"warning: {warning}")
+        if not request.yes:
+            needing_room = purge.owners if purge.owners.number else purge.plain
+            compacting = await purge.count_compactions(needing_room)
+            if not console.confirm(question(purge.least_seconds, compacting)):
+                return ExitCode.FAILED
+        try:
+            await purge.delete()
+        finally:
+            console.show(result, request.style)
+            _advise(request, is_full=purge.is_full)
+    return result.exit_code
+
+
+def _require_deletable(request: PurgeRequest, *, is_defined: bool) -> None:
+    """Raise InvalidInput if a deletion in etcd would skip something that this resource needs.
+
+    `is_defined` is False for a custom resource whose CRD cannot be read from this etcd.
+    """
+    # --disposable deletes only objects that have served their purpose, so it counts as --finished.
+    finished = request.selection.finished or request.selection.disposable
+    name = request.result.resource
+    skipped = skipped_in_etcd(*request.resource, finished=finished, is_defined=is_defined)
+    if skipped and request.resource in (PODS, JOBS):
+        raise InvalidInput("--in-etcd", f"needs --finished for {name}: it would skip {skipped}")
+    if skipped:
+        why = "" if is_defined else " This etcd has no readable CustomResourceDefinition for them."
+        raise InvalidInput(
+            "--in-etcd",
+            f"cannot delete {name}.{why} It would skip {skipped}. Purge them without --in-etcd",
+        )
+
+
+async def _resource(request: PurgeRequest, etcd: ClusterReading) -> Resource:
+    """Return the resource with its kind. That of a custom resource is read from its CRD in etcd."""
+    group, plural = request.resource
+    scope = request.scope
+    if not is_custom(group, plural):
+        return Resource(group, "v1", plural, _KINDS[plural])
+    read = read_from_any(etcd.cluster, etcd.timeout)
+    definition = await CustomResources(read, scope.keyspace, scope.decrypt_for).definition(
+        group, plural
+    )
+    _require_deletable(request, is_defined=definition is not None)
+    assert definition is not None
+    return Resource(group, "", plural, definition.kind, namespaced=definition.namespaced)
+
+
+async def _require_one_tenant(etcd: ClusterReading, keyspace: Keyspace) -> None:
+    """Raise InvalidInput if this etcd has Kubernetes objects below another prefix too.
+
+    The detection that other commands use is not enough: it gives up after a while, and does not look inside a
+    prefix.
+    """
+    member, _ = await ask_any(etcd.cluster, lambda each: each.range(b"\0", serializable=True))
+    detected = await detect(member, keyspace)
+    # Each has a `root`, the prefix of one Kubernetes cluster (a *tenant*) that may share this etcd.
+    prefixes = [detected, *detected.tenants, *[each async for each in nested(member, [detected])]]
+    if others := sorted({each.root for each in prefixes} - {keyspace.root}):
+        raise InvalidInput(
+            "--storage-prefix",
+            f"is needed with --in-etcd: this etcd has objects below other prefixes than "
+            f"{shown(keyspace.root)}, such as {shown(others[0])}",
+        )
+
+
+async def _describe(request: PurgeRequest, etcd: ClusterReading) -> None:
+    """Print which cluster is changed, which checks are skipped, and how to take a snapshot first."""
+    cluster = etcd.cluster
+    scope = request.scope
+    read = read_from_any(cluster, etcd.timeout)
+    hooks = await deletion_hooks(
+        read, scope.keyspace, scope.decrypt_for, *request.resource, request.namespace
+    )
+    members = ", ".join(map(str, cluster.members))
+    endpoint = next(iter(voters_of(cluster).values())).endpoint
+    where = f"at {endpoint}"
+    url = str(endpoint)
+    if pods := request.connection.pods:
+        # The tunnels end with this command, and Pods have the same names in many clusters.
+        host = (await request.connection.kubernetes.access()).server
+        where = f"of StatefulSet {pods.statefulset} in {host}"
+        url = "URL"
+    console.print_detail(
+        f"Cluster: {members} {where}, prefix {shown(scope.keyspace.root)}. No API server "
+        "confirms that it is the right one."
+    )
+    names = [*hooks.specific, *hooks.general]
+    if len(names) > _MAX_HOOKS_NAMED:
+        names[_MAX_HOOKS_NAMED:] = [f"and {len(names) - _MAX_HOOKS_NAMED} more"]
+    including = f", including {', '.join(names)}" if names else ""
+    console.print_detail(f"Skipped: authorization, audit and admission{including}.")
+    # `elsewhere`: this etcd stores only some resources, and the webhooks' configurations are in another.
+    if hooks.unread or hooks.elsewhere:
+        why = (
+            "this etcd does not have them"
+            if hooks.elsewhere
+            else f"{hooks.unread} could not be read"
+        )
+        console.print_detail(f"Not known: which webhooks and policies match, since {why}.")
+    if not request.yes:
+        console.print_detail(
+            "Snapshot: if you may need them again, answer no, and first run "
+            f"`etcdctl snapshot save FILE --endpoints={url}` with etcd's credentials."
+        )
+
+
+def _advise(request: PurgeRequest, *, is_full: bool) -> None:
+    """Print what the user should know or run after the deletions."""
+    result = request.result
+    if result.deleted and request.resource != EVENTS:
+        console.print_note("`kubectl get` can still show them until the API server has caught up")
+    if result.deleted + result.changed + result.failed.total() < result.to_delete:
+        console.print_note("run the same command again to delete the rest")
+    elif result.deleted and is_full and not result.failed:
+        request.advise_rescue()

@@ -1,0 +1,155 @@
+"""Skips a member whose defragmentation would take too long, and warns of what its pause can cause.
+
+A member answers no request during its *turn*, that is, its defragmentation. The turn's *budget* is the time
+that liveness probes or `maxTurn` allow. An unknown budget stops nothing: the run's result then names the
+setting. `checklist.py` calls `within_time_limit`, and `_duration/turn_limit.py` has the arithmetic.
+
+`turns.own` are the turns of this run, and `turns.full` says that NOSPACE is armed. `target.controllers` is what
+the user has stated of the Kubernetes controllers' leader election. `probes.api_server` says that an API server
+runs on the member's node, and is blocked with it.
+
+The *candidate* is the context that the checks share. Its `row` is the record of the member being checked. A
+*rescue* makes a full etcd accept writes again: it compacts, defragments and disarms NOSPACE.
+"""
+
+from __future__ import annotations
+
+import math
+from dataclasses import replace
+
+from etcdmaint.defrag.checks.context import Candidate
+from etcdmaint.defrag.checks.reading import should_warm_cache
+from etcdmaint.defrag.checks.result import GO, RunCheckResult
+from etcdmaint.defrag.checks.unchecked import unchecked, without_metrics
+from etcdmaint.defrag.duration import turn_limit
+from etcdmaint.defrag.duration.turn_limit import Budget, Prediction, unread
+from etcdmaint.defrag.member.control_plane import GUIDE
+from etcdmaint.health.control_plane.probes import Probes
+from etcdmaint.quantities import rough_duration
+
+
+async def within_time_limit(candidate: Candidate) -> RunCheckResult:
+    """Skip the member if its turn is predicted to exceed its budget, or to restart it as an earlier one did.
+
+    Otherwise set `candidate.expected`, and record the warnings for that duration.
+    """
+    turns = candidate.turns
+    member_id = candidate.row.member_id
+    size = candidate.row.db_size_in_use_before or 0
+    probes = await turns.prepare(member_id, full=candidate.seen.is_full)
+    budget = turns.budget(probes)
+    history = turns.relevant(candidate.earlier_turns, probes)
+    if candidate.deps.is_rescue or turns.full or should_warm_cache(candidate):
+        # The page cache will be warm. Under NOSPACE that is assumed, since a skip would keep etcd read-only.
+        prediction = turn_limit.predict(member_id, size, turns.own, history)
+    else:
+        # The member will read its file while it is blocked, so add the time of the earlier warm-ups.
+        prediction = turn_limit.predict(member_id, size, unread(turns.own), unread(history))
+    _note_unchecked(candidate, budget)
+    restart = turn_limit.restart_of(member_id, history)
+    presence = candidate.deps.presence
+    # A single restart that no time limit explains (`doubtful`) stops counting after some hours.
+    retry_at = turn_limit.doubt_ends(restart) if restart else None
+    if presence and presence.is_harmed_by_turn(member_id):
+        # It has restarted in this rescue. As `doubtful`, it is tried again only if its data has shrunk.
+        restart = replace(presence.restarts[member_id], doubtful=True)
+        retry_at = None
+    field = candidate.view.target.fields.max_turn
+    if refused := turn_limit.refusal(prediction, budget, restart, field, size):
+        reason, message = refused
+        if retry_at and reason == "MemberRestarted":
+            message += f". Otherwise, a run after {retry_at:%Y-%m-%d %H:%M} UTC tries it again"
+        return candidate.skip(reason, message)
+    candidate.expected = prediction.seconds
+    candidate.is_rate_assumed = prediction.assumed
+    _warn_of_blocked_member(candidate, probes, budget)
+    if not turns.full:
+        await _warn_of_controllers(candidate, probes, prediction)
+    candidate.row = replace(candidate.row, message=f"{candidate.row.message}; {prediction}")
+    return GO
+
+
+def _note_unchecked(candidate: Candidate, budget: Budget) -> None:
+    """Add a note for each check that cannot be made, unless the cluster's EtcdConnection says it."""
+    target = candidate.view.target
+    seen = candidate.seen
+    if tell_connection := candidate.deps.tell_connection:
+        tell_connection(any(each.found is None for each in candidate.turns.last_probes.values()))
+        # /metrics that are only late concern this run alone.
+        notes = without_metrics(target, seen, sorted(candidate.view.late_pages.missed))
+    else:
+        members = [member.id for member in seen.members]
+        notes = unchecked(target, seen, members, lacks_limit=budget.seconds is None)
+    for what, why in notes:
+        candidate.record.note_once(what, why)
+
+
+def _warn_of_blocked_member(candidate: Candidate, probes: Probes, budget: Budget) -> None:
+    """Add notes on whom the blocked member affects: the kubelet, the nodes, or every client."""
+    name = candidate.row.name
+    expected = candidate.expected
+    shortest = probes.shortest
+    if budget.seconds is not None and shortest is not None and budget.seconds > shortest.budget:
+        candidate.record.note_once(
+            f"{budget.source} is longer than a liveness probe allows",
+            f"the kubelet may restart {name} after {rough_duration(shortest.budget)}",
+        )
+    is_plan_of_rescue = candidate.deps.is_rescue and candidate.deps.request.dry_run
+    blocked = turn_limit.time_blocked(max(expected, 1), before_compaction=is_plan_of_rescue)
+    if probes.api_server and expected > turn_limit.LONG_FOR_API_SERVER:
+        why = f"the one beside {name} does not answer for {blocked}"
+        candidate.record.warn(
+            "LongTurn", "Nodes that use one API server alone may become NotReady", why
+        )
+    if sum(not member.is_learner for member in candidate.seen.members) == 1:
+        candidate.record.note_once(
+            "Every client stops during the defragmentation",
+            f"{name} is the only member, and does not answer for {blocked}",
+        )
+
+
+async def _warn_of_controllers(
+    candidate: Candidate, probes: Probes, prediction: Prediction
+) -> None:
+    """Warn if the turn may outlast the leader election of the Kubernetes controllers.
+
+    An API server does not avoid a blocked member, so controllers exit with an external etcd too.
+    """
+    name = candidate.row.name
+    stated = candidate.view.target.controllers
+    if candidate.expected < (deadline := turn_limit.deadline_of(probes, stated)):
+        # The prediction rests on a default rate, because no turn has measured this disk yet.
+        if prediction.assumed and candidate.deps.request.dry_run:
+            await _note_assumed_rate(candidate, deadline, known=bool(stated or probes.api_server))
+        return
+    waits = f"kube-controller-manager waits {rough_duration(deadline)}"
+    times = f"for about {rough_duration(candidate.expected)}, and {waits}"
+    if (
+        stated
+        or probes.api_server
+        or await candidate.control_plane.has_api_server_on_host(candidate.row.member_id)
+    ):
+        why = f"the API server beside {name} does not answer {times}. On k3s, etcd exits with it"
+    elif await candidate.control_plane.is_stored():
+        why = f"API servers keep sending requests to {name}. It does not answer {times} by default"
+    else:
+        return
+    what = "Controllers may lose their leader election and exit"
+    candidate.record.warn("ControllersMayRestart", what, f"{why}. See {GUIDE}")
+
+
+async def _note_assumed_rate(candidate: Candidate, deadline: float, *, known: bool) -> None:
+    """Note how fast the unmeasured disk must be for the controllers. Most are faster, so it is no warning.
+
+    `known` says that controllers are known to depend on this etcd.
+    """
+    size = candidate.row.db_size_in_use_before or 0
+    # The rate of a smaller member is never recorded, so the note would stay for ever.
+    if size < turn_limit.TELLING_SIZE or deadline == math.inf:
+        return
+    if known or await candidate.control_plane.is_stored():
+        candidate.record.note_once(
+            "The disk is not measured yet",
+            f"below {size / deadline / 1e6:.0f} MB/s, {candidate.row.name} is blocked for more than "
+            f"{rough_duration(deadline)}, and kube-controller-manager may exit",
+        )

@@ -1,0 +1,326 @@
+"""Connects one defragmentation run to its etcd cluster, and keeps the run's observations and its deadline.
+
+Before each health check, the run reads the endpoints, the credentials and the pause annotation again, so that a
+change counts at once. It reconnects if the endpoints or credentials have changed. All parts of a run
+share one `ClusterView`. A *turn* is the defragmentation of one member.
+
+The *target* is those settings, as `environment.look` reads them. A member is left out as *down* if it does not
+answer and a person has accepted that (`accept_down`), or if the rescue of a full etcd has seen it stop
+(`presence.left_out`).
+"""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Awaitable, Callable, Collection
+from typing import Any, Self
+
+from etcdmaint.defrag.cluster.metrics_retries import MetricsRetries
+from etcdmaint.defrag.cluster.write_load import WriteLoad
+from etcdmaint.defrag.record import Ending, RunOver
+from etcdmaint.defrag.record_writer import RecordWriter
+from etcdmaint.defrag.run import RunDependencies
+from etcdmaint.errors import ClusterNotReady, EtcdmaintError, MemberUnreachable, WrongMember
+from etcdmaint.etcd.client import MemberClient
+from etcdmaint.etcd.cluster import ClusterClient, voters_of
+from etcdmaint.etcd.target import Target
+from etcdmaint.etcd.transport.access import Access
+from etcdmaint.etcd.transport.calls import RpcObserver
+from etcdmaint.etcd.types import AlarmKind, format_id
+from etcdmaint.health.consistency import require_same_data
+from etcdmaint.health.observation import SETTLED_LAG, Observation, judge, observe
+
+PAUSED = "Paused"
+"""The reason of a run that an annotation has paused."""
+
+Connect = Callable[..., Awaitable[ClusterClient]]
+"""A function with the signature of `ClusterClient.connect`."""
+
+
+class ClusterConnection:
+    """Keeps at most one connection to a cluster. As an async context manager, it closes that at the end."""
+
+    def __init__(
+        self,
+        timeout: float,
+        observer: RpcObserver | None,
+        connect: Connect = ClusterClient.connect,
+    ) -> None:
+        self._timeout = timeout
+        self._observer = observer
+        self._connect = connect
+        self._route: tuple[Any, ...] = ()
+        self._cluster: ClusterClient | None = None
+        self._client_calls = 0
+        self.down: frozenset[int] = frozenset()
+        """The members that did not answer last time, and that the run goes on without."""
+
+    @property
+    def cluster(self) -> ClusterClient:
+        """The connected cluster."""
+        if self._cluster is None:
+            raise MemberUnreachable("the cluster is not connected")
+        return self._cluster
+
+    @property
+    def connected(self) -> bool:
+        """Whether a cluster is connected."""
+        return self._cluster is not None
+
+    @property
+    def connected_access(self) -> Access:
+        """The credentials that the connection was made with. Those of `target` may have changed since."""
+        access: Access = self._route[1]
+        return access
+
+    def has_endpoints_of(self, target: Target) -> bool:
+        """Return whether the connection was made with the endpoints of this target."""
+        return self.connected and set(self._route[0]) == set(target.seeds)
+
+    async def connect(self, target: Target, *, same_cluster: bool = False) -> ClusterClient:
+        """Connect to the target, or keep the connection if its endpoints and access are unchanged.
+
+        With `same_cluster`, raise WrongMember if the target leads to another cluster than the connected one.
+        """
+        route = (target.seeds, target.access, target.metrics_port)
+        if self._cluster is not None and self._route == route:
+            return self._cluster
+        # The old connection stays until there is a new one: credentials that have just been broken must
+        # not take away the means to watch a member that may be defragmenting.
+        fresh = await self._connect(
+            target.seeds,
+            target.access,
+            timeout=self._timeout,
+            observer=self._observer,
+            metrics_port=target.metrics_port,
+        )
+        previous = self._cluster
+        if same_cluster and previous is not None and previous.cluster_id != fresh.cluster_id:
+            await fresh.close()
+            raise WrongMember(
+                f"the endpoints now lead to cluster {format_id(fresh.cluster_id)}, the run began on "
+                f"{format_id(previous.cluster_id)}"
+            )
+        self._cluster = fresh
+        self._route = route
+        if previous is not None:
+            await previous.close()
+        return fresh
+
+    def client(self, *, prefer: int = 0, avoid: Collection[int] = ()) -> MemberClient:
+        """Return a client of the voter `prefer`, or else of the voters in rotation.
+
+        Voters in `avoid`, and those that are down, are chosen only if there is no other.
+        """
+        voters = voters_of(self.cluster)
+        self._client_calls += 1
+        first = self._client_calls % len(voters)
+        rotated = [*voters][first:] + [*voters][:first]
+        last_resort = self.down.union(avoid)
+        return voters[min(rotated, key=lambda i: (i in last_resort, i != prefer))]
+
+    async def __aenter__(self) -> Self:
+        return self
+
+    async def __aexit__(self, *_: object) -> None:
+        await self.close()
+
+    async def close(self) -> None:
+        """Close the connection."""
+        if self._cluster is not None:
+            cluster = self._cluster
+            self._cluster = None
+            await cluster.close()
+
+
+class ClusterView(ClusterConnection):
+    """The connection of one run, with its latest observations and its deadline.
+
+    A health check calls `reach`, `observe` and `compare`, and `note_passed` if all is well. From `reach` until
+    then, the view is `refused` and `outdated`. `load` measures the writes from the checks that pass, and
+    `late_pages` tracks the members whose /metrics have timed out.
+    """
+
+    def __init__(
+        self,
+        deps: RunDependencies,
+        record: RecordWriter,
+        observer: RpcObserver | None,
+        connect: Connect,
+    ) -> None:
+        super().__init__(deps.timing.dial_timeout, observer, connect)
+        self._deps = deps
+        self._record = record
+        self._began = 0.0
+        self.target = Target(seeds=())
+        self.load = WriteLoad(deps)
+        self.late_pages = MetricsRetries(deps)
+        self.timeouts: dict[int, float] = {}
+        """By member ID: the longest timeout computed for its turn so far. The deadline grows with these."""
+        self.refused = False
+        """Whether the latest health check has not passed, or not yet."""
+        self.observed: Observation | None = None
+        """The members' answers in that check, or None if it ended before they were asked."""
+        self.alarms: frozenset[AlarmKind] = frozenset()
+        """The alarms that were armed when a member last answered."""
+        self.first: Observation | None = None
+        """The members' answers in the first health check that passed."""
+        self.is_redirected = False
+        """Whether `reach_somehow` last found that the target has changed, and leads to another cluster."""
+        self._target_read_at = self._passed_at = self.counted_at = -math.inf
+        """`counted_at` is when the members' data last passed a thorough comparison."""
+        self._pending_count = 0
+        """How many members had no outcome when the target was last read."""
+
+    def start(self) -> None:
+        """Start the run's clock. For a resumed run, restore the timeouts from the recorded sizes."""
+        self._began = self._deps.clock.monotonic()
+        if presence := self._deps.presence:
+            # The runs of one rescue follow each other at once, and share their comparisons.
+            self.counted_at = presence.counted_at
+        if self._deps.has_counted_keys:
+            self.counted_at = self._began
+        for row in self._record.state.rows:
+            self.allow(row.member_id, row.db_size_in_use_before or row.db_size_before or 0)
+
+    def allow(self, member_id: int, size: int, expected: float = 0.0) -> float:
+        """Return the timeout of a turn for `size` bytes in use and `expected` seconds.
+
+        This also moves the run's deadline, if the member's timeout has grown.
+        """
+        timeout = self._deps.timing.member_timeout(size, expected)
+        self.timeouts[member_id] = max(timeout, self.timeouts.get(member_id, 0.0))
+        return timeout
+
+    @property
+    def age(self) -> float:
+        """Seconds since the run was asked for."""
+        return self._deps.request.age + self._deps.clock.monotonic() - self._began
+
+    @property
+    def remaining(self) -> float:
+        """Seconds until the run's deadline."""
+        return self._deps.timing.deadline(self.timeouts.values()) - self.age
+
+    def check_time(self, needed: float, what: str) -> None:
+        """Raise RunOver unless `needed` seconds remain until the deadline. `what` names the work."""
+        if self.remaining < needed:
+            raise RunOver(
+                Ending.FAILED,
+                "DeadlineExceeded",
+                f"{max(0.0, self.remaining):.0f} s are left until the deadline, {what} may need "
+                f"{needed:.0f} s"
+                if needed
+                else f"the deadline is over, and {what} was not defragmented",
+            )
+
+    @property
+    def outdated(self) -> bool:
+        """Whether the last passed health check is too old to allow a call that changes a member."""
+        return self._deps.clock.monotonic() - self._passed_at > self._deps.timing.gate_keeps
+
+    async def reach(self, *, heed_pause: bool = True) -> ClusterClient:
+        """Connect with the current endpoints and credentials. This begins a new health check.
+
+        With `heed_pause`, raises ClusterNotReady if the run is paused. Reading the target costs several
+        requests. So while connected, it is read again only after each member, or after a second.
+        """
+        # The last check no longer counts, even if this one fails.
+        self.refused = True
+        self.observed = None
+        self._passed_at = -math.inf
+        pending_count = len(self._record.state.waiting_members)
+        now = self._deps.clock.monotonic()
+        max_age = self._deps.timing.queue_interval
+        if (
+            pending_count != self._pending_count
+            or now - self._target_read_at >= max_age
+            or not self.connected
+        ):
+            self.target = await self._deps.environment.look()
+            self._target_read_at = now
+            self._pending_count = pending_count
+        if self.target.paused and heed_pause:
+            raise ClusterNotReady(PAUSED, self.target.paused)
+        return await self.connect(self.target, same_cluster=self._record.state.begun)
+
+    async def reach_somehow(self) -> ClusterClient:
+        """Reconnect if possible, and ignore a pause. Otherwise keep the old connection.
+
+        This is for work that must go on in any case, such as watching a member that may be defragmenting.
+        """
+        self.is_redirected = False
+        try:
+            return await self.reach(heed_pause=False)
+        except EtcdmaintError as error:
+            if not self.connected:
+                raise
+            self.is_redirected = isinstance(error, WrongMember)
+            return self.cluster
+
+    async def observe(self, *, activity: bool = True, patient: bool = False) -> Observation:
+        """Ask the members for their status, and remember and return the answers, without judging them.
+
+        `activity` also reads their /metrics. `patient` allows more time for /metrics that have timed out
+        before.
+        """
+        observation = await observe(
+            self.cluster,
+            timeout=self._deps.timing.rpc_timeout,
+            metrics_timeout=self._deps.timing.metrics_timeout if activity else None,
+            names=self.target.member_names,
+            accept_down=self._deps.request.accept_down,
+            also_down=self._deps.presence.left_out if self._deps.presence else None,
+            late_pages=self.late_pages.timeouts if patient else None,
+        )
+        if presence := self._deps.presence:
+            presence.note(observation.statuses)
+            presence.note_backups(observation)
+            # A member that has come back may have other data.
+            if presence.changed_at > self.counted_at:
+                self.counted_at = -math.inf
+        self.down = frozenset(member.id for member in observation.down)
+        self.observed = observation
+        if any(observation.status(member.id) for member in observation.members):
+            self.alarms = frozenset(alarm.kind for alarm in observation.alarms)
+        return observation
+
+    def note_passed(self, observation: Observation) -> None:
+        """Record a passed health check: its time, the timeouts for the present sizes, and the write load."""
+        for member in observation.voters:
+            if (status := observation.status(member.id)) is not None:
+                self.allow(member.id, status.db_size_in_use)
+        self._passed_at = self._deps.clock.monotonic()
+        self.refused = False
+        self.first = self.first or observation
+        self.load.note(observation)
+
+    async def compare(self, observation: Observation, *, thorough: bool = True) -> None:
+        """Raise MembersDiffer if the data of the members that answer is shown to differ."""
+        members = (*observation.members, *observation.down)
+        comparison = await require_same_data(
+            self.cluster,
+            timeout=self._deps.timing.rpc_timeout,
+            skip={member.id for member in members if observation.status(member.id) is None},
+            names=self.target.member_names,
+            thorough=thorough,
+        )
+        if thorough:
+            self.counted_at = self._deps.clock.monotonic()
+            if self._deps.presence and not comparison.unchecked:
+                self._deps.presence.counted_at = self.counted_at
+
+    async def settled(self, *, at_once: bool = False) -> None:
+        """Raise ClusterNotHealthy unless every voter has caught up in several samples in a row.
+
+        With `at_once`, there is no sleep between the samples.
+        """
+        await self.reach()
+        clock = self._deps.clock
+        timing = self._deps.timing
+        next_sample_at = 0.0
+        for sample in range(timing.settle_samples):
+            if sample and not at_once:
+                await clock.sleep(max(0.0, next_sample_at - clock.monotonic()))
+            next_sample_at = clock.monotonic() + timing.quick_interval
+            judge(await self.observe(activity=False), lag=SETTLED_LAG)

@@ -1,0 +1,73 @@
+"""Checks that a member's disk has room for the copy of the database that a defragmentation writes.
+
+The size of the disk is *stated* by the user, *recorded* earlier, or measured now. Runs ask before each
+member, and quota protection asks ahead of time for a file that has reached its quota.
+"""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+from etcdmaint.api.vocabulary import SizeSource
+from etcdmaint.defrag.rule import MemberSizes, lacking_room
+from etcdmaint.etcd.host import Size
+from etcdmaint.etcd.metrics import MemberMetrics
+from etcdmaint.etcd.target import Target
+from etcdmaint.etcd.types import MemberStatus
+from etcdmaint.health.observation import Observation
+from etcdmaint.health.room.disk import disk_of
+from etcdmaint.health.room.fit import wal_size
+from etcdmaint.quantities import format_size
+
+
+def why_copy_does_not_fit(
+    target: Target,
+    status: MemberStatus | None,
+    metrics: MemberMetrics | None,
+    sizes: MemberSizes,
+    *,
+    urgent: bool,
+    copy: int = 0,
+    leftover: int = 0,
+) -> str | None:
+    """Return why the copy would not fit once the member has these `sizes`. None if it fits, or is unknown.
+
+    `sizes` may be larger than the present ones in `status`. A stated or recorded size needs a reserve, because
+    the write-ahead log (WAL) on it is only estimated. A measured disk does not. `urgent` says that etcd is full
+    and compacted. `copy` counts if it is larger than the usual one. `leftover` is taken off such a size.
+    """
+    if status is None:
+        return None
+    growth = sizes.db_size - status.db_size
+    disk = disk_of(target, status, metrics)
+    volume = disk.volume if disk else None
+    # A run does not go on with a stated size that even the file exceeds. A person has to correct it.
+    if target.volume_size and target.volume_size < status.db_size:
+        volume = Size(target.volume_size, SizeSource.STATED)
+    if volume:
+        wal = wal_size(status, metrics, growth)
+        if not urgent and metrics and (log := metrics.log):
+            # The length of the log is an estimate. Unless the run is urgent, assume the most.
+            longest = replace(metrics, log=replace(log, length=log.at_most))
+            wal = max(wal, wal_size(status, longest))
+        size = max(1, volume.bytes - leftover)
+        lacking = lacking_room(sizes, size, urgent=urgent, wal=wal, copy=copy)
+        return lacking and f"{lacking} ({volume.origin})"
+    if disk is None:
+        return None
+    copy = max(copy, disk.copy_of(sizes.db_size_in_use))
+    free = disk.free_after(growth, growth)
+    if copy <= free:
+        return None
+    why = f"its copy needs {format_size(copy)}, and it has {disk}"
+    if growth > 0:
+        why += f", or about {format_size(max(free, 0))} at its quota"
+    if disk.leftovers:
+        why += f". Delete {disk.leftover_names}, which a failed defragmentation has left"
+    return why
+
+
+def unknown_disks(target: Target, observation: Observation) -> list[str]:
+    """Return the names of the responding voters whose disk is neither stated, recorded nor measured."""
+    responding = () if target.volume_size else observation.voices()
+    return sorted(name for name, status in responding if disk_of(target, status) is None)

@@ -1,0 +1,296 @@
+"""Predicts how long a member's defragmentation takes, and decides whether it may take that long.
+
+A *turn* is the defragmentation of one member. etcd answers no liveness probe meanwhile, so the kubelet restarts
+a member whose turn is too long. Nothing is then reclaimed, and a copy of the database may be left on the disk.
+So a turn is not begun if it is predicted to exceed its *budget*, the time that it may take.
+
+Earlier restarts count too. A restart is *explained* if the member was seen working until a time limit was near.
+Otherwise it is *unexplained* (`doubtful` in the code), and may have had nothing to do with the turn.
+
+The functions are pure. `_member/turns.py` stores the history that they take, and `_checks/duration.py` asks
+them.
+
+`probes.found` is None if the member's liveness probes are unknown, and empty if it has none.
+`probes.api_server` says that an API server runs on its node. `controllers` is what the user has stated of the
+Kubernetes controllers, which exit if they cannot renew their Lease within `renew_deadline` seconds.
+"""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Sequence
+from dataclasses import dataclass, replace
+from datetime import datetime, timedelta
+from statistics import median
+
+from etcdmaint.etcd.target import RENEW_DEADLINE, Controllers
+from etcdmaint.health.control_plane.probes import Probe, Probes
+from etcdmaint.quantities import format_size, rough_duration
+
+ASSUMED_RATE = 50_000_000
+"""Bytes in use a second, until a turn on this etcd has shown the real rate (2 to 300 MB/s were seen)."""
+RESERVE = 1.5
+"""The factor by which the budget must exceed the prediction: a turn of 40 s needs a budget of 60 s."""
+TELLING_SIZE = 100_000_000
+"""The bytes in use from which a turn is long enough to measure the disk's rate."""
+TELLING_TURNS = 5
+"""How many of the latest such turns count for the rate."""
+KEPT_FOR = timedelta(days=30)
+"""How long a turn of the history counts."""
+DOUBTED_FOR = timedelta(hours=12)
+"""For how long a single unexplained restart can make runs skip its member."""
+LONG_FOR_API_SERVER = 40.0
+"""Seconds without their API server after which nodes are about to be NotReady."""
+CONTROLLERS = "spec.controlPlane.renewDeadline of the EtcdConnection"
+"""The `Budget.source` if the leader election of the Kubernetes controllers sets the budget."""
+RUNBOOK = "docs/runbooks/run-waits-or-failed.md"
+_RESTART_SECONDS = 60.0
+"""Seconds in which a kubelet stops a container and starts it again."""
+
+
+@dataclass(frozen=True, slots=True)
+class Budget:
+    """The seconds that a turn may take: `inf` for no limit, None if unknown. `source` names what sets them."""
+
+    seconds: float | None = None
+    source: str = ""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Turn:
+    """A finished turn: the member's bytes in use before it (`size`), and its `seconds`.
+
+    If the member `restarted` in it, the whole turn would have taken longer. `budget` is then the
+    `Budget.seconds` that applied.
+    """
+
+    member_id: int
+    size: int
+    seconds: float
+    finished_at: datetime
+    restarted: bool = False
+    budget: float | None = None
+    presumed: bool = False
+    """The restart was not seen, but could not be ruled out."""
+    doubtful: bool = False
+    """The restart is unexplained: no time limit was seen to be near. `seconds` then measures nothing."""
+    repeated: bool = False
+    """The member restarted in its turn before this one too."""
+    read: float = 0.0
+    """The seconds for which the member was seen to warm its page cache before the turn."""
+
+    @property
+    def rate(self) -> float:
+        """The bytes defragmented a second. If the member restarted, this is an upper bound."""
+        return self.size / max(self.seconds, 0.001)
+
+
+@dataclass(frozen=True, slots=True)
+class Prediction:
+    """How many seconds a turn is expected to take; `assumed` while no turn has shown the rate."""
+
+    seconds: float
+    assumed: bool = False
+
+    def __str__(self) -> str:
+        text = f"a defragmentation of {rough_duration(self.seconds)} is expected"
+        return f"{text} (at an assumed {ASSUMED_RATE // 10**6} MB/s)" if self.assumed else text
+
+
+def time_blocked(seconds: float, *, before_compaction: bool) -> str:
+    """Return a turn's predicted duration in words.
+
+    A prediction from before a compaction includes the old revisions, so it is worded as an upper bound.
+    """
+    if before_compaction:
+        return f"up to {rough_duration(seconds)} (less once history is dropped)"
+    return f"about {rough_duration(seconds)}"
+
+
+def still_valid(turns: Sequence[Turn], now: datetime) -> tuple[Turn, ...]:
+    """Return the turns of the last 30 days, in their order."""
+    # `abs` also drops a turn far in the future, which a wrong clock has dated.
+    return tuple(turn for turn in turns if abs(now - turn.finished_at) < KEPT_FOR)
+
+
+def unread(turns: Sequence[Turn]) -> list[Turn]:
+    """Return the turns as they would have been without a warm page cache: the warm-up counts as blocked."""
+    return [replace(turn, seconds=turn.seconds + turn.read, read=0.0) for turn in turns]
+
+
+def restart_of(member_id: int, kept: Sequence[Turn]) -> Turn | None:
+    """Return the last turn of the history `kept` in which the member restarted, or None."""
+    restarts = (turn for turn in reversed(kept) if turn.member_id == member_id and turn.restarted)
+    return next(restarts, None)
+
+
+def predict(member_id: int, size: int, run: Sequence[Turn], kept: Sequence[Turn]) -> Prediction:
+    """Predict how long a member's turn with `size` bytes in use takes.
+
+    The rate comes from the turns of this `run`, else from the history `kept`, else it is assumed. If a time
+    limit has restarted this member, its rate in that turn is an upper bound: after 1 GB did not finish in 50 s,
+    2 GB are predicted to take at least 100 s.
+    """
+    kept = [turn for turn in kept if not turn.doubtful]
+    large = [turn for turn in kept if turn.size >= TELLING_SIZE]
+    usual_rate = median([turn.rate for turn in large if not turn.restarted] or [ASSUMED_RATE])
+    # A turn that a restart cut short did not finish, so its `rate` is too high. It can show that etcd is slower
+    # than usual, never that it is faster.
+    rates = [t.rate for t in large if not t.restarted or t.rate < usual_rate][-TELLING_TURNS:]
+    rate = 0.0
+    if sum(turn.size for turn in run):
+        rate = sum(turn.size for turn in run) / max(0.001, sum(turn.seconds for turn in run))
+    elif rates:
+        rate = median(rates)
+    seconds = size / (rate or ASSUMED_RATE)
+    restart = restart_of(member_id, kept)
+    min_seconds = size / max(1.0, restart.rate) if restart else 0.0
+    return Prediction(max(seconds, min_seconds), assumed=not rate and seconds >= min_seconds)
+
+
+def _exits_with_controllers(probes: Probes, controllers: Controllers | None) -> bool:
+    """Whether the member has no known probe, and may share a process with the controllers, as on k3s."""
+    return (probes.api_server or controllers is not None) and not probes.found
+
+
+def counts_when_full(turn: Turn, probes: Probes, controllers: Controllers | None) -> bool:
+    """Return whether a turn still counts under NOSPACE, when skipping its member keeps etcd read-only."""
+    # As on k3s: only the controllers' deadline explains the restart, and they have lost their Leases already.
+    by_controllers = _exits_with_controllers(probes, controllers)
+    return not (turn.doubtful or (turn.restarted and by_controllers))
+
+
+def deadline_of(probes: Probes, stated: Controllers | None) -> float:
+    """Return the seconds without etcd after which the Kubernetes controllers exit. `stated` comes first."""
+    return stated.renew_deadline if stated else probes.renew_deadline or RENEW_DEADLINE
+
+
+def budget_of(probes: Probes, max_turn: float | None, field: str) -> Budget:
+    """Return a turn's budget: `max_turn` seconds if the setting `field` gives them, else what probes allow."""
+    if max_turn is not None:
+        return Budget(max_turn, field)
+    if probes.found is None:
+        return Budget()
+    shortest = probes.shortest
+    if shortest is None:
+        return Budget(math.inf)
+    return Budget(shortest.budget, f"the liveness probe of {shortest.owner}")
+
+
+def within(budget: Budget, controllers: Controllers | None) -> Budget:
+    """Shorten a budget to the controllers' deadline, where that is enforced."""
+    if (
+        controllers
+        and controllers.enforce
+        and controllers.renew_deadline < (budget.seconds or math.inf)
+    ):
+        return Budget(controllers.renew_deadline, CONTROLLERS)
+    return budget
+
+
+def refusal(
+    prediction: Prediction, budget: Budget, restart: Turn | None, field: str, size: int = 0
+) -> tuple[str, str] | None:
+    """Return the reason and message if the turn must not begin, else None.
+
+    It must not if the prediction, with its reserve, exceeds the budget. After a `restart` of this member, it
+    must also fit into the time that the member had then, unless the budget is known to have changed. If that
+    restart is unexplained, the time is unknown, and the `size` in use must instead have shrunk by a third.
+    `field` is the name of the setting `maxTurn`, for the message.
+    """
+    needed = RESERVE * prediction.seconds
+    relax = "Relax the liveness probe for the time"
+    if budget.source == CONTROLLERS:
+        relax = "Raise it together with the leader election deadline of every controller and the scheduler"
+    remedy = (
+        f"{relax}, give {field} another value, reduce what is in use, or "
+        "defragment the member offline (docs/runbooks/run-waits-or-failed.md)"
+    )
+    same_budget = restart is not None and budget.seconds in (None, restart.budget)
+    if (
+        restart is not None
+        and same_budget
+        and (RESERVE * size > restart.size if restart.doubtful else needed > restart.seconds)
+    ):
+        what = "may have restarted" if restart.presumed else "restarted"
+        when = (
+            "in each of its last two defragmentations"
+            if restart.repeated
+            else "in its last defragmentation"
+        )
+        after = "" if restart.doubtful else f" after {rough_duration(restart.seconds)}"
+        return "MemberRestarted", (
+            f"it {what} {when},{after} on {restart.finished_at:%Y-%m-%d}, and no change of its time limit "
+            f"is known: {prediction}. {remedy}"
+        )
+    if budget.seconds is not None and needed > budget.seconds:
+        return "TurnTooLong", (
+            f"{prediction}, {rough_duration(needed)} with a reserve, and {budget.source} allows "
+            f"{rough_duration(budget.seconds)}. {remedy}"
+        )
+    return None
+
+
+def restarted_message(seconds: float, size: int, *, presumed: bool) -> str:
+    """Return the message for a member that restarted in its turn.
+
+    It was seen working for `seconds`, and had `size` bytes in use. `presumed` says that the restart was not
+    seen.
+    """
+    when = "in its defragmentation"
+    if seconds >= 1:
+        when += f", after at least {rough_duration(seconds)}"
+    if presumed:
+        # A member that defragments without blocking looks the same, and exits if its copy is deleted.
+        return (
+            f"it may have restarted {when}: no answer came, its file is no smaller, "
+            "and its /metrics cannot be read. Its log tells whether it has"
+        )
+    what = f"it restarted {when}, so nothing was reclaimed"
+    return f"{what}. A file db.tmp.* of up to {format_size(size)} may be left in member/snap: delete it"
+
+
+def restart_limit(
+    probes: Probes, controllers: Controllers | None, max_turn: float | None
+) -> float | None:
+    """Return the seconds without an answer after which a member is restarted, or None if that is unknown.
+
+    `max_turn` stands in for the limit only if the liveness probes are unknown.
+    """
+    if _exits_with_controllers(probes, controllers):
+        return deadline_of(probes, controllers)
+    return budget_of(probes, max_turn if probes.found is None else None, "").seconds
+
+
+def is_explained(seconds: float, limit: float | None) -> bool:
+    """Return whether `seconds` are near enough to `limit` to explain a restart: over 40 s of 60 s."""
+    return limit is not None and RESERVE * seconds > limit
+
+
+def doubt_ends(turn: Turn) -> datetime | None:
+    """Return when a single unexplained restart stops counting, or None for any other turn.
+
+    It stays in the history, so that a second restart is known as a repeated one.
+    """
+    return turn.finished_at + DOUBTED_FOR if turn.doubtful and not turn.repeated else None
+
+
+def is_forgiven(turn: Turn, now: datetime) -> bool:
+    """Return whether the turn is a single unexplained restart that has expired, and no longer counts."""
+    # As in `still_valid`, a time in the future comes from a wrong clock.
+    return doubt_ends(turn) is not None and abs(now - turn.finished_at) >= DOUBTED_FOR
+
+
+def holds_back(turn: Turn, limit: float | None) -> bool:
+    """Return whether a turn of the history counts while etcd accepts writes.
+
+    All do, except a single unexplained restart whose time rules the `limit` out as its cause. Its `seconds` may
+    run up to the member's next start, and a probe that times out takes about twice the limit to fail. So with a
+    limit of 71 s, it counts from 71 s to 2 * 71 + 60 = 202 s.
+    """
+    if not turn.doubtful or turn.repeated:
+        return True
+    if limit is None:
+        # Without a known limit, compare with the defaults of a Kubernetes liveness probe.
+        return turn.presumed or is_explained(turn.seconds, Probe(owner="").budget)
+    return limit <= turn.seconds <= 2 * limit + _RESTART_SECONDS

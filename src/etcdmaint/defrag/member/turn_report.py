@@ -1,0 +1,147 @@
+"""Warns after a member's defragmentation if it has taken longer than something could wait.
+
+The member answers nothing during its *turn*. That can pass four deadlines: the controllers' leader election,
+the nodes' patience with their API server, a liveness probe, and `maxTurn`. `Defragmenter` calls
+`report_at_once` before it saves the outcome, and `complete` afterwards.
+
+`target.controllers` is what the user has stated of the Kubernetes controllers' leader election.
+`probes.api_server` says that an API server runs on the member's node. Either shows that controllers depend on
+this etcd (`is_known`).
+"""
+
+from __future__ import annotations
+
+import math
+from contextlib import suppress
+from dataclasses import dataclass
+
+from etcdmaint.api.stored_text import CONTROLLERS_FORECAST
+from etcdmaint.api.vocabulary import Outcome, Severity
+from etcdmaint.defrag.duration import turn_limit
+from etcdmaint.defrag.locking.run_lock import RunLock
+from etcdmaint.defrag.member.control_plane import GUIDE, ControlPlaneFinder
+from etcdmaint.defrag.member.turns import Turns
+from etcdmaint.defrag.record import MemberRow
+from etcdmaint.errors import EtcdmaintError
+from etcdmaint.health.control_plane.probes import Probes
+from etcdmaint.quantities import rough_duration
+
+
+@dataclass(frozen=True, slots=True)
+class FinishedTurn:
+    """A finished turn. The member was seen working for `seconds`, which are 0 if that is not known.
+
+    `is_answered` says that this process got a successful answer to its Defragment.
+    """
+
+    row: MemberRow
+    seconds: float
+    is_answered: bool
+
+    @property
+    def is_open_ended(self) -> bool:
+        """Whether the member may have worked for longer."""
+        has_worked = (
+            self.row.outcome is Outcome.DEFRAGMENTED or self.row.reason == "MemberRestarted"
+        )
+        return has_worked and not (self.is_answered and self.seconds)
+
+    def __str__(self) -> str:
+        if not self.seconds:
+            return f"{self.row.name} was blocked for a time that was not measured"
+        bound = "" if self.is_answered else "at least "
+        return (
+            f"{self.row.name} did not answer for {bound}{rough_duration(max(self.seconds, 0.01))}"
+        )
+
+
+class TurnReport:
+    """Sends an event for each turn that passes a deadline. For each deadline, a note names the longest turn."""
+
+    def __init__(self, lock: RunLock, turns: Turns) -> None:
+        self._record = lock.record
+        self._view = lock.view
+        self._turns = turns
+        self._control_plane = ControlPlaneFinder(lock)
+        self._longest: dict[str, float] = {}
+        self._warned: set[tuple[int, str]] = set()
+
+    def report_at_once(self, turn: FinishedTurn, *, has_controllers: bool = False) -> None:
+        """Report what needs no request. Call it before the notes that predicted this turn are dropped.
+
+        `has_controllers` says that etcd's keys show a Kubernetes control plane.
+        """
+        seconds = turn.seconds
+        if not (seconds or turn.is_open_ended):
+            return
+        probes = self._probes(turn)
+        stated = self._view.target.controllers
+        if sum(not member.is_learner for member in self._view.cluster.members) == 1:
+            # Without its answer, the member may only have been cut off from this process.
+            what = (
+                "Every client had to wait"
+                if turn.is_answered
+                else "Every client may have had to wait"
+            )
+            self._record.note_once(what, str(turn))
+        elif not seconds:
+            self._record.note(str(turn))
+        deadline = turn_limit.deadline_of(probes, stated)
+        is_known = stated or probes.api_server
+        was_forecast = any(n.startswith(CONTROLLERS_FORECAST) for n in self._record.state.notes)
+        # If a late turn was predicted, an incomplete measurement does not withdraw the warning.
+        is_late = seconds >= deadline or (was_forecast and turn.is_open_ended)
+        # Under NOSPACE, controllers had lost their Leases before.
+        if is_late and (is_known or was_forecast or has_controllers) and not self._turns.full:
+            waits = f"waits {rough_duration(deadline)}{'' if is_known else ' by default'}"
+            what = "Controllers may have lost their leader election and exited"
+            self._warn(
+                "ControllersMayRestart",
+                what,
+                turn,
+                f"kube-controller-manager {waits}. See {GUIDE}",
+            )
+        if probes.api_server and seconds > turn_limit.LONG_FOR_API_SERVER:
+            what = "Nodes that use one API server alone may have become NotReady"
+            why = f"that can happen after {rough_duration(turn_limit.LONG_FOR_API_SERVER)}"
+            self._warn("LongTurn", what, turn, why)
+        # A probe comes first, because a longer maxTurn does not stop the kubelet.
+        for limit in (turn_limit.budget_of(probes, None, ""), self._turns.budget(probes)):
+            if limit.seconds and seconds > limit.seconds and limit.source != turn_limit.CONTROLLERS:
+                why = f"{limit.source} allows {rough_duration(limit.seconds)}"
+                self._warn("LongTurn", "A defragmentation passed its time limit", turn, why)
+                break
+
+    async def complete(self, turn: FinishedTurn) -> None:
+        """Add the warnings that need requests to etcd or the API server. Both may be slow after a turn."""
+        member_id = turn.row.member_id
+        if turn.seconds and member_id not in self._turns.last_probes:
+            with suppress(EtcdmaintError):
+                await self._turns.probes(member_id)
+        probes = self._probes(turn)
+        is_known = self._view.target.controllers or probes.api_server
+        has_controllers = False
+        if not is_known and turn.seconds >= turn_limit.deadline_of(probes, None):
+            with suppress(EtcdmaintError):
+                has_controllers = (
+                    await self._control_plane.is_stored()
+                    or await self._control_plane.has_api_server_on_host(member_id)
+                )
+        self.report_at_once(turn, has_controllers=has_controllers)
+
+    def _probes(self, turn: FinishedTurn) -> Probes:
+        return self._turns.last_probes.get(turn.row.member_id, Probes())
+
+    def _warn(self, reason: str, what: str, turn: FinishedTurn, why: str) -> None:
+        """Send a warning once for each member and `what`, and keep the longest such turn in the run's notes."""
+        if (turn.row.member_id, what) in self._warned:
+            return
+        self._warned.add((turn.row.member_id, what))
+        record = self._record
+        record.event(Severity.WARNING, reason, f"{what}: {turn}, and {why}")
+        # The note of an earlier process stays, because its time is not known here.
+        if turn.seconds > self._longest.get(what, math.inf):
+            record.amend(notes=tuple(n for n in record.state.notes if not n.startswith(what)))
+        has_time = any(str(turn) in note for note in record.state.notes)
+        if record.note_once(what, why if has_time else f"{turn}, and {why}", reason):
+            self._longest[what] = turn.seconds

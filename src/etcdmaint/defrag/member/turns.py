@@ -1,0 +1,299 @@
+"""Keeps the history of member defragmentations, to predict how long the next takes and to limit its time.
+
+A *turn* is the defragmentation of one member. The member answers no liveness probe meanwhile, so the kubelet
+can restart a member whose turn takes too long. A turn's *budget* is the time that it may take. A run asks
+`Turns` for the history and the budget before each member, and reports the outcome afterwards. The rules are
+in `_duration/turn_limit.py`.
+
+The history is one JSON value in the etcd itself, the only place that both the operator and the command line
+reach. Other releases read that value too: docs/decisions/0102 has its format.
+"""
+
+from __future__ import annotations
+
+import json
+import math
+from collections.abc import Sequence
+from contextlib import suppress
+from dataclasses import replace
+from datetime import datetime
+from functools import partial
+from typing import Any
+
+from etcdmaint.defrag.duration.turn_limit import (
+    TELLING_SIZE,
+    TELLING_TURNS,
+    Budget,
+    Turn,
+    budget_of,
+    counts_when_full,
+    holds_back,
+    is_explained,
+    is_forgiven,
+    predict,
+    restart_limit,
+    restart_of,
+    still_valid,
+    within,
+)
+from etcdmaint.defrag.locking.run_lock import RunLock
+from etcdmaint.defrag.record import MemberRow
+from etcdmaint.errors import EtcdError, LockLost, SpaceExceeded
+from etcdmaint.etcd.client import MemberClient
+from etcdmaint.etcd.cluster import ClusterClient, ask_any
+from etcdmaint.health.control_plane.probes import Probes
+
+TURNS_KEY = b"etcdmaint.io/turns"
+VERSION = 1
+MOST_RESTARTS = 10
+"""How many members' restarts the history keeps. The whole value then stays below 3 KB."""
+
+_MALFORMED = (ArithmeticError, AttributeError, KeyError, RecursionError, TypeError, ValueError)
+
+
+def with_turn(kept: Sequence[Turn], turn: Turn) -> tuple[Turn, ...]:
+    """Return the history `kept` with `turn` added and old entries dropped, the oldest first.
+
+    The new turn replaces any restart of the same member. Of the turns without a restart, only the last five
+    with at least 100 MB in use stay: smaller ones do not show the disk's speed.
+    """
+    turns = [t for t in kept if not (t.restarted and t.member_id == turn.member_id)] + [turn]
+    restarts = [t for t in turns if t.restarted][-MOST_RESTARTS:]
+    large_turns = [t for t in turns if not t.restarted and t.size >= TELLING_SIZE][-TELLING_TURNS:]
+    return tuple(sorted(restarts + large_turns, key=lambda t: t.finished_at))
+
+
+def encode(turns: Sequence[Turn]) -> bytes:
+    """Return the history as the JSON value that is stored in etcd."""
+    rows = [
+        {
+            "member": f"{turn.member_id:016x}",
+            "finishedAt": turn.finished_at.isoformat(timespec="seconds"),
+            "inUse": turn.size,
+            "seconds": round(turn.seconds, 1),
+            "restarted": turn.restarted,
+            # JSON has no infinity.
+            "budget": 0 if turn.budget == math.inf else turn.budget,
+            **({"presumed": True} if turn.presumed else {}),
+            **({"confirmed": True} if turn.restarted and not turn.doubtful else {}),
+            **({"repeated": True} if turn.repeated else {}),
+            **({"read": round(turn.read, 1)} if turn.read else {}),
+        }
+        for turn in turns
+    ]
+    return json.dumps({"v": VERSION, "turns": rows}, separators=(",", ":")).encode()
+
+
+def decode(data: bytes) -> tuple[Turn, ...]:
+    """Parse the stored history. Malformed entries are skipped, and a malformed value gives no turns."""
+    try:
+        rows = json.loads(data)["turns"]
+        return tuple(turn for row in rows if (turn := _parse_turn(row)) is not None)
+    except _MALFORMED:
+        return ()
+
+
+def _parse_turn(row: Any) -> Turn | None:
+    """Parse one entry of the history, or return None if the entry is malformed."""
+    try:
+        budget = row.get("budget")
+        turn = Turn(
+            member_id=int(row["member"], 16),
+            size=int(row["inUse"]),
+            seconds=float(row["seconds"]),
+            finished_at=datetime.fromisoformat(row["finishedAt"]),
+            restarted=row.get("restarted") is True,
+            budget=None if budget is None else float(budget) or math.inf,
+            presumed=row.get("presumed") is True,
+            doubtful=row.get("restarted") is True and row.get("confirmed") is not True,
+            repeated=row.get("repeated") is True,
+            read=float(row.get("read", 0)),
+        )
+    except _MALFORMED:
+        return None
+    # Rejects negative, infinite and NaN values.
+    plausible = 0 <= turn.size < 2**63 and 0 <= turn.seconds <= turn.seconds + turn.read < math.inf
+    return turn if plausible and turn.finished_at.tzinfo else None
+
+
+async def read_turns(client: MemberClient, *, timeout: float) -> tuple[Turn, ...]:
+    """Read the whole history from etcd, with one Range request. Raises EtcdError."""
+    response = await client.range(TURNS_KEY, timeout=timeout)
+    return decode(response.kvs[0].value) if response.kvs else ()
+
+
+class Turns:
+    """Gives one run the history of its etcd and each member's budget, and records the run's own turns.
+
+    For each member, `prepare` comes first: it sets `full`, by which `relevant` and `budget` then decide.
+    `learn` follows the turn. It writes through the run's lock, so only the lock's holder changes the history.
+    """
+
+    def __init__(self, lock: RunLock) -> None:
+        self._lock = lock
+        self._deps = lock.deps
+        self._record = lock.record
+        self._view = lock.view
+        self.own: list[Turn] = []
+        """The turns of this run that ended without a restart."""
+        self.reads: dict[int, float] = {}
+        """By member ID: the seconds spent on warming the page cache with its file, before its turn."""
+        self.last_probes: dict[int, Probes] = {}
+        """By member ID: the last result of `probes`."""
+        self.full = False
+        """Whether NOSPACE was armed at the last `prepare`. No controller can renew a Lease then."""
+
+    def relevant(self, kept: Sequence[Turn], probes: Probes) -> list[Turn]:
+        """Return the turns of the history `kept` that count for a member with these liveness probes.
+
+        A restart that counts can make the run skip its member. So a restart that no time limit explains
+        counts only in some cases, and never under NOSPACE, where a skip would keep etcd read-only.
+        """
+        if self.full:
+            return [t for t in kept if counts_when_full(t, probes, self._view.target.controllers)]
+        limit = self._restart_limit(probes)
+        now = self._deps.clock.now()
+        # A single unexplained restart is dropped if its time rules the limit out as its cause (`holds_back` is
+        # false), or after 12 hours (`is_forgiven`).
+        return [turn for turn in kept if holds_back(turn, limit) and not is_forgiven(turn, now)]
+
+    async def prepare(self, member_id: int, *, full: bool) -> Probes:
+        """Begin the decision about a member's turn, and return the member's liveness probes.
+
+        `full` says whether NOSPACE is armed. It applies to that turn until its outcome is recorded.
+        """
+        self.full = full
+        return await self.probes(member_id)
+
+    async def estimate(
+        self, member_id: int, size: int, *, full: bool = False
+    ) -> tuple[float, Budget]:
+        """Return the expected seconds and the budget for a member with `size` bytes in use.
+
+        `full` says whether NOSPACE is armed, for this estimate alone.
+        """
+        prediction = predict(member_id, size, self.own, await self.read_kept())
+        return prediction.seconds, self._budget(await self.probes(member_id), full=full)
+
+    async def learn(
+        self,
+        row: MemberRow,
+        seconds: float,
+        *,
+        restarted: bool = False,
+        presumed: bool = False,
+        at_most: float = 0.0,
+    ) -> None:
+        """Record a finished turn, for this run and for later ones.
+
+        `seconds` is how long the member was seen defragmenting, or 0 if that is unknown. `presumed` says that
+        the restart was not seen, but cannot be ruled out. `at_most` is the seconds after which the member
+        had certainly stopped, or 0.
+
+        Raises EtcdError if a restart could not be stored and the caller should try again.
+        """
+        size = row.db_size_in_use_before or 0
+        turn = Turn(
+            member_id=row.member_id,
+            # A size without its time would give a wrong rate. A restart needs its size in any case.
+            size=size if seconds or restarted else 0,
+            seconds=seconds,
+            finished_at=self._deps.clock.now(),
+            read=self.reads.get(row.member_id, 0.0) if seconds else 0.0,
+        )
+        if restarted:
+            turn = await self._as_restart(replace(turn, presumed=presumed), at_most)
+            await self._store_restart(turn, row.name)
+        else:
+            # Without this turn, later runs only predict less well.
+            with suppress(EtcdError, LockLost):
+                await self._store(turn)
+            self.own.append(turn)
+        # Only the rescue of a full etcd has a `presence`. It remembers the restarts that etcd cannot store
+        # then.
+        if presence := self._deps.presence:
+            presence.note_turn(turn)
+
+    async def _as_restart(self, turn: Turn, at_most: float) -> Turn:
+        """Return the turn marked as a restart, with its budget and whether a time limit explains it."""
+        probes = await self.probes(turn.member_id)
+        limit = self._restart_limit(probes)
+        # The member must have been seen working until its limit was near: of 60 s, for over 60 / 1.5 = 40 s.
+        unexplained = not is_explained(turn.seconds, limit)
+        if unexplained and limit is not None:
+            # Keep the upper bound, by which `holds_back` judges whether the limit can be the cause.
+            turn = replace(turn, seconds=max(turn.seconds, at_most))
+        budget = self.budget(probes).seconds
+        return replace(turn, restarted=True, doubtful=unexplained, budget=budget)
+
+    async def _store_restart(self, turn: Turn, member_name: str) -> None:
+        """Store a restart. If etcd is full or the lock is lost, add a note to the run's result instead."""
+        try:
+            await self._store(turn)
+        except (SpaceExceeded, LockLost) as error:
+            self._record.note(
+                f"Later runs do not know that {member_name} restarted ({error}): to limit their "
+                f"time, set {self._view.target.fields.max_turn}"
+            )
+
+    async def _store(self, turn: Turn) -> None:
+        """Add a turn to the history in etcd. Raises EtcdError or LockLost."""
+        history = await self.read_kept()
+        has_restarted_before = restart_of(turn.member_id, history) is not None
+        turn = replace(turn, repeated=turn.restarted and has_restarted_before)
+        # A small turn is worth a write only if it clears the member's earlier restart.
+        if turn.restarted or has_restarted_before or turn.size >= TELLING_SIZE:
+            await self._lock.put(TURNS_KEY, encode(with_turn(history, turn)))
+
+    async def read_kept(self) -> tuple[Turn, ...]:
+        """Read the history from etcd, and return the turns of the last 30 days."""
+        turns = await read_turns(self._lock.client(), timeout=self._deps.timing.rpc_timeout)
+        return still_valid(turns, self._deps.clock.now())
+
+    async def probes(self, member_id: int) -> Probes:
+        """Look up the liveness probes that fail while this member defragments."""
+        cluster = self._view.cluster
+        member = next((m for m in cluster.members if m.id == member_id), None)
+        if member is None:
+            return Probes()
+        probes = await self._deps.environment.probes(self._view.target, cluster, member)
+        self.last_probes[member_id] = probes
+        return probes
+
+    @property
+    def _max_turn(self) -> float | None:
+        """The time limit that the user has set: that of the run, else that of the cluster, else None."""
+        requested = self._deps.request.max_turn
+        return self._view.target.max_turn if requested is None else requested
+
+    def _restart_limit(self, probes: Probes) -> float | None:
+        return restart_limit(probes, self._view.target.controllers, self._max_turn)
+
+    def budget(self, probes: Probes) -> Budget:
+        """Return how long the prepared turn may take: `maxTurn`, or else what the liveness probes allow."""
+        return self._budget(probes, full=self.full)
+
+    def _budget(self, probes: Probes, *, full: bool) -> Budget:
+        target = self._view.target
+        max_turn = self._max_turn
+        has_own_limit = self._deps.request.max_turn is not None
+        source = target.fields.request_max_turn if has_own_limit else target.fields.max_turn
+        budget = budget_of(probes, max_turn, source)
+        # Without `maxTurn`, an enforced deadline for the controllers' Leases can shorten the budget. It does
+        # not apply under NOSPACE, when the controllers cannot renew their Leases anyway.
+        return budget if full or max_turn is not None else within(budget, target.controllers)
+
+
+_TIMEOUT_SECONDS = 2.0
+
+
+async def read_turns_for_advice(cluster: ClusterClient, now: datetime) -> tuple[Turn, ...]:
+    """Return the recent defragmentations of this etcd, or none if no voter gives them at once.
+
+    Without records, a prediction uses the assumed rate of the disk.
+    """
+    try:
+        _, turns = await ask_any(cluster, partial(read_turns, timeout=_TIMEOUT_SECONDS))
+    except EtcdError:
+        return ()
+    return still_valid(turns, now)

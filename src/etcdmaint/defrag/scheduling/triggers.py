@@ -1,0 +1,243 @@
+"""Decides whether a condition in an EtcdDefragPolicy's `spec.when` triggers a run.
+
+NOSPACE triggers at once. A *threshold*, for quota usage or for fragmentation, triggers when the same member
+exceeds it in two measurements in a row. That threshold is then added to the run's rule. `policy.decide` calls
+`trigger`. A `Withheld` is a reason why no run is created.
+
+A *sample* is one measurement of the cluster, and `situation.samples` has the last two. `UNDECIDED` means that
+the next one decides. `situation.busy` says that the cluster has an unfinished run, of this policy or not.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import replace
+from datetime import timedelta
+from fractions import Fraction
+
+from etcdmaint.api.connection import ConnectionMember
+from etcdmaint.api.defrag_policy import EtcdDefragPolicyStatus, WhenSpec
+from etcdmaint.api.vocabulary import Cause, Phase, PolicyResult, Role
+from etcdmaint.defrag.rule import UNKNOWN_QUOTA, MemberSizes, Rule, evaluate
+from etcdmaint.defrag.scheduling import withheld
+from etcdmaint.defrag.scheduling.back_off import after_empty_runs
+from etcdmaint.defrag.scheduling.policy_record import (
+    THRESHOLD_CAUSES,
+    Sample,
+    Situation,
+    exceeds_share,
+    was_before,
+)
+from etcdmaint.defrag.scheduling.skipped_leader import skipped_until
+from etcdmaint.defrag.scheduling.withheld import Withheld
+from etcdmaint.health.room.quota import HEADROOM_LIMIT
+
+
+def trigger(situation: Situation, status: EtcdDefragPolicyStatus) -> Cause | Withheld | None:
+    """Return the cause of a run to create now, or why none is created, or None if no condition is met.
+
+    `status` is the one that this decision has built, and `situation.status` the stored one. A missing or
+    unhealthy sample triggers nothing. Otherwise NOSPACE is tried first, and then the thresholds.
+    """
+    when = situation.policy.spec.when
+    if when is None:
+        return None
+    if not situation.samples:
+        return withheld.UNMEASURED if situation.unmeasured else withheld.UNDECIDED
+    if not situation.samples[-1].healthy:
+        is_lasting = len(situation.samples) > 1 and not situation.samples[-2].healthy
+        return withheld.UNHEALTHY if is_lasting else withheld.UNDECIDED
+    unfinished = situation.busy or any(not run.phase.terminal for run in situation.runs)
+    last_end = status.last_run.completed_at if status.last_run else None
+    # Sizes from before the last run, any defragmentation or the end of a pause are outdated.
+    samples = [
+        sample
+        for sample in situation.samples
+        if not (was_before(sample, last_end) or was_before(sample, situation.outdated_at))
+    ]
+    if when.no_space and samples and samples[-1].no_space:
+        may_begin = not unfinished or _passes_paused_runs(situation, status)
+        return Cause.NO_SPACE if may_begin else withheld.OTHER_RUN
+    if len(samples) < 2:
+        return withheld.UNDECIDED
+    outcome = _trigger_by_threshold(situation, status, when, samples)
+    # Paused runs count here: a new run for a threshold would undo the pause at once.
+    return withheld.OTHER_RUN if unfinished and isinstance(outcome, Cause) else outcome
+
+
+def _trigger_by_threshold(
+    situation: Situation, status: EtcdDefragPolicyStatus, when: WhenSpec, samples: Sequence[Sample]
+) -> Cause | Withheld | None:
+    """Return the threshold that one member exceeds in all samples, if that member may trigger a run now.
+
+    If each such member must wait, return the wait that ends first.
+    """
+    waits: list[list[Withheld]] = []
+    for cause in THRESHOLD_CAUSES:
+        rule = _rule_for(situation, cause)
+        exceeding_ids = [
+            {member.member_id for member in sample.members if _exceeds(when, cause, rule, member)}
+            for sample in samples
+        ]
+        for member in samples[-1].members:
+            if all(member.member_id in each for each in exceeding_ids):
+                if not (waits_of_member := member_waits(situation, status, member)):
+                    return cause
+                waits.append(waits_of_member)
+    if waits:
+        return _first_to_end(waits)
+    # Report a threshold that is exceeded, although a run would skip the member for `minReclaim`.
+    for cause in THRESHOLD_CAUSES:
+        if all(
+            any(_exceeds(when, cause, Rule(all=True), each) for each in sample.members)
+            for sample in samples
+        ):
+            return withheld.LITTLE_TO_RECLAIM[cause]
+    return None
+
+
+def member_waits(
+    situation: Situation, status: EtcdDefragPolicyStatus, member: ConnectionMember
+) -> list[Withheld]:
+    """Return the waits that keep a member from triggering a run by a threshold.
+
+    They follow its last defragmentation, a skip as the leader, or runs that found nothing to do.
+    """
+    when = situation.policy.spec.when
+    interval = timedelta(seconds=when.min_interval_seconds if when else 0)
+    waits = [
+        withheld.resting(each.defragmented_at + interval)
+        for each in status.members
+        if each.member_id == member.member_id
+        and abs(situation.now - each.defragmented_at) < interval
+    ]
+    if until := skipped_until(status, member, situation.now):
+        waits.append(withheld.leader_skipped(until))
+    if wait := after_empty_runs(situation, status, member):
+        waits.append(wait)
+    return waits
+
+
+def earliest_member_wait(situation: Situation, status: EtcdDefragPolicyStatus) -> Withheld | None:
+    """Return the wait that ends first if the policy has a threshold and every voter must wait, else None."""
+    when = situation.policy.spec.when
+    if when is None or not situation.samples:
+        return None
+    if when.quota_usage_above is None and when.fragmentation_above is None:
+        return None
+    voters = [each for each in situation.samples[-1].members if each.role is not Role.LEARNER]
+    waits = [member_waits(situation, status, each) for each in voters]
+    return _first_to_end(waits) if all(waits) else None
+
+
+def _first_to_end(waits: Sequence[Sequence[Withheld]]) -> Withheld | None:
+    """Return the wait that frees a member first. Of each member's list of waits, the longest counts."""
+    longest = [max(waits_of_member, key=withheld.end_of) for waits_of_member in waits]
+    return min(longest, key=withheld.end_of, default=None)
+
+
+def _passes_paused_runs(situation: Situation, status: EtcdDefragPolicyStatus) -> bool:
+    """Return whether a run for NOSPACE may overtake the unfinished runs, because all are paused.
+
+    A paused run that was itself created for NOSPACE is not replaced.
+    """
+    last_run = status.last_run
+    is_for_no_space = last_run is not None and (last_run.cause, last_run.phase) == (
+        Cause.NO_SPACE,
+        Phase.PENDING,
+    )
+    return situation.only_paused and not is_for_no_space
+
+
+def awaits_free_space(situation: Situation) -> bool:
+    """Return the next `status.awaitsFreeSpace`: etcd had too much data for a run to disarm NOSPACE.
+
+    It stays true after space was freed, until a run for NOSPACE is created or the alarm is gone.
+    """
+    stored = bool(situation.status.awaits_free_space)
+    if (
+        situation.policy.spec.when is None
+        or not situation.samples
+        or not situation.samples[-1].healthy
+    ):
+        return stored
+    if not situation.samples[-1].no_space:
+        return False
+    last_attempt = situation.attempt and (situation.attempt.run.cause, situation.attempt.result)
+    return not _would_disarm(situation) or (
+        stored and last_attempt != (Cause.NO_SPACE, PolicyResult.CREATED)
+    )
+
+
+def is_space_freed(situation: Situation, status: EtcdDefragPolicyStatus) -> bool:
+    """Return whether the last run lacked only free space, and a new run would now disarm NOSPACE."""
+    complete = status.last_run is not None and status.last_run.phase is Phase.COMPLETE
+    return (
+        bool(status.awaits_free_space)
+        and complete
+        and not situation.policy.dry_run
+        and _would_disarm(situation)
+    )
+
+
+def _would_disarm(situation: Situation) -> bool:
+    """Return whether a run would leave each file as small as `alarms.why_kept` asks, by the last sample."""
+    rule = _rule_for(situation, Cause.NO_SPACE)
+    members = [each for each in situation.samples[-1].members if each.db_size]
+    full_size = max((_sizes(each).db_size for each in members), default=0)
+    for member in members:
+        sizes = _sizes(member)
+        due = member.role is not Role.LEARNER and evaluate(rule, sizes)[0]
+        # 90 % of the quota. If that is unknown, the largest file stands in for it, and half of that is the
+        # limit.
+        limit = HEADROOM_LIMIT * sizes.quota if sizes.quota else Fraction(full_size, 2)
+        if (sizes.db_size_in_use if due else sizes.db_size) > limit:
+            return False
+    return bool(members)
+
+
+def _sizes(member: ConnectionMember) -> MemberSizes:
+    return MemberSizes(
+        member.db_size or 0, member.db_size_in_use or 0, member.quota or UNKNOWN_QUOTA
+    )
+
+
+def _exceeds(when: WhenSpec, cause: Cause, rule: Rule, member: ConnectionMember) -> bool:
+    """Return whether a voter exceeds the threshold, and `rule` selects it, so that a run would help."""
+    if member.role in (None, Role.LEARNER) or member.db_size is None:
+        return False
+    sizes = _sizes(member)
+    return exceeds_share(when, cause, sizes) and evaluate(rule, sizes)[0]
+
+
+def _rule_for(situation: Situation, cause: Cause) -> Rule:
+    """Return the rule of a run for this cause: the policy's, with the lower of the two thresholds.
+
+    A run for NOSPACE selects files above 90 % of the quota, which would keep the alarm armed.
+    """
+    when = situation.policy.spec.when
+    rule = Rule(**dict(situation.policy.spec.rule))
+    if when is None or rule.all:
+        return rule
+    if cause is Cause.FRAGMENTATION:
+        return replace(
+            rule, fragmentation_above=_lower(rule.fragmentation_above, when.fragmentation_above)
+        )
+    share = when.quota_usage_above if cause is Cause.QUOTA_USAGE else HEADROOM_LIMIT
+    return replace(rule, quota_usage_above=_lower(rule.quota_usage_above, share))
+
+
+def thresholds_of(situation: Situation, cause: Cause) -> dict[str, str]:
+    """Return the thresholds in the rule of a run for this cause, as fields of an EtcdDefrag's spec."""
+    rule = _rule_for(situation, cause)
+    thresholds = {
+        "quotaUsageAbove": rule.quota_usage_above,
+        "fragmentationAbove": rule.fragmentation_above,
+    }
+    return {
+        field: f"{int(share * 100)}%" for field, share in thresholds.items() if share is not None
+    }
+
+
+def _lower(*shares: Fraction | None) -> Fraction | None:
+    return min((share for share in shares if share is not None), default=None)

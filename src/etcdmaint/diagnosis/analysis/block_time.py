@@ -1,0 +1,25 @@
+"""Predicts how long a defragmentation blocks a member, from the same records as a run. Pure.
+
+Every step that announces a block, and every rule that weighs one, asks here.
+"""
+
+from __future__ import annotations
+
+from etcdmaint.defrag.checks.quota import read_fits
+from etcdmaint.defrag.cluster.inputs import MemberInputs
+from etcdmaint.defrag.duration.turn_limit import predict, unread
+from etcdmaint.defrag.rule import MemberSizes, effective_quota
+from etcdmaint.diagnosis.facts import Facts
+from etcdmaint.diagnosis.summary import MemberReport
+
+
+def blocked_seconds(facts: Facts, member: MemberReport, in_use: int) -> float:
+    """Return for how many seconds `defrag` is expected to block a member that has so many bytes in use.
+
+    This holds while etcd takes writes. Under NOSPACE, a rescue leaves out some records.
+    """
+    sizes = MemberSizes(member.db_size or 0, in_use, effective_quota(member.quota or 0))
+    # A member without room to read its file into memory first does that reading while it is blocked.
+    reads_first = read_fits(MemberInputs(name=member.name, sizes=sizes))
+    turns = facts.turns if reads_first else unread(facts.turns)
+    return predict(member.member_id, in_use, (), turns).seconds

@@ -1,0 +1,485 @@
+"""Defines the data of a diagnosis: the `Facts` that it starts from, and the findings that it ends with.
+
+An examination fills the `Facts`. `conclusions.py` derives each `Finding` from them, with a `State`, the
+`Evidence` for its cause, and the advised `Step`s. A field that is marked `"shown": False` is left out of the
+JSON output.
+
+*Live* data are the current values, and *old* revisions (the *history*) are what a compaction drops. A *rescue*
+compacts, defragments, and disarms the alarm NOSPACE. *Quota protection* is etcdmaint's service that compacts
+early, and rescues by itself.
+"""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Mapping
+from dataclasses import dataclass, field
+from enum import StrEnum
+
+from etcdmaint.compression.resources import BUILT_IN
+from etcdmaint.defrag.duration.turn_limit import Turn
+from etcdmaint.diagnosis.model.calls import AdvisedCall
+from etcdmaint.diagnosis.model.effects import Effect
+from etcdmaint.diagnosis.model.growth import MemberGrowth
+from etcdmaint.diagnosis.model.pace import Pace
+from etcdmaint.diagnosis.model.route import Route
+from etcdmaint.diagnosis.summary import MemberReport
+from etcdmaint.etcd.local.disk import MeasuredDisk
+from etcdmaint.etcd.snapshot.data_directory import MemberFiles
+from etcdmaint.etcd.types import AlarmKind
+from etcdmaint.health.check_result import Check, CheckName
+from etcdmaint.health.checks.availability import ArmedAlarm
+from etcdmaint.health.checks.latency import Slowness
+from etcdmaint.health.checks.load import Load
+from etcdmaint.health.consistency import Difference
+from etcdmaint.health.identity import ClusterIdentity
+from etcdmaint.health.leadership.distance import DistantLeader
+from etcdmaint.health.leadership.leases import LeaseSample
+from etcdmaint.host.installer import EtcdInstaller
+from etcdmaint.purge.candidates.disposal import Disposal
+from etcdmaint.purge.candidates.kin import Kin
+from etcdmaint.purge.candidates.submitters import WorkflowRuns
+from etcdmaint.purge.candidates.undeletable import Undeletable
+from etcdmaint.quantities import format_size
+from etcdmaint.storage.footprint import ByteRange
+from etcdmaint.storage.sampling.live_sample import LiveSample
+from etcdmaint.storage.value_faults import FaultGroup, FaultyValues
+
+_QUOTA_FLAG = "--quota-backend-bytes="
+
+
+class State(StrEnum):
+    """How bad it is, the worst first."""
+
+    DAMAGED = "DAMAGED"
+    NO_MAJORITY = "NO MAJORITY"
+    READ_ONLY = "READ-ONLY"
+    UNKNOWN = "UNKNOWN"
+    AT_RISK = "AT RISK"
+    BUSY = "BUSY"
+    WORKS = "WORKS"
+    CHECKED = "CHECKED"
+    """Of a file, which does not tell whether its etcd works: nothing urgent was found."""
+
+
+class Role(StrEnum):
+    """What a step is for. The first six are in the order of a plan, and the others belong to a neighbor."""
+
+    DO_NOT = "do not"
+    PREPARATION = "preparation"
+    """It makes a cure safe."""
+    CURE = "cure"
+    FOLLOW_UP = "follow-up"
+    PREVENTION = "prevention"
+    DETAIL = "detail"
+    """It may not apply, and is shown only on request."""
+    ALTERNATIVE = "alternative"
+    """It can take the place of the step before it."""
+    SEQUEL = "sequel"
+    """It continues the step before it."""
+    WARNING = "warning"
+    """It is about the next step."""
+    NOTE = "note"
+    """It is about the step before it."""
+
+
+@dataclass(frozen=True, slots=True)
+class Evidence:
+    """A group of objects that causes a finding: one resource, and perhaps one namespace and writer.
+
+    - `resource`: a Kubernetes resource, or a prefix of another application's keys.
+    - `name`: what the objects' names have in common.
+    - `objects`: how many were seen.
+    - `bytes`: the size of their values or, where history is the cause, of their old revisions; None if unknown.
+    - `percent`: their share of all the bytes or writes that were counted with them.
+    """
+
+    resource: str
+    namespace: str = ""
+    name: str = ""
+    writer: str = ""
+    objects: int = 0
+    bytes: int | None = None
+    percent: int = 0
+    sampled: bool = False
+    """Whether `objects` counts only those of a sample."""
+    other_writers: tuple[str, ...] = ()
+    """Those that often wrote in the same second as `writer`, so that the writes may be theirs."""
+    kin: Kin | None = field(default=None, compare=False, repr=False, metadata={"shown": False})
+    """The subgroup with most of their bytes: objects that share an owner, a finished phase or a name prefix."""
+    may_have_finalizers: bool = field(
+        default=True, compare=False, repr=False, metadata={"shown": False}
+    )
+    """False if a sample has shown that nine tenths of them have none."""
+    disposal: Disposal | None = field(
+        default=None, compare=False, repr=False, metadata={"shown": False}
+    )
+    """How much of the group a sample has shown to be disposable; None without one."""
+    runs: WorkflowRuns | None = field(
+        default=None, compare=False, repr=False, metadata={"shown": False}
+    )
+    """The runs of Argo or Tekton that most of their bytes are, or belong to."""
+    is_deleted: bool = field(default=False, compare=False, repr=False, metadata={"shown": False})
+    """Whether a deletion has left most of these old revisions. The `writer` only wrote them long before."""
+    has_many_writers: bool = field(
+        default=False, compare=False, repr=False, metadata={"shown": False}
+    )
+    """Whether it sums up many small writers, such as the nodes that renew their Leases."""
+
+    @property
+    def who(self) -> str:
+        """The writer, in words."""
+        return " or ".join(sorted((self.writer, *self.other_writers)))
+
+    @property
+    def is_of_helm(self) -> bool:
+        """Whether these are Helm's Secrets, of which it keeps one for each revision of a release."""
+        return self.resource.rpartition("/")[2] == "secrets" and self.writer.lower() == "helm"
+
+    @property
+    def place(self) -> str:
+        """Their location, as RESOURCE/NAMESPACE/NAME. Another application's key is given whole."""
+        if (
+            self.name.startswith(self.resource)
+            and self.resource not in BUILT_IN
+            and not self.namespace
+        ):
+            return self.name
+        return "/".join(filter(None, (self.resource, self.namespace, self.name)))
+
+    def __str__(self) -> str:
+        parts = [
+            f"{self.percent}%{' of a sample' if self.sampled else ''}",
+            f"about {format_size(self.bytes)}" if self.bytes else "",
+            f"{'at least ' if self.sampled else ''}{self.objects} object{'s' if self.objects > 1 else ''}",
+            "deleted" if self.is_deleted else f"by {self.who}" if self.writer else "",
+            "by many writers" if self.has_many_writers else "",
+            f"mostly {self.kin.of('objects')}" if self.kin else "",
+        ]
+        return f"{self.place}: {', '.join(filter(None, parts))}"
+
+
+@dataclass(frozen=True, slots=True)
+class Step:
+    """What to do: a sentence, and the command for it, if there is one."""
+
+    text: str
+    command: str = ""
+    call: AdvisedCall | None = field(
+        default=None, compare=False, repr=False, metadata={"shown": False}
+    )
+    """The command as fields, if its checks can be run in advance."""
+    raises_quota: bool = field(default=False, compare=False, repr=False, metadata={"shown": False})
+    role: Role = Role.CURE
+    effect: Effect = field(
+        default=Effect.NONE, compare=False, repr=False, metadata={"shown": False}
+    )
+    gain: int | None = field(default=None, compare=False, repr=False, metadata={"shown": False})
+    """The bytes that it is expected to free, or to add to the limit; None where that is not known."""
+    tells_of: CheckName | None = field(
+        default=None, compare=False, repr=False, metadata={"shown": False}
+    )
+    """The check whose failure this warning repeats."""
+    through: ClusterIdentity | None = field(
+        default=None, compare=False, repr=False, metadata={"shown": False}
+    )
+    """Whose cluster the kubeconfig leads to, if the step changes objects with it and does not verify that."""
+
+
+@dataclass(frozen=True, slots=True)
+class Finding:
+    """One thing that is wrong, or worth knowing: its `summary`, its `cause`, and the `steps` against it."""
+
+    state: State
+    summary: str
+    cause: str = ""
+    evidence: tuple[Evidence, ...] = ()
+    steps: tuple[Step, ...] = ()
+    of_space: bool = field(default=False, compare=False, repr=False, metadata={"shown": False})
+    """Whether it is about space, so that the parts of the fullest member's file explain it."""
+    check: CheckName | None = field(
+        default=None, compare=False, repr=False, metadata={"shown": False}
+    )
+    """The failed check, if it reports no more than that."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Facts:
+    """All that was measured of one etcd. Sizes are in bytes, and times in seconds.
+
+    - `majority`: whether a read that needs a majority was answered; None if that is not known.
+    - `file_fault`: what of a database file is missing or damaged.
+    - `live`: the size of all current keys and values; None if they were not counted.
+    - `largest`: the largest groups of live data.
+    - `rewritten`: the groups with the most bytes of old revisions.
+    - `writers`: the groups with the most writes in the last seconds, of all `writes_per_second`.
+    - `full_in`: the time until the quota is reached. `full_by` says in words what that rests on.
+    - `never_compacted`: the number of revisions, if none was ever dropped; else 0.
+    - `flags`: the flags that lead a command to this etcd.
+    - `storage_prefix`: where Kubernetes' keys are; "" if a command needs no flag for that.
+    - `unknown`: a line for each thing that could not be found out.
+    - `differences`: how the members' data differ.
+    """
+
+    members: tuple[MemberReport, ...]
+    majority: bool | None = None
+    file_fault: str = ""
+    alarms: frozenset[AlarmKind] = frozenset()
+    live: int | None = None
+    largest: tuple[Evidence, ...] = ()
+    rewritten: tuple[Evidence, ...] = ()
+    writers: tuple[Evidence, ...] = ()
+    writes_per_second: float = 0.0
+    bytes_per_second: float = 0.0
+    full_in: float | None = None
+    full_by: str = ""
+    compacted_seconds_ago: float | None = None
+    never_compacted: int = 0
+    flags: str = ""
+    storage_prefix: str = ""
+    unknown: tuple[str, ...] = ()
+    checks: tuple[Check, ...] = ()
+    armed_alarms: tuple[ArmedAlarm, ...] = ()
+    differences: tuple[Difference, ...] = ()
+    old: int | None = None
+    """Bytes of old revisions. If this is None, the sum of `rewritten` counts."""
+    other: Mapping[str, int] = field(default_factory=dict)
+    """Bytes of what etcd stores apart from keys, such as leases, by name."""
+    slack: int = 0
+    """Bytes of partly filled pages. Only a file shows them."""
+    just_compacted: bool = False
+    """Whether next to nothing was written after the revision of the last compaction."""
+    leases: int = 0
+    growing: tuple[Evidence, ...] = ()
+    """The groups with the most written bytes in the last seconds."""
+    rewriting: bool = False
+    """Whether most of what is written now replaces values, and so becomes history."""
+    subtrees: frozenset[str] = frozenset()
+    """Those of `largest` that are no Kubernetes resources."""
+    kubernetes: bool = False
+    stored: tuple[Evidence, ...] = ()
+    """All live data, by resource and namespace."""
+    estimated: bool = False
+    """Whether `live` and `stored` come from a sample."""
+    deep: bool = False
+    """Whether the members' checksums were to be compared, as with --deep."""
+    run_flags: tuple[str, ...] = ()
+    """The given flags that describe the members, such as their quota. A defragmentation needs them too."""
+    compressed: Mapping[str, bool] = field(default_factory=dict)
+    """The resources with values that gateways have compressed, and whether they still do."""
+    gateways: int = 0
+    frames: Mapping[str, int] = field(default_factory=dict)
+    """How many unencrypted values of each resource a file holds compressed."""
+    framed: Mapping[str, bool] = field(default_factory=dict)
+    """The resources in which a compressed value was met, and whether such a value is also encrypted."""
+    unreadable: str = ""
+    """Which running API server cannot read which of them."""
+    live_range: ByteRange | None = None
+    """The low and the high end of `live`; None where it is exact."""
+    value_faults: Mapping[FaultGroup, FaultyValues] = field(default_factory=dict)
+    file: MemberFiles | None = None
+    """What a file tells of its member; None for a running etcd."""
+    loads: tuple[tuple[CheckName, str, Load], ...] = ()
+    """A symptom, a member's name, and a load there that could cause it."""
+    brake_policy: bool | None = None
+    """Whether this etcd holds the admission policy for brakes; None where no brake could be set."""
+    pace: Pace | None = None
+    """How fast live data and history grow."""
+    unknown_sizes: tuple[str, ...] = ()
+    """Which of "volume" and "memory" quota protection would not know of the members' hosts."""
+    protected: bool | None = False
+    """Whether quota protection was set up; None if it has run once, and may have ended."""
+    connection: str = ""
+    """The NAMESPACE/NAME of the EtcdConnection that was given, whose `defrag_policy` is known then."""
+    defrag_policy: str = ""
+    policy_reports: tuple[str, ...] = ()
+    """What each EtcdDefragPolicy of that connection says of itself."""
+    strays: tuple[str, ...] = ()
+    """The given endpoints that belong to no member."""
+    restarted: tuple[str, ...] = ()
+    """The members that have started in the last minutes, and have taken next to no writes since."""
+    has_leader: bool = False
+    """Whether a member that answers follows a leader, and so a majority may run."""
+    lease_sample: LeaseSample | None = None
+    distant_leader: DistantLeader | None = None
+    compacting: frozenset[str] = frozenset()
+    """The members that were working on a compaction when they reported their sizes."""
+    growth: Mapping[str, MemberGrowth] = field(default_factory=dict)
+    obstacles: Mapping[AdvisedCall, str] = field(default_factory=dict)
+    """What the checks of an advised command have against it, in a sentence."""
+    failed_copies: frozenset[int] = frozenset()
+    """The members whose last defragmentation by the operator has filled their disk."""
+    directory_disk: MeasuredDisk | None = None
+    """The volume that holds the `file`, if that is in a data directory. It may be a copy, on any host."""
+    other_files: Mapping[str, int] = field(default_factory=dict)
+    """The bytes that files other than etcd's take of a member's volume, where that was measured."""
+    profile: str = ""
+    """The installer whose files lead to this etcd."""
+    ticket_held: bool = False
+    """Whether a client holds the lock that a rescue takes under NOSPACE."""
+    compacted_early_ago: float | None = None
+    """The seconds since the operator's quota protection last compacted early."""
+    undeletable: Undeletable | None = None
+    """What keeps the first of `largest` from being deleted."""
+    next_fill: str = ""
+    """Under NOSPACE: why another fill of the quota may overload a member, as the end of a sentence."""
+    raised_quota: int = 0
+    """The quota that an earlier step has set, for the steps after it."""
+    held: bool = False
+    """Whether quota protection leaves NOSPACE armed, because the members have no room for more raft log."""
+    etcdctl_variables: frozenset[str] = frozenset()
+    """The names of the ETCDCTL_ variables that are set."""
+    has_operator: bool = False
+    """Whether etcdmaint's operator is installed in the Kubernetes of this etcd."""
+    rescuing: str = ""
+    """What suggests that a rescue is running, in a sentence."""
+    has_helm: bool = False
+    """Whether a Secret of a Helm release was seen."""
+    slow_disk: Slowness | None = None
+    reported: tuple[str, ...] = ()
+    """What the operator has found about the cause, in sentences."""
+    flood_reported: bool = False
+    """Whether the operator sees live data grow, although the watched writes did not show it."""
+    api_flags: tuple[str, ...] = ()
+    """The given --kubeconfig and --context."""
+    host_kubeconfig: str = ""
+    """The installer's kubeconfig, if commands use that."""
+    statefulset: str = ""
+    """NAMESPACE/NAME, with --statefulset."""
+    identity: ClusterIdentity = ClusterIdentity.UNKNOWN
+    """Whose cluster a command reaches with `api_flags` and `host_kubeconfig`."""
+    flood: Evidence | None = None
+    """The source of the flood that the operator sees. It has names, and no figures to show."""
+    pinning_flags: tuple[str, ...] = ()
+    """The default kubeconfig and context, if they have led to this etcd. Another terminal may have others."""
+    key_flags: tuple[str, ...] = ()
+    """The given --encryption-config."""
+    api_servers_down: bool = False
+    """Whether etcd shows that the API servers have stopped renewing their Leases."""
+    deletable_in_etcd: Mapping[str, str] = field(default_factory=dict)
+    """The resources of `largest` that may be deleted past the API server, each with its storage prefix."""
+    round_trip: float = 0.0
+    """The seconds from here to the member that was read, and back."""
+    installer: EtcdInstaller | None = None
+    """Where the `profile` keeps this etcd's settings, if that is known."""
+    copy_is_too_large: bool = False
+    """Whether `defrag` would skip a member as it is now, for a lack of time or of room on its disk."""
+    only_announced: bool = False
+    """Whether compact_rev_key announces a revision that is not compacted."""
+    may_lack_root: bool = False
+    """Whether history stays that a client should compact, and etcd shows a sign of users."""
+    is_denied: bool = False
+    """Whether history stays, and etcd has denied our own user a call that needs the role root."""
+    turns: tuple[Turn, ...] = ()
+    """The recent defragmentations that runs have recorded in this etcd."""
+    unexplained_rate: float = 0.0
+    """The bytes that etcd took in a second, if the watched writes explain little of them; else 0.
+
+    `growing` is then empty, since the writers that were seen are not the cause.
+    """
+    live_sample: LiveSample | None = field(default=None, compare=False, repr=False)
+    """The sample behind `live`. The checks of the advised commands use it: another would hold up writes."""
+    cluster_id: int = 0
+    """The ID of a running etcd's cluster; 0 for a file."""
+    old_is_partial: bool = False
+    """Whether `old` leaves out deleted keys, so that all that is not explained may be history."""
+
+    @property
+    def is_written(self) -> bool:
+        """Whether clients wrote during the watch, even if it is not known who wrote most."""
+        return bool(self.growing or self.unexplained_rate)
+
+    @property
+    def is_stopped(self) -> bool:
+        """Whether these are a member's own files. A snapshot has a checksum, and its etcd runs."""
+        return self.file is not None and not self.file.has_checksum
+
+    @property
+    def voters(self) -> list[MemberReport]:
+        """The members that count for a majority, also those that have never started."""
+        return [member for member in self.members if member.role != "learner"]
+
+    @property
+    def silent(self) -> list[MemberReport]:
+        """The voters that do not answer, although nothing defragments them."""
+        return [member for member in self.voters if member.error and not member.defragmenting]
+
+    @property
+    def measured(self) -> tuple[MemberReport, ...]:
+        """The members that have reported their sizes, the largest file first."""
+        with_size = (member for member in self.members if member.db_size is not None)
+        return tuple(sorted(with_size, key=lambda member: -(member.db_size or 0)))
+
+    @property
+    def fullest(self) -> MemberReport | None:
+        """The member that is nearest to its quota."""
+        return max(self.measured, key=lambda member: member.usage, default=None)
+
+    @property
+    def accept_down(self) -> list[str]:
+        """The flags to go on without the silent members; none if one of them is known to run."""
+        return [f"--accept-down={name}" for name in self.down]
+
+    @property
+    def down(self) -> tuple[str, ...]:
+        """The names of the members that do not answer, if a command may go on without them.
+
+        It may not if one of them is known to run, or if half of the voters do not answer.
+        """
+        missing = [each for each in self.members if each.error and not each.defragmenting]
+        if 2 * len(self.silent) >= len(self.voters) or not all(
+            each.may_be_down for each in missing
+        ):
+            return ()
+        return tuple(member.name for member in missing)
+
+    def growth_of(self, member: MemberReport) -> MemberGrowth:
+        """How a member has grown during the diagnosis."""
+        return self.growth.get(member.name, MemberGrowth())
+
+    def file_growth(self, within: float = math.inf) -> str:
+        """Return a blank and a sentence on the first growing file to be full `within` that time, or ""."""
+        grown = [(each.full_in, name) for name, each in self.growth.items() if each.file]
+        full_in, name = min(grown, default=(math.inf, ""))
+        return f" {name}'s {self.growth[name]}." if full_in < within else ""
+
+    def armed(self, kind: AlarmKind) -> str:
+        """Say that an alarm is armed, and for whom."""
+        owners = ", ".join(each.owner for each in self.armed_alarms if each.alarm is kind)
+        return f"the alarm {kind} is armed" + (f" for {owners}" if owners else "")
+
+    @property
+    def route(self) -> Route:
+        """The `Route` that adds this cluster's flags to a command."""
+        # The cluster that runs etcd's Pods is rarely the one that stores its objects in this etcd.
+        is_hosted = self.statefulset and self.identity is ClusterIdentity.UNKNOWN
+        differing_ids = {each for difference in self.differences for each in difference.member_ids}
+        sound_voters = (
+            each for each in self.voters if not (each.error or each.member_id in differing_ids)
+        )
+        raised = f"{_QUOTA_FLAG}{self.raised_quota}"
+        return Route(
+            flags=self.flags,
+            run_flags=tuple(
+                raised if self.raised_quota and each.startswith(_QUOTA_FLAG) else each
+                for each in self.run_flags
+            ),
+            api_flags=self.api_flags,
+            pinning_flags=self.pinning_flags,
+            key_flags=self.key_flags,
+            host_kubeconfig=self.host_kubeconfig,
+            connection=self.connection,
+            statefulset=self.statefulset,
+            etcdctl_variables=self.etcdctl_variables,
+            identity=ClusterIdentity.ANOTHER if is_hosted else self.identity,
+            member=None if self.file else next(sound_voters, None),
+        )
+
+    def command(self, *words: str) -> str:
+        """Return an etcdmaint command for this etcd. The words are quoted, since they can come from objects."""
+        return self.route.etcdmaint(*words)
+
+    def step(self, text: str, call: AdvisedCall, role: Role = Role.CURE) -> Step:
+        """Return a step that runs `defrag` or `rescue` on this etcd."""
+        command = self.command(call.verb, *call.run_flags)
+        return Step(text, command, call, role=role, effect=call.effect)

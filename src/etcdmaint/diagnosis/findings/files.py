@@ -1,0 +1,190 @@
+"""Builds the findings on a snapshot or a data directory, for `conclusions.py`. Pure.
+
+A file does not show whether its etcd works. So these findings say what was checked, never that it works.
+`facts.file` has what was read from the member's database, raft snapshot and write-ahead log.
+"""
+
+from __future__ import annotations
+
+import shlex
+from collections.abc import Iterator, Sequence
+from dataclasses import replace
+
+from etcdmaint.compression.resources import shown
+from etcdmaint.diagnosis.facts import Facts, Finding, Role, State, Step
+from etcdmaint.diagnosis.findings.majority import ways_out
+from etcdmaint.diagnosis.model.effects import Effect
+from etcdmaint.etcd import offline_commands
+from etcdmaint.etcd.snapshot.data_directory import MemberFiles
+from etcdmaint.etcd.snapshot.ownership import WrongOwner, user_name
+from etcdmaint.etcd.types import Member
+from etcdmaint.quantities import format_count
+
+_KEEP = Step(
+    "Keep a copy of this directory, DIR. Do not delete single files from it:", offline_commands.COPY
+)
+_REJOIN = "start it with an empty data directory and --initial-cluster-state=existing."
+_COMPARE = Step(
+    "If they have none, diagnose each member's directory, and compare their revisions with your backups. "
+    "Use only a member that is intact.",
+    role=Role.ALTERNATIVE,
+)
+_RESTORE = Step(
+    "Restore the newest backup, or this database with --skip-hash-check after FILE. Later writes are lost. "
+    "NAME and PEER_URL are the member's. Run this as root, and start the member on NEW_DIR, without "
+    "--wal-dir:",
+    offline_commands.RESTORE,
+)
+_FIND_LOG = Step(
+    "Look for --wal-dir, ETCD_WAL_DIR or wal-dir in the member's settings. If its log is there, this is no "
+    "fault: start the member as usual.",
+    role=Role.PREPARATION,
+)
+_LOG_IS_LOST = Step(
+    "Only if it has no log anywhere, it has lost its raft state. Do not start it on this directory then. "
+    "`diagnose -o wide` has the ways out.",
+    role=Role.ALTERNATIVE,
+)
+
+
+def cannot_start(facts: Facts) -> Iterator[Finding]:
+    """Report what keeps etcd from starting on this data directory."""
+    if (files := facts.file) is None:
+        return
+    faults = []
+    # In a damaged database, a raft index (`applied`) of 0 may only mean that the index is lost.
+    # `is_behind`: the database is older than the raft snapshot. That is no fault if the leader has sent a
+    # `replacement`, which etcd takes at its start.
+    if files.is_behind and not files.replacement and (files.applied or not facts.file_fault):
+        faults.append(
+            f"The database is older than the raft snapshot beside it: it is at raft index {files.applied}, "
+            f"and the snapshot at {files.raft_snapshot}. The disk has lost writes, as in a power cut, or the "
+            "file was replaced by an older copy."
+        )
+    if files.wal and files.wal.fault:
+        faults.append(f"The write-ahead log is damaged: {files.wal.fault}.")
+    if faults:
+        summary = "etcd cannot start on this data directory."
+        yield Finding(
+            State.DAMAGED, summary, " ".join(faults), steps=(_KEEP, *_ways_out(facts, files))
+        )
+
+
+def _ways_out(facts: Facts, files: MemberFiles) -> tuple[Step, ...]:
+    """Return the remedies for a member that cannot start: a restore if it is alone, else its replacement."""
+    if len(files.members) == 1:
+        return (_RESTORE,)
+    member_id = f"{files.wal.member_id:x}" if files.wal and files.wal.member_id else "ID"
+    remove = facts.route.etcdctl("member", "remove", member_id)
+    replace_member = Step(
+        f"If the other members have a majority, nothing is lost. Run `{remove}`, add the "
+        f"member again, and {_REJOIN}",
+        effect=Effect.SETS_FLAG,
+    )
+    return replace_member, _COMPARE, *ways_out(facts)
+
+
+def of_directory(facts: Facts) -> Iterator[Finding]:
+    """Report a data directory whose files are intact, and yet not those of a member as it ran."""
+    if (files := facts.file) is None or not files.in_directory:
+        return
+    if files.wrong_owner:
+        yield of_wrong_owner(files.wrong_owner)
+    elif files.is_roots_restore:
+        yield Finding(
+            State.CHECKED,
+            "this directory belongs to root, and etcd has not run on it since its restore. If etcd has an "
+            "account of its own, run `chown -R USER:GROUP` on the directory first.",
+        )
+    if files.wal is None:
+        keep = replace(_KEEP, role=Role.DETAIL)
+        ways = (replace(each, role=Role.SEQUEL) for each in _ways_out(facts, files))
+        yield Finding(
+            State.AT_RISK,
+            "there is no write-ahead log in member/wal. Unless --wal-dir names another place, it is lost.",
+            steps=(_FIND_LOG, _LOG_IS_LOST, keep, *ways),
+        )
+    elif files.is_removed:
+        yield Finding(
+            State.AT_RISK,
+            f"member {files.wal.member_id:x} was removed from its cluster, and cannot rejoin with this "
+            "data directory.",
+            steps=(
+                Step(
+                    f"If it is needed, add it again with `etcdctl member add`, and {_REJOIN}",
+                    effect=Effect.SETS_FLAG,
+                ),
+            ),
+        )
+    if files.is_behind and files.replacement:
+        yield Finding(
+            State.CHECKED,
+            f"the leader has sent a newer database, {files.replacement}, which replaces this one at the "
+            "next start. It was not checked: choose it with --file-entry.",
+        )
+
+
+def of_wrong_owner(wrong: WrongOwner) -> Finding:
+    """Report the files that etcd's account cannot open, with the command that gives them back."""
+    first, *others = wrong.paths
+    name = shown(bytes(first.relative_to(wrong.folder.parent)))
+    present = user_name(wrong.present_user)
+    more = (
+        f" That user cannot open {format_count(len(others), 'other file')} either."
+        if others
+        else ""
+    )
+    return Finding(
+        State.AT_RISK,
+        f"{name} belongs to {present}, so etcd cannot start as user {wrong.user}, who owns the folder "
+        f"around it.{more}",
+        "etcdutl, etcd or a copy has written here under another account.",
+        steps=(
+            Step(
+                "Give the files back to their owner. Run this as root, and start the member:",
+                shlex.join(("chown", "-R", f"{wrong.user}:{wrong.group}", str(wrong.folder))),
+                role=Role.PREPARATION,
+            ),
+        ),
+    )
+
+
+def with_checks(facts: Facts, files: MemberFiles, findings: Sequence[Finding]) -> list[Finding]:
+    """Add what was checked and who the members are, and say of nothing that it works."""
+    checks = ["the file's length", "its pages"]
+    checks += ["its checksum"] * files.has_checksum + [
+        "its alarms",
+        "the form and size of each value",
+    ]
+    checks += ["its age against the raft snapshot"] * files.in_directory
+    checks += ["the write-ahead log"] * bool(files.wal)
+    listed = f"{', '.join(checks[:-1])} and {checks[-1]}"
+    size = f" and has {facts.fullest.size_of_quota}" if facts.fullest else ""
+    position = f"The database is at revision {files.revision}{size}."
+    if findings:
+        checked = Finding(State.CHECKED, f"the checks covered {listed}. {position}")
+    else:
+        summary = f"no fault was found in {listed}. {position}"
+        checked = Finding(State.CHECKED, summary, evidence=facts.largest, of_space=True)
+    return [*findings, checked, *_members(files)]
+
+
+def never_working(facts: Facts, finding: Finding) -> Finding:
+    """Change the state WORKS to CHECKED if the facts come from a file."""
+    of_file = facts.file is not None and finding.state is State.WORKS
+    return replace(finding, state=State.CHECKED) if of_file else finding
+
+
+def _members(files: MemberFiles) -> Iterator[Finding]:
+    """Yield the finding that lists the members which the database knows."""
+
+    def described(member: Member) -> str:
+        notes = [f"{member.id:x}", *member.peer_urls]
+        notes += ["learner"] * member.is_learner
+        notes += ["this directory"] * bool(files.wal and files.wal.member_id == member.id)
+        return f"{member.name or 'one that has never started'} ({', '.join(notes)})"
+
+    if files.members:
+        number = format_count(len(files.members), "member")
+        listed = ", ".join(map(described, files.members))
+        yield Finding(State.CHECKED, f"the database lists {number}: {listed}.")

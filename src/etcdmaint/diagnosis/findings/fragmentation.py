@@ -1,0 +1,143 @@
+"""Builds the finding that a file has many free pages, and the step that gives them back. Pure.
+
+`conclusions.py` calls `fragmented`. The other modules that advise a defragmentation take its warnings and its
+duration from here. A voter is *due* if `ADVISED_DEFRAG_RULE` selects it, for example because over half of a
+large file is free.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from dataclasses import replace
+from fractions import Fraction
+
+from etcdmaint.defrag.rule import (
+    MemberSizes,
+    effective_quota,
+    evaluate,
+    is_fragmented,
+)
+from etcdmaint.diagnosis.analysis.block_time import blocked_seconds
+from etcdmaint.diagnosis.facts import Facts, Finding, Role, State, Step
+from etcdmaint.diagnosis.model.calls import ADVISED_DEFRAG_RULE, Verb
+from etcdmaint.diagnosis.remedies import cures
+from etcdmaint.diagnosis.remedies.defrag_steps import (
+    advised_run,
+    due_rule,
+    learners_of,
+    shrink_learners,
+    sparing_leases,
+)
+from etcdmaint.diagnosis.summary import MemberReport
+from etcdmaint.etcd.types import AlarmKind
+from etcdmaint.health.check_result import CheckName
+from etcdmaint.health.room.quota import NEARLY_FULL
+from etcdmaint.health.versions import find_hazards, parse_version
+from etcdmaint.quantities import format_size, rough_duration
+
+# As in the alert etcdDatabaseHighFragmentationRatio.
+_FRAGMENTED = Fraction(1, 2)
+_FRAGMENTED_BYTES = 100 << 20
+_UNSAFE = Step(
+    "This release can lose data if a member crashes while it is defragmented. Upgrade first, or save a "
+    "snapshot and accept that with --allow-unsafe-version.",
+    role=Role.WARNING,
+)
+
+
+def fragmented(facts: Facts) -> Iterator[Finding]:
+    """Yield a finding if a defragmentation would give much back.
+
+    It yields none under NOSPACE, or while a voter does not answer: the findings on those come first.
+    """
+    if AlarmKind.NOSPACE in facts.alarms or facts.silent:
+        return
+    # The finding on space has the steps for a learner that is nearly full.
+    learners = [
+        each for each in learners_of(facts) if each.usage <= NEARLY_FULL and _is_sparse(each)
+    ]
+    voters = [member for member in facts.measured if is_due(member)]
+    due = voters + learners
+    if not due:
+        return
+    worst = max(due, key=lambda member: member.reclaimable or 0)
+    # etcd is compacted at an interval, so its old revisions (*history*) rise and fall. `kept.least` is the
+    # least seconds of history at the peak.
+    if (pace := facts.pace) and pace.kept.regular:
+        # The bytes by which history still grows until its peak.
+        reused = pace.history_rate * pace.kept.least - pace.history
+        if 2 * reused > (worst.reclaimable or 0):
+            return  # History takes them again before the next compaction.
+    text = (
+        f"{format_size(worst.reclaimable or 0)} of {worst.name}'s {format_size(worst.db_size or 0)} are "
+        "free pages."
+    )
+    if _alerts(worst):
+        text += " The alert etcdDatabaseHighFragmentationRatio fires for this."
+    advice = (
+        f"Give them back to the disk. This starts without asking, and {blocking(facts)} for about "
+        f"{defrag_duration(facts)}:"
+    )
+    call = advised_run(facts, Verb.DEFRAG, due_rule(voters), accept_down=False)
+    steps = [
+        *unsafe_warning(facts),
+        *sparing_leases(facts, replace(facts.step(advice, call), gain=worst.reclaimable), voters),
+        cures.defrag_policy_step(facts),
+    ]
+    yield Finding(
+        State.WORKS,
+        text,
+        steps=(*(steps if voters else ()), *shrink_learners(facts, learners)),
+        of_space=True,
+    )
+
+
+def _sizes(member: MemberReport) -> MemberSizes:
+
+    quota = effective_quota(member.quota or 0)
+    return MemberSizes(member.db_size or 0, member.db_size_in_use or 0, quota)
+
+
+def _alerts(member: MemberReport) -> bool:
+    """Return whether the usual alert etcdDatabaseHighFragmentationRatio fires for this member."""
+    sizes = _sizes(member)
+    return is_fragmented(_FRAGMENTED, sizes) and (member.db_size_in_use or 0) > _FRAGMENTED_BYTES
+
+
+def is_due(member: MemberReport) -> bool:
+    """Return whether the member is a voter that the advised `defrag` command would defragment."""
+    return member.role != "learner" and _is_sparse(member)
+
+
+def _is_sparse(member: MemberReport) -> bool:
+    return evaluate(ADVISED_DEFRAG_RULE, _sizes(member))[0]
+
+
+def unsafe_flags(facts: Facts) -> list[str]:
+    """Return the flag --allow-unsafe-version, if `defrag` would refuse a member's release without it."""
+    return advised_run(facts, Verb.DEFRAG, accept_down=False).run_flags
+
+
+def unsafe_warning(facts: Facts) -> list[Step]:
+    """Return the warning on known defects of these releases, if any. It goes before each defragmentation."""
+    if unsafe_flags(facts):
+        return [_UNSAFE]
+    releases = sorted({each.version for each in facts.members if each.version})
+    hazards = [text for each in releases if parse_version(each) for _, text in find_hazards(each)]
+    upgrade = "" if AlarmKind.NOSPACE in facts.alarms else " If this can wait, upgrade first."
+    text = f"{'. '.join(hazards)}.{upgrade}"
+    return [Step(text, role=Role.WARNING, tells_of=CheckName.KNOWN_DEFECTS)] if hazards else []
+
+
+def blocking(facts: Facts) -> str:
+    """Say whom a defragmentation stops, as the predicate of a sentence.
+
+    A blocked member still votes, so writes go on through the others, also if it is needed for the majority.
+    """
+    return "stops every client" if len(facts.voters) == 1 else "blocks one member at a time"
+
+
+def defrag_duration(facts: Facts) -> str:
+    """Say how long the defragmentation of the slowest member takes."""
+    blocks = [blocked_seconds(facts, each, each.db_size_in_use or 0) for each in facts.measured]
+    return rough_duration(max([*blocks, 1.0]))

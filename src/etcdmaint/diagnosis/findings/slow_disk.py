@@ -1,0 +1,40 @@
+"""Builds the one finding for a slow disk, for `conclusions.py`. Pure.
+
+It has the figure of the worst member. The health checks have those of all members.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from etcdmaint.diagnosis.facts import Facts, Finding, Role, State, Step
+from etcdmaint.diagnosis.model.effects import Effect
+from etcdmaint.etcd import offline_commands
+from etcdmaint.health.check_result import Check, CheckName
+
+_ADVICE = (
+    "Find what else uses that disk (`iostat -x 1`), or move etcd's data directory to a fast disk of its own. "
+    f"`{offline_commands.COPY}` copies a stopped member's directory with its owner. "
+    "A defragmentation does not help."
+)
+
+
+def slow_now(facts: Facts) -> Iterator[Finding]:
+    """Yield the finding for a disk that is slow, as far as the latest measurements show."""
+    worst = facts.slow_disk
+    if (failed := _failed(facts)) and not (worst and worst.is_over):
+        state = State.AT_RISK if any(each.urgent for each in failed) else State.WORKS
+        step = Step(_ADVICE, effect=Effect.RESTARTS_MEMBERS)
+        yield Finding(state, f"slow disk. {worst or failed[0].message}.", steps=(step,))
+
+
+def slow_earlier(facts: Facts) -> Iterator[Finding]:
+    """Yield the finding for a disk that was slow, but not recently. It goes after all others."""
+    if _failed(facts) and (worst := facts.slow_disk) and worst.is_over:
+        step = Step(f"If it returns: {_ADVICE}", role=Role.DETAIL, effect=Effect.RESTARTS_MEMBERS)
+        yield Finding(State.WORKS, f"slow disk in the past. {worst}.", steps=(step,))
+
+
+def _failed(facts: Facts) -> list[Check]:
+    of_disk = CheckName.WAL_FSYNC, CheckName.BACKEND_COMMIT
+    return [each for each in facts.checks if each.name in of_disk and each.has_failed]

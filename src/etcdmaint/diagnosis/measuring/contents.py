@@ -1,0 +1,322 @@
+"""Measures what a running etcd stores, and adds it to the `Facts`, for `examination.py`.
+
+`ContentsReader.add_to` counts the *live* data (the current values), then the old revisions, and then looks
+closer at the largest groups of objects. An `Inventory` does the reading. Each part has a deadline. What was
+read by then is kept, and what is missing is listed in `unknown`.
+
+The inventory is `estimated` if it rests on a sample, `cut_short` if its count did not end, and `mixed` if some
+folders of an application stayed unexplored. Its `picks` are sampled values. A *writer* is the name under which
+a client wrote, and the *leader* is the writer of the most old bytes. Objects are *disposable* if deleting them
+is known to set nothing off. *Runs* are the workflow runs of Argo or Tekton.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import re
+from collections.abc import AsyncIterator, Callable, Iterable
+from contextlib import asynccontextmanager, suppress
+from dataclasses import dataclass, field, replace
+
+from etcdmaint.compaction.manual import History
+from etcdmaint.compression.resources import Keyspace
+from etcdmaint.compression.stored_value import Decrypt
+from etcdmaint.diagnosis.analysis.groups import (
+    may_be_deleted,
+    sample_to_judge,
+    table_row,
+    with_disposal,
+)
+from etcdmaint.diagnosis.facts import Evidence, Facts
+from etcdmaint.diagnosis.measuring import counts as evidence
+from etcdmaint.diagnosis.measuring import owners
+from etcdmaint.diagnosis.measuring.in_etcd import with_deletion_in_etcd
+from etcdmaint.diagnosis.measuring.inventory import Inventory
+from etcdmaint.diagnosis.old_revisions.estimate import OVERTIME_SECONDS
+from etcdmaint.errors import EtcdmaintError
+from etcdmaint.etcd.client import MemberClient
+from etcdmaint.etcd.link import Link
+from etcdmaint.etcd.types import AlarmKind
+from etcdmaint.health.check_result import CheckName
+from etcdmaint.health.room.quota import NEARLY_FULL
+from etcdmaint.purge.candidates.disposal import disposal_in
+from etcdmaint.purge.candidates.picks import ValueSample
+from etcdmaint.purge.candidates.submitters import MAX_OWNER_DEPTH
+from etcdmaint.purge.candidates.undeletable import orphaned_keys, waiting_for_finalizers
+from etcdmaint.quantities import format_list, format_size
+from etcdmaint.storage.account import LEASE_BYTES, LEASES, may_hold_leases
+from etcdmaint.storage.writes.activity import common_name
+
+_WHOSE_HISTORY = "Who wrote the old revisions"
+_FROM_A_SNAPSHOT = "`diagnose --file` reads all of them from a snapshot."
+_TOO_LITTLE = f"a sample explains too little. {_FROM_A_SNAPSHOT}"
+_COMPACTED = "etcd was compacted meanwhile. Run `diagnose` again."
+# For so many seconds in all, the search for deleted keys may hold up writes. Under NOSPACE there are none.
+_MAX_STALL = 0.25
+_MAX_STALL_WHEN_FULL = 6.0
+
+
+@asynccontextmanager
+async def best_effort(unknown: list[str], what: str, seconds: float) -> AsyncIterator[None]:
+    """End the block at an error or after so many seconds, and add `what` it was for to the `unknown`."""
+    try:
+        async with asyncio.timeout(seconds):
+            yield
+    except (EtcdmaintError, TimeoutError) as error:
+        unknown.append(f"{what}: {str(error) or f'it takes more than {seconds:g} s'}.")
+
+
+@dataclass(frozen=True, slots=True)
+class ContentsReader:
+    """Reads from a member with so many bytes `in_use`. Live data and history may take `seconds` each."""
+
+    client: MemberClient
+    in_use: int
+    keyspace: Keyspace
+    decrypt_for: Callable[[str, str], Decrypt | None]
+    seconds: float
+    unknown: list[str]
+    link: Link = field(default_factory=Link)
+
+    async def add_to(self, facts: Facts, history: History | None, put_bytes: int | None) -> Facts:
+        """Add live data, old revisions and leases. `put_bytes` were written since the member's start."""
+        compacted = history.compacted_revision if history else 0
+        reading = self.keyspace, self.decrypt_for
+        inventory = Inventory(self.client, self.in_use, *reading, self.link, compacted)
+        # Only the deadline should end a read: it may count millions of keys, or share a narrow link.
+        usual_timeout = self.client.read_timeout
+        self.client.read_timeout = self.seconds + 1
+        try:
+            facts = await self._measure(facts, inventory, history, put_bytes)
+        finally:
+            self.client.read_timeout = usual_timeout
+        if inventory.mixed and not inventory.cut_short:
+            self.unknown.append(
+                "What each folder takes: a sample could not tell all of them apart. `storage scan` counts them."
+            )
+        return replace(facts, live_sample=inventory.live_sample)
+
+    async def with_submitters(self, facts: Facts) -> Facts:
+        """Read the runs that own the largest or the most written objects. A failure leaves them unknown."""
+        reading = self.client, self.link, self.keyspace, self.decrypt_for
+        async with best_effort(self.unknown, "Who submits the runs", self.seconds / 2):
+            for _ in range(MAX_OWNER_DEPTH):
+                if wanted := owners.unread_runs(facts):
+                    facts = owners.with_runs(facts, await owners.read_from_member(*reading, wanted))
+        return facts
+
+    async def _measure(
+        self, facts: Facts, inventory: Inventory, history: History | None, put_bytes: int | None
+    ) -> Facts:
+        """Add the live data, old revisions, largest groups and leases, as far as each can be read."""
+        facts = await self._with_live(facts, inventory)
+        half = self.seconds / 2
+        if facts.live is None:
+            return facts
+        if history is None:
+            return await self._with_largest(facts, inventory)
+        unknown_history: list[str] = []
+        matters = self._history_matters(facts)
+        max_stall = _MAX_STALL_WHEN_FULL if AlarmKind.NOSPACE in facts.alarms else _MAX_STALL
+        async with best_effort(unknown_history, _WHOSE_HISTORY, self.seconds + OVERTIME_SECONDS):
+            await inventory.count_old(
+                history.compacted_revision, history.revision, max_stall if matters else 0
+            )
+        unexplained = self.in_use - facts.live - inventory.old_bytes
+        # Over a third of the bytes in use are unexplained, so the sample may have missed a few large values.
+        # If counts are slow, each page of a recount would hold up writes too.
+        may_recount = inventory.estimated and not (inventory.cut_short or inventory.has_stalled)
+        if may_recount and 3 * unexplained > self.in_use:
+            async with best_effort(self.unknown, "Whether a few values are large", half):
+                await inventory.recount_live()
+                facts = _with_inventory(facts, inventory)
+        facts = await self._with_largest(facts, inventory)
+        facts = self._with_old(facts, inventory, None if history.compacted_revision else put_bytes)
+        if may_hold_leases(self.in_use, inventory.live_size.likely):
+            async with best_effort(self.unknown, "How many leases there are", half):
+                leases = await self.client.lease_count(timeout=self.seconds)
+                facts = replace(facts, leases=leases, other={LEASES: leases * LEASE_BYTES})
+        if reason := self._why_writers_are_unknown(facts, inventory):
+            facts = replace(facts, rewritten=())
+            unknown_history = unknown_history or [f"{_WHOSE_HISTORY}: {reason}"]
+        if matters:
+            self.unknown.extend(unknown_history)
+        return facts
+
+    def _history_matters(self, facts: Facts) -> bool:
+        """Return whether a finding may depend on the old revisions, or name their writer."""
+        member = facts.fullest
+        if not (member and member.limit) or facts.alarms or facts.never_compacted:
+            return True
+        most_bytes = self.in_use - (facts.live or 0)
+        return (
+            (member.db_size or 0) > NEARLY_FULL * member.limit
+            or 3 * most_bytes > self.in_use
+            or 5 * most_bytes > member.limit
+            or any(each.name is CheckName.COMPACTION and each.has_failed for each in facts.checks)
+        )
+
+    def _why_writers_are_unknown(self, facts: Facts, inventory: Inventory) -> str:
+        """Return why no writer of old revisions may be named, or "" if the sample can be trusted."""
+        if inventory.was_compacted:
+            return _COMPACTED
+        unexplained = self.in_use - inventory.live_size.likely - inventory.old_bytes
+        unexplained -= sum(facts.other.values())
+        first_writer = sum(each.bytes or 0 for each in facts.rewritten[:1])
+        # A writer that the sample has missed could be the largest. So only what partly filled pages can
+        # add to the live data or to the old revisions may stay unexplained, or less than the first writer has.
+        tolerated = max(first_writer, inventory.live_size.likely // 4, inventory.old_bytes // 3)
+        if inventory.has_skipped_keys:
+            tolerated = first_writer
+        is_mostly_unexplained = 2 * unexplained > self.in_use
+        if inventory.has_unread_history and (unexplained > tolerated or is_mostly_unexplained):
+            return _TOO_LITTLE
+        if inventory.has_clear_leader or not facts.rewritten:
+            return ""
+        # In the order of the alphabet, since the order of their sizes is what is not known.
+        met = sorted({_place_and_writer(each) for each in facts.rewritten})
+        return f"a sample cannot tell who wrote most. It has met {format_list(met)}. {_FROM_A_SNAPSHOT}"
+
+    async def _with_live(self, facts: Facts, inventory: Inventory) -> Facts:
+        """Add the live data. If the count is cut short, use its partial result where that shows enough."""
+        errors: list[str] = []
+        async with best_effort(errors, "What fills etcd (`storage scan` counts it)", self.seconds):
+            await inventory.count_live()
+            return _with_inventory(facts, inventory)
+        with suppress(EtcdmaintError):
+            if inventory.keep_partial():
+                least, _, most = map(format_size, inventory.live_size.within(self.in_use))
+                self.unknown.append(
+                    f"Exactly w{errors[0][1:]} By what was read until then, live data takes {least} to {most}."
+                )
+                return _with_inventory(facts, inventory)
+        self.unknown.extend(errors)
+        return replace(facts, kubernetes=bool(inventory.live.groups.counts))
+
+    async def _with_largest(self, facts: Facts, inventory: Inventory) -> Facts:
+        """Add what the largest objects share, and whether they can be deleted, where that may be advised."""
+        member = facts.fullest
+        half = self.seconds / 2
+        if not (facts.largest and member):
+            return facts
+        if (
+            inventory.cut_short
+            and 2 * (inventory.live_size.likely + inventory.old_bytes) < self.in_use
+        ):
+            return replace(facts, largest=())  # What was not read may be larger.
+        largest_group = facts.largest[0]
+        # No deletion will be advised: the group takes under a tenth of the limit, and the file has room.
+        if 10 * (largest_group.bytes or 0) < (member.limit or 0) and member.usage <= NEARLY_FULL:
+            return facts
+        async with best_effort(self.unknown, "What the largest objects have in common", half):
+            largest = [await self._with_kin(facts, each, inventory) for each in facts.largest]
+            facts = replace(facts, largest=tuple(largest))
+        if facts.kubernetes and (facts.alarms or member.usage > NEARLY_FULL):
+            async with best_effort(
+                self.unknown, "Whether the largest objects are disposable", self.seconds
+            ):
+                largest = [
+                    await self._with_disposal(facts, each, inventory.picks)
+                    for each in facts.largest
+                ]
+                facts = replace(facts, largest=tuple(largest))
+            async with best_effort(
+                self.unknown, "Whether `storage purge --in-etcd` is safe", self.seconds
+            ):
+                reading = self.client, self.keyspace, self.decrypt_for
+                facts = await with_deletion_in_etcd(facts, *reading)
+        if member.usage > NEARLY_FULL:
+            async with best_effort(
+                self.unknown, "Whether the largest objects can be deleted", half
+            ):
+                stuck = await orphaned_keys(inventory.picks, self.client, largest_group.resource)
+                facts = replace(
+                    facts,
+                    undeletable=stuck
+                    or waiting_for_finalizers(inventory.picks, largest_group.resource),
+                )
+        return facts
+
+    async def _with_kin(self, facts: Facts, group: Evidence, inventory: Inventory) -> Evidence:
+        """Return the group with its subgroup (`Kin`), its workflow runs, and whether it may have finalizers."""
+        picks = inventory.picks
+        if not may_be_deleted(facts, group):
+            return group
+        # This kind is never known to be disposable. So look up the picks' controllers: a purge of finished
+        # objects leaves those whose custom controller has not finished.
+        if table_row(group) is None:
+            await picks.with_controllers(self.client, group.resource)
+        kin = picks.kin(group.resource, group.namespace, group.writer)
+        # The picks lie next to each other and are no random sample, so have etcd count the subgroup.
+        if kin and picks.are_neighbors:
+            kin = await picks.counted(inventory.count_keys, kin, group.resource, group.namespace)
+        may_have_finalizers = picks.may_have_finalizers(group.resource, kin)
+        runs = picks.runs(group.resource, group.namespace)
+        return replace(group, kin=kin, may_have_finalizers=may_have_finalizers, runs=runs)
+
+    async def _with_disposal(self, facts: Facts, group: Evidence, picks: ValueSample) -> Evidence:
+        """Return the group with an estimate of how much of it is known to be safe to delete."""
+        if not may_be_deleted(facts, group):
+            return group
+        sample = sample_to_judge(group, picks)
+        if not sample:
+            return group
+        keyspace, decrypt_for = picks.cluster_of(group.resource)
+        disposal = await disposal_in(self.client, keyspace, decrypt_for, sample, self.seconds / 5)
+        return with_disposal(group, disposal)
+
+    def _with_old(self, facts: Facts, inventory: Inventory, uncompacted_bytes: int | None) -> Facts:
+        """Add the size of the old revisions, and their writers if the sample explains over half of it.
+
+        `uncompacted_bytes` is all that was written since the member's start, if etcd was never compacted.
+        """
+        live = inventory.live_size.likely
+        non_live_bytes = max(self.in_use - live, 0)
+        old = attributed = min(inventory.old_bytes, non_live_bytes)
+        # Nothing was ever dropped, so all that was written and is not live is history, even if the sample
+        # missed it.
+        if uncompacted_bytes and not inventory.estimated:
+            old = max(old, min(uncompacted_bytes - live, non_live_bytes))
+        if 2 * attributed > old:
+            reading = self.keyspace, self.decrypt_for
+            rewritten = evidence.of_old(
+                inventory.old, attributed, *reading, inventory.deletions.have_left
+            )
+            rewritten = tuple(replace(each, sampled=inventory.old_sampled) for each in rewritten)
+            if inventory.old_sampled:
+                names = {common_name([key], self.keyspace) for key in inventory.stand_ins}
+                rewritten = _without_stand_ins(map(_without_serial, rewritten), names)
+            facts = replace(facts, rewritten=rewritten)
+        return replace(facts, old=old, old_is_partial=inventory.has_skipped_keys)
+
+
+def _place_and_writer(row: Evidence) -> str:
+    return f"{row.place} by {row.who}" if row.writer else row.place
+
+
+def _without_serial(row: Evidence) -> Evidence:
+    """Drop the digits that the sampled names share: other keys may have other digits."""
+    return replace(row, name=re.sub(r"\d+\*$", "*", row.name))
+
+
+def _without_stand_ins(rows: Iterable[Evidence], names: set[str]) -> tuple[Evidence, ...]:
+    """Name the folder in place of a key that only stands for others. Drop its row if it has no folder."""
+    result = []
+    for row in rows:
+        if row.name not in names:
+            result.append(row)
+        elif row.place != row.name:  # a Kubernetes object
+            result.append(replace(row, name="*"))
+        elif row.resource.endswith("/"):
+            result.append(replace(row, name=f"{row.resource}*"))
+    return tuple(result)
+
+
+def _with_inventory(facts: Facts, inventory: Inventory) -> Facts:
+    """Return the facts with the live data that the inventory has counted so far."""
+    facts = evidence.with_live(facts, inventory.live, inventory.samples, inventory.live_size)
+    # A recount was cut short, so another application's folders (`subtrees`) may have more keys than are shown.
+    if inventory.half_recounted:
+        rows = (replace(each, sampled=each.resource in facts.subtrees) for each in facts.largest)
+        facts = replace(facts, largest=tuple(rows))
+    return replace(facts, estimated=inventory.estimated)

@@ -1,0 +1,147 @@
+"""Compares the members' checksums of all keys and values (RPC HashKV), at one revision.
+
+This serves `diagnose --deep`. A member that computes its checksum blocks writes, as one that is defragmented
+does. So members are asked one at a time, with the lock, the health check and the time limit of a
+defragmentation.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from dataclasses import replace
+
+from etcdmaint.api.vocabulary import LOCK_KEY
+from etcdmaint.defrag.checks.checklist import HEALTH
+from etcdmaint.defrag.checks.context import CheckContext
+from etcdmaint.defrag.cluster.view import ClusterView, Connect
+from etcdmaint.defrag.duration.turn_limit import RESERVE
+from etcdmaint.defrag.locking.run_lock import RunLock
+from etcdmaint.defrag.member.turns import Turns
+from etcdmaint.defrag.record_writer import RecordWriter
+from etcdmaint.defrag.run import RunDependencies
+from etcdmaint.errors import (
+    ClusterNotHealthy,
+    ConnectionLost,
+    EtcdmaintError,
+    RPCTimeout,
+    StopRequested,
+)
+from etcdmaint.etcd.cluster import ClusterClient
+from etcdmaint.etcd.types import KeyValueHash
+from etcdmaint.health.consistency import Comparison, MembersDiffer, Replica, difference_of
+from etcdmaint.health.observation import Observation
+from etcdmaint.quantities import rough_duration
+from etcdmaint.task_group import TaskGroup
+
+
+async def compare_hashes(
+    deps: RunDependencies, *, connect: Connect = ClusterClient.connect
+) -> Comparison:
+    """Compare the voters' checksums. Whatever prevents that is returned as `unchecked`."""
+    deps = replace(deps, request=replace(deps.request, defragment=False))
+    record = RecordWriter(deps)
+    async with ClusterView(deps, record, None, connect) as view, TaskGroup() as group:
+        lock = RunLock(deps, record, view, break_lock=False)
+        hasher = _Hasher(lock)
+        keeper = group.create_task(lock.keep())
+        try:
+            return await hasher.compare()
+        except MembersDiffer as error:
+            return Comparison((error.difference,))
+        except EtcdmaintError as error:
+            return Comparison(unchecked=str(error))
+        finally:
+            keeper.cancel()
+            if not hasher.in_flight:
+                await lock.release()
+
+
+def judge_hashes(hashes: dict[Replica, KeyValueHash], revision: int) -> Comparison:
+    """Compare checksums of one revision. They cover history, so a compaction between two changes them."""
+    if len({each.compact_revision for each in hashes.values()}) > 1:
+        revisions = ", ".join(f"{r.name} {max(0, h.compact_revision)}" for r, h in hashes.items())
+        return Comparison(
+            unchecked=f"the members were compacted to different revisions ({revisions}); try again"
+        )
+    what = f"the checksum of their data at revision {revision}"
+    difference = difference_of(hashes, what, voters=len(hashes), show=lambda each: each.hash)
+    return Comparison((difference,) if difference else ())
+
+
+class _Hasher:
+    """Asks each voter for its checksum, while it holds the cluster's lock."""
+
+    def __init__(self, lock: RunLock) -> None:
+        self._lock = lock
+        self._deps = lock.deps
+        self._view = lock.view
+        self.in_flight = False
+        """Whether a member may still be computing: the lock is then left to expire."""
+
+    async def compare(self) -> Comparison:
+        """Take the lock, and compare the voters, the leader last. A difference must be seen twice."""
+        observation = await CheckContext(self._lock).require(HEALTH)
+        if len(observation.voters) == 1:
+            return Comparison(unchecked="there is one voter, and no other to compare it with")
+        voters = sorted((m.id for m in observation.voters), key=lambda i: i == observation.leader)
+        timeouts = {voter: await self._time_limit(observation, voter) for voter in voters}
+        await self._lock.take()
+        first = await self._compare_once(timeouts)
+        if not first.differences:
+            return first
+        again = await self._compare_once(timeouts)
+        if again.differences:
+            return again
+        return Comparison(unchecked=f"seen once and not confirmed: {first.differences[0].message}")
+
+    async def _time_limit(self, observation: Observation, member_id: int) -> float:
+        """Return the timeout of the member's call, which reads what a defragmentation reads.
+
+        Raise ClusterNotHealthy if the call may take longer than the member may be blocked.
+        """
+        status = observation.status(member_id)
+        size = status.db_size_in_use if status else 0
+        full = observation.is_full
+        expected, budget = await Turns(self._lock).estimate(member_id, size, full=full)
+        # `budget` is how long a member may be blocked. It must be 1.5 times (`RESERVE`) the expected time.
+        if budget.seconds is not None and RESERVE * expected > budget.seconds:
+            raise ClusterNotHealthy(
+                "TurnTooLong",
+                f"{observation.name(member_id)} may need {rough_duration(RESERVE * expected)} for its "
+                f"checksum, and {budget.source} allows {rough_duration(budget.seconds)}; "
+                f"{self._view.target.fields.max_turn} sets another limit",
+            )
+        return self._view.allow(member_id, size, expected)
+
+    async def _compare_once(self, timeouts: dict[int, float]) -> Comparison:
+        """Ask each member for its checksum at the revision that the first one has, and judge the results."""
+        hashes: dict[Replica, KeyValueHash] = {}
+        revision = 0
+        for member_id, timeout in timeouts.items():
+            observation = await self._healthy()
+            client = self._view.cluster.client(member_id)
+            # After a linearizable read the member has reached the revision.
+            response = await client.range(LOCK_KEY, timeout=self._deps.timing.rpc_timeout)
+            revision = revision or response.header.revision
+            await self._lock.assert_ours(client)
+            replica = Replica(observation.name(member_id), client, member_id)
+            try:
+                hashes[replica] = await client.hash_kv(revision, timeout=timeout)
+            except (RPCTimeout, ConnectionLost, asyncio.CancelledError):
+                self.in_flight = True
+                raise
+        return judge_hashes(hashes, revision)
+
+    async def _healthy(self) -> Observation:
+        """Pass the health check; the member that was asked last may have to catch up first."""
+        clock = self._deps.clock
+        timing = self._deps.timing
+        deadline = clock.monotonic() + timing.answer_limit
+        while not self._deps.stop.is_set():
+            try:
+                return await CheckContext(self._lock).require(HEALTH)
+            except ClusterNotHealthy as error:
+                if isinstance(error, MembersDiffer) or clock.monotonic() >= deadline:
+                    raise
+            await clock.sleep(timing.queue_interval)
+        raise StopRequested("asked to stop")

@@ -1,0 +1,347 @@
+"""Measures what takes the space in a running member's file, within seconds.
+
+etcd reports only the total. *Live* data, the current values, is read here: whole if the file is small, and
+otherwise as a sample. `_old_revisions` then samples the history. `_measuring/contents.py` calls the steps of an
+`Inventory`, each with a deadline, and turns the results into facts.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Callable, Iterable, Sequence
+from contextlib import aclosing, suppress
+from dataclasses import replace
+from random import Random
+
+from etcdmaint.compression.resources import OTHERS, Keyspace
+from etcdmaint.compression.stored_value import Decrypt
+from etcdmaint.diagnosis.model.deletions import DeletionHistory
+from etcdmaint.diagnosis.old_revisions.draws import KeptHistory
+from etcdmaint.diagnosis.old_revisions.estimate import OldRevisionEstimate
+from etcdmaint.diagnosis.old_revisions.key_history import KeyHistory, Sample
+from etcdmaint.diagnosis.old_revisions.live_keys import LiveKeys
+from etcdmaint.diagnosis.old_revisions.past_reader import probed_reader
+from etcdmaint.diagnosis.old_revisions.rounds import MIN_ROUNDS
+from etcdmaint.errors import RevisionCompacted
+from etcdmaint.etcd.client import MemberClient
+from etcdmaint.etcd.link import Link
+from etcdmaint.etcd.ranges import RangeReader
+from etcdmaint.etcd.types import KeyValue, prefix_end
+from etcdmaint.purge.candidates.picks import ValueSample
+from etcdmaint.storage.footprint import ByteRange, Footprint
+from etcdmaint.storage.groups import By, Grouper
+from etcdmaint.storage.sampling.estimate import ResourceSample
+from etcdmaint.storage.sampling.live_sample import LiveSample, Sampling
+from etcdmaint.storage.sampling.parts import RangeSampler, SampledRange, add_resource, weighted
+from etcdmaint.storage.scan import EVERYTHING, Span
+from etcdmaint.storage.usage import Usage, file_bytes
+from etcdmaint.storage.writes.watch_cost import present_revision
+
+READ_WHOLE_BYTES = 128 << 20
+"""Up to this size in use, every value is read, unless that takes too long."""
+# A whole read that takes longer gives way to a sample, which needs the rest of the count's time.
+_READ_SECONDS = 3.0
+
+Weighted = list[tuple[KeyValue, int]]
+"""Revisions, each with its weight: the number of revisions that it represents."""
+
+
+class Inventory:
+    """Measures one member that has `in_use` bytes. Its methods raise EtcdError and KmsUnavailable.
+
+    `count_live` fills these attributes:
+
+    - `live`: the counted keys and values. They are exact unless `estimated`.
+    - `live_size`: the range of bytes that they take of the file.
+    - `samples`: the resources that were only sampled.
+    - `picks`: some values, from which to learn what the largest objects have in common.
+    - `cut_short`: whether the count has not ended. `mixed`: whether it has left folders of an application
+      unexplored. In both cases, `live_size` reaches up to the size in use.
+
+    `count_old` fills these:
+
+    - `old`: a sample of the old revisions. `old_sampled`: whether keys are missing from it.
+    - `old_bytes`: the estimated size of all old revisions.
+    - `deletions`: which of them a deletion has left. It needs the revision to which the member is `compacted`.
+    """
+
+    def __init__(
+        self,
+        client: MemberClient,
+        in_use: int,
+        keyspace: Keyspace,
+        decrypt_for: Callable[[str, str], Decrypt | None],
+        link: Link,
+        compacted: int,
+    ) -> None:
+        self.live = Usage(keyspace, decrypt_for)
+        self.live_size = Footprint().estimate()
+        self.samples: list[ResourceSample] = []
+        self.live_sample: LiveSample | None = None
+        """The sample of the live data, once it is finished."""
+        self.picks = ValueSample(in_use, keyspace, decrypt_for)
+        self.old: Sample = []
+        self.old_bytes = 0
+        self.stand_ins = set[bytes]()
+        """The keys in `old` that stand for many others, and must not be blamed themselves."""
+        self.deletions = DeletionHistory(keyspace, decrypt_for, compacted)
+        self.estimated = self.old_sampled = self.cut_short = self.mixed = False
+        self.half_recounted = False
+        """Whether a recount was cut short, so that a folder may have more keys than `live` gives it."""
+        self.has_unread_history = False
+        """Whether the sample of old revisions may have missed a writer."""
+        self.has_skipped_keys = False
+        """Whether that sample has left out deleted keys, whose search was too costly or has ended early."""
+        self.has_stalled = False
+        """Whether that search has ended because etcd passes its keys so slowly."""
+        self.has_clear_leader = True
+        """Whether that sample is precise enough to tell who wrote most."""
+        self.was_compacted = False
+        """Whether a compaction has dropped the history before it was sampled."""
+        self._link = link
+        self._sampling = Sampling(RangeSampler(client, keep_values=True, link=self._link))
+        self._client = client
+        self._in_use = in_use
+        self._compacted = compacted
+        self._decoding = keyspace, decrypt_for
+        self._live_keys = LiveKeys()
+        self._with_namespace_count = set[int]()
+        self._is_recounted = False
+
+    async def count_live(self) -> None:
+        """Measure the live data: read all of it if that is quick, else sample it. Needs no quorum."""
+        if self._in_use <= READ_WHOLE_BYTES:
+            footprint = Footprint()
+            chunks = RangeReader(self._client, low_memory=True).read(*EVERYTHING, 0)
+            with suppress(TimeoutError):
+                async with asyncio.timeout(_READ_SECONDS), aclosing(chunks):
+                    async for chunk in chunks:
+                        self._add((entry, 1) for entry in chunk.entries)
+                        footprint.add(chunk.entries)
+                self.live_size = footprint.estimate()
+                return
+        await self._sampling.count(self._decoding[0])
+        await self._sampling.refine(largest_first=True)
+        self.live_sample = LiveSample(self._sampling.resources)
+        self._use_sample()
+        await self._link.each(self._count_namespace, range(len(self.samples)))
+        least, likely, most = self.live_size
+        # The estimate is over a third above all that is in use, or its range is wider than that size.
+        if 3 * likely > 4 * self._in_use or most - least > self._in_use:
+            # The sample has met a rare large value, and cannot tell how many there are.
+            await self.recount_live()
+
+    async def _count_namespace(self, index: int) -> None:
+        """Have etcd count the keys in the main namespace of one sampled resource."""
+        self.samples[index] = await self.samples[index].counted(self._client)
+        self._with_namespace_count.add(index)
+
+    def keep_partial(self) -> bool:
+        """Use what `count_live` had read when it was cut short. Return whether that shows what fills etcd.
+
+        Values that were not read may be of any size. So `live_size` reaches up to the size in use.
+        """
+        if not self.estimated:
+            parts = [part for parts in self._sampling.resources.values() for part in parts]
+            least = likely = self.live.bytes
+            if self._sampling.is_counted or sum(part.size for part in parts) > likely:
+                self._use_sample()
+                likely = self.live_size.likely
+                resources = self._sampling.resources.values()
+                least = min(self.live_size.least, sum(map(_min_bytes, resources)))
+            self.live_size = ByteRange(least, likely, max(likely, self._in_use))
+            # `are_neighbors`: the picked values lie next to each other, so they are no random sample.
+            self.estimated = self.cut_short = self.picks.are_neighbors = True
+        # The first keys of a resource are all in one namespace. So name a namespace only if it was counted.
+        self.samples = [
+            each
+            if index in self._with_namespace_count
+            else replace(each, in_group=0, group_bytes=0)
+            for index, each in enumerate(self.samples)
+        ]
+        # It suffices if all keys were counted, or if what was read explains over half of the size in use.
+        return self._sampling.is_counted or 2 * self.live_size.likely > self._in_use
+
+    def _use_sample(self) -> None:
+        """Replace all counts of live data by those that the sample gives."""
+        keyspace, decrypt_for = self._decoding
+        grouper = Grouper(keyspace, By.WRITER, decrypt_for)
+        footprint = Footprint()
+        samples = (ResourceSample.of(grouper, *each) for each in self._sampling.resources.items())
+        self.samples = sorted(samples, key=lambda each: -each.bytes)
+        self.live = Usage(*self._decoding)
+        self._live_keys = LiveKeys(self.samples)
+        self.picks = ValueSample(self._in_use, *self._decoding)
+        self.deletions = DeletionHistory(*self._decoding, self._compacted)
+        for each in self.samples:
+            self._add(_add_to_footprint(each, footprint), _unread_span(each))
+        self._set_live_size(footprint, self.samples)
+        self.estimated = self.picks.are_neighbors = True
+
+    def _set_live_size(self, footprint: Footprint, sampled: Iterable[ResourceSample]) -> None:
+        """Set `live_size` and `mixed`. The values of folders that the sample has missed may be of any size."""
+        self.live_size = footprint.estimate()
+        mixed = self._sampling.mixed
+        self.mixed = any(each.span in mixed for each in sampled)
+        if self.mixed:
+            resources = self._sampling.resources
+            explored = {span: parts for span, parts in resources.items() if span not in mixed}
+            certain_bytes = LiveSample(explored).size.least + sum(
+                _min_bytes(resources[span]) for span in mixed
+            )
+            least, likely, most = self.live_size
+            self.live_size = ByteRange(min(least, certain_bytes), likely, max(most, self._in_use))
+
+    async def recount_live(self) -> None:
+        """Replace samples, which can miss a few large values, by what can be read in a few seconds.
+
+        The resources that look smallest come first: they are quickly read unless they hide such values.
+        A crowded one keeps its sample: it cannot be read in that time. A second call does nothing.
+        """
+        if self._is_recounted:
+            return
+        live = Usage(*self._decoding)
+        footprint = Footprint()
+        remaining = list(self.samples)
+        reader = RangeReader(self._client, low_memory=True)
+        clock = asyncio.get_running_loop().time
+        deadline = clock() + _READ_SECONDS
+        timed_out = False
+        unread = list[ResourceSample]()
+        while not timed_out and (readable := [each for each in remaining if not each.is_crowded]):
+            remaining.remove(sample := readable[-1])
+            keys_read = list[bytes]()
+            chunks = reader.read(*sample.span, 0)
+            try:
+                async with asyncio.timeout_at(deadline), aclosing(chunks):
+                    async for chunk in chunks:
+                        keys_read += [entry.key for entry in chunk.entries]
+                        footprint.add(chunk.entries)
+                        for entry in chunk.entries:
+                            live.add(entry)
+            except TimeoutError:
+                timed_out = True
+                unread.append(sample)
+                footprint.add_sample(_add_rest(sample, keys_read, live))
+        for sample in remaining:
+            unread.append(sample)
+            for entry, number in _add_to_footprint(sample, footprint):
+                live.add(entry, number, _unread_span(sample))
+        self._is_recounted = True
+        self.live = live
+        self.samples = remaining
+        self.estimated = bool(unread)
+        self.half_recounted = timed_out
+        self._set_live_size(footprint, unread)
+
+    def _add(self, entries: Iterable[tuple[KeyValue, int]], among: Span | None = None) -> None:
+        for entry, number in entries:
+            self.live.add(entry, number, among)
+            self.picks.add((entry,), number)
+            self.deletions.count_live(entry, number)
+            self._live_keys.add(entry, number)
+
+    async def count_old(self, compacted: int, revision: int, max_stall: float) -> None:
+        """Estimate the old revisions from `compacted` up to `revision`. Call `count_live` first.
+
+        The search for deleted keys ends once it has held up writes for `max_stall` seconds. With 0 there is
+        none.
+        """
+        non_live_bytes = self._in_use - self.live_size.likely
+        # Less than a tenth is no cause, and is within the error of a sample.
+        negligible = self._in_use // 10 if self.samples else 0
+        if non_live_bytes <= negligible or revision <= max(compacted, 1):
+            return
+        # The revision may be another member's, which is ahead of this one.
+        kept = KeptHistory(max(compacted, 1), min(revision, await present_revision(self._client)))
+        if kept.length <= 0:
+            return
+        keyspace, decrypt_for = self._decoding
+        reader = await probed_reader(self._client, self._link, max_stall)
+        random = Random(kept.head)  # noqa: S311  # an unchanged etcd gets the same draws
+        history = KeyHistory(reader, kept, self.deletions, random)
+        grouper = Grouper(keyspace, By.WRITER, decrypt_for)
+        estimate = OldRevisionEstimate(self._live_keys, history, grouper, non_live_bytes)
+        try:
+            await estimate.run()
+        except RevisionCompacted:
+            self.was_compacted = len(estimate.rounds) < MIN_ROUNDS
+        finally:
+            # Also if the caller's deadline ends it: the finished rounds are an estimate too.
+            self.old = estimate.rounds.sample
+            self.old_bytes = estimate.rounds.bytes
+            self.stand_ins = history.stand_ins(self.old)
+            self.old_sampled = not estimate.is_exact
+            self.has_unread_history = estimate.may_have_missed_keys
+            self.has_stalled = reader.has_stalled
+            self.has_skipped_keys = estimate.has_skipped_keys or (
+                len(estimate.rounds) < MIN_ROUNDS and not self.was_compacted
+            )
+            self.has_clear_leader = estimate.has_clear_leader
+            self.deletions.count_deleted(self.old)
+        with suppress(RevisionCompacted, TimeoutError):
+            # Exact counts show whether new keys have replaced the deleted ones.
+            for prefix in self.deletions.prefixes():
+                is_crowded = any(each.span[0].startswith(prefix) for each in self._crowded)
+                if reader.may_pass_crowds or not is_crowded:
+                    span = (prefix, prefix_end(prefix)) if prefix else EVERYTHING
+                    before, _ = await reader.count(span, compacted)
+                    after, _ = await reader.count(span, kept.head)
+                    self.deletions.compare(prefix, before - after)
+
+    @property
+    def _crowded(self) -> list[ResourceSample]:
+        return [each for each in self.samples if each.is_crowded]
+
+    async def count_keys(self, prefix: bytes) -> int:
+        """Count the live keys with a prefix, which lies within one resource."""
+        span = prefix, prefix_end(prefix)
+        for each in self._crowded:
+            if each.span[0] <= prefix < each.span[1]:
+                return await each.count_keys(self._client, span)
+        return (await self._client.range(*span, count_only=True, serializable=True)).count
+
+
+def _add_to_footprint(resource: ResourceSample, footprint: Footprint) -> Weighted:
+    """Add a sampled resource to a footprint. Return each value that was read, with its weight."""
+    add_resource(footprint, resource.parts)
+    return [row for part in resource.parts for row in weighted(part.read, part.count)]
+
+
+def _add_rest(resource: ResourceSample, keys_read: Sequence[bytes], live: Usage) -> Weighted:
+    """Extrapolate the values behind the first `keys_read` of a resource. Add them to `live`, and return them.
+
+    etcd has counted the keys of the main namespace. The others may be in any namespace, and are given to none.
+    """
+    last_key = keys_read[-1] if keys_read else b""
+    namespace = resource.group.namespace
+    prefix = resource.span[0] + namespace.encode() + b"/" if namespace else b""
+    inside = [entry for entry in resource.entries if entry.key.startswith(prefix)]
+    outside = [entry for entry in resource.entries if not entry.key.startswith(prefix)]
+    unread = max(resource.values - len(keys_read), 0)
+    read_inside = sum(key.startswith(prefix) for key in keys_read)
+    unread_inside = min(max(resource.in_group - read_inside, 0), unread) if inside else 0
+    added: Weighted = []
+    for entries, values, name in (
+        (inside, unread_inside, ""),
+        (outside or inside, unread - unread_inside, OTHERS),
+    ):
+        rows = weighted([each for each in entries if each.key > last_key] or entries, values)
+        for entry, number in rows:
+            live.add_all((entry,), number, _unread_span(resource), namespace=name)
+        added += rows
+    return added
+
+
+def _unread_span(resource: ResourceSample) -> Span | None:
+    """Return the range of keys that the resource's sampled values represent; None if all were read."""
+    return resource.span if any(part.unread for part in resource.parts) else None
+
+
+def _min_bytes(parts: Sequence[SampledRange]) -> int:
+    """Return the bytes of a resource, if no unread value is smaller than the smallest that was read.
+
+    Values that were read from only one range of keys represent no others.
+    """
+    sizes = [file_bytes(size) for part in parts for size in part.sizes]
+    return sum(sizes) + (len(parts) > 1) * sum(part.unread for part in parts) * min(sizes)

@@ -1,0 +1,78 @@
+"""Names who wrote most of the latest revisions, in the moment before a compaction drops them.
+
+Quota protection, in the operator and on the command line, reports that as the cause of an incident.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import re
+from contextlib import aclosing, suppress
+
+from etcdmaint.api.protection import IncidentCause
+from etcdmaint.clock import SystemClock
+from etcdmaint.compaction.manual import read_history
+from etcdmaint.compression.resources import Keyspace
+from etcdmaint.diagnosis.analysis.top_writers import top_by_bytes
+from etcdmaint.diagnosis.model.ties import ActivityWithTies
+from etcdmaint.errors import EtcdmaintError
+from etcdmaint.etcd.client import MemberClient
+from etcdmaint.storage.writes.activity import Activity
+from etcdmaint.storage.writes.latest_changes import MOST_BYTES, MOST_REVISIONS, latest_changes
+
+_SECONDS = 2.0
+_MIN_SHARE = 0.001
+"""Of the size in use. A whole history that has less explains nothing, as after another client's compaction."""
+_LONGEST_NAME = 253
+
+
+async def latest_writer(member: MemberClient, prefix: str) -> IncidentCause | None:
+    """Return the group that wrote most of the latest revisions; None if those show nothing.
+
+    It reads for at most two seconds and about 8 MiB. The result has no value and no name of an object.
+    """
+    activity = None
+    min_bytes = 0.0
+    with suppress(EtcdmaintError, TimeoutError):
+        async with asyncio.timeout(_SECONDS):
+            history = await read_history(member)
+            if history.kept <= MOST_REVISIONS:
+                min_bytes = min(MOST_BYTES / 8, _MIN_SHARE * (await member.status()).db_size_in_use)
+            async with aclosing(
+                latest_changes(member, history.revision, history.kept - 1)
+            ) as windows:
+                async for changes in windows:
+                    activity = ActivityWithTies(
+                        SystemClock(), Keyspace(prefix.encode()), lambda _group, _resource: None
+                    )
+                    activity.add(entry for entry in changes if entry.version)
+    if activity is None or _written_bytes(activity) <= min_bytes:
+        return None
+    top_group = top_by_bytes(activity)[0]
+    # Kubernetes dates a write to the second, so two managers can both be the latest.
+    writers = {
+        _without_names(each, activity) for each in (top_group.writer, *top_group.other_writers)
+    }
+    return IncidentCause(
+        resource=top_group.resource[:_LONGEST_NAME],
+        namespace=top_group.namespace[:_LONGEST_NAME] or None,
+        writer=" or ".join(sorted(writers))[:_LONGEST_NAME] or None,
+        percent=top_group.percent,
+    )
+
+
+def _without_names(writer: str, activity: Activity) -> str:
+    """Return the writer's name without what may name a Secret.
+
+    Owners (Kind/name) and External Secrets put a name after a slash. A written Secret's name becomes "*".
+    """
+    writer = writer.partition("/")[0]
+    keys = (key for each in activity.groups.values() for key in each.keys if b"/secrets/" in key)
+    names = {key.rpartition(b"/")[2].decode(errors="replace") for key in keys}
+    for name in sorted((each for each in names if each and each in writer), key=len, reverse=True):
+        writer = re.sub(rf"(?<![a-z0-9]){re.escape(name)}(?![a-z0-9])", "*", writer)
+    return writer
+
+
+def _written_bytes(activity: Activity) -> float:
+    return sum(each.bytes for each in activity.groups.values())

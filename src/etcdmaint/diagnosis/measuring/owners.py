@@ -1,0 +1,118 @@
+"""Reads the workflow runs that own the objects of a diagnosis, to name who submits them.
+
+The runs are those of Argo or Tekton, and can be owned by further runs. So `contents.py` (for a member) and
+`file_examination.py` (for a file) repeat three steps: `unread_runs`, read those, and `with_runs`. An *outline*
+is the few fields of an object that a diagnosis needs.
+
+A group's `runs.unread` are the owners that still have to be read. A resource with a "/" has the prefix of
+another cluster in this etcd. `facts.largest`, `growing` and `rewritten` are the groups with the most live data,
+present writes and old revisions.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Collection, Mapping
+from dataclasses import replace
+from typing import TYPE_CHECKING
+
+from etcdmaint.compression.resources import Keyspace, Location
+from etcdmaint.compression.stored_value import Decrypt, examine
+from etcdmaint.diagnosis.facts import Evidence, Facts
+from etcdmaint.etcd.types import KeyValue
+from etcdmaint.purge.outline import Outline, outline_of
+from etcdmaint.purge.safety.helm_releases import HelmReleases
+
+if TYPE_CHECKING:
+    from etcdmaint.etcd.client import MemberClient
+    from etcdmaint.etcd.link import Link
+    from etcdmaint.etcd.snapshot.database_file import DatabaseFile
+
+Outlines = Mapping[Location, Outline | None]
+"""The objects that exist. One that cannot be read has None."""
+_DecryptFor = Callable[[str, str], Decrypt | None]
+
+
+def unread_runs(facts: Facts) -> set[Location]:
+    """Return the runs whose submitter a plan may name. Those of another cluster in this etcd are left out."""
+    groups = (*facts.largest, *facts.growing[:1], *facts.rewritten[:1])
+    ours = (each.runs for each in groups if each.runs and "/" not in each.resource)
+    return {location for runs in ours for location in runs.unread}
+
+
+def with_runs(facts: Facts, owners: Outlines) -> Facts:
+    """Add what was read of the `unread_runs`."""
+
+    def completed(groups: tuple[Evidence, ...]) -> tuple[Evidence, ...]:
+        return tuple(
+            replace(each, runs=each.runs.with_owners(owners))
+            if each.runs and "/" not in each.resource
+            else each
+            for each in groups
+        )
+
+    return replace(
+        facts,
+        largest=completed(facts.largest),
+        growing=completed(facts.growing),
+        rewritten=completed(facts.rewritten),
+    )
+
+
+async def read_from_member(
+    client: MemberClient,
+    link: Link,
+    keyspace: Keyspace,
+    decrypt_for: _DecryptFor,
+    wanted: Collection[Location],
+) -> Outlines:
+    """Read these objects. Raises EtcdError and KmsUnavailable."""
+    outlines = {}
+
+    async def read(location: Location) -> None:
+        for entry in (await client.range(keyspace.key(location), serializable=True)).kvs:
+            outlines[location] = _outline(location, entry, decrypt_for)
+
+    await link.each(read, sorted(wanted))
+    return outlines
+
+
+def read_from_file(
+    file: DatabaseFile, keyspace: Keyspace, decrypt_for: _DecryptFor, wanted: Collection[Location]
+) -> Outlines:
+    """Read these objects in one more pass. Raises InvalidInput and KmsUnavailable."""
+    keys = {keyspace.key(location): location for location in wanted}
+    folders = tuple({keyspace.prefix(location.group, location.resource) for location in wanted})
+    # A member that has written meanwhile may have used the pages again, which would look like damage.
+    if not keys or (file.may_change and file.has_changed()):
+        return dict.fromkeys(wanted)
+    outlines = {
+        location: _outline(location, entry, decrypt_for)
+        for revisions in file.revisions(folders)
+        for entry in revisions.current
+        if (location := keys.get(entry.key))
+    }
+    # A damaged page may have held the others.
+    return dict.fromkeys(wanted) | outlines if file.fault() else outlines
+
+
+def read_releases_from_file(
+    file: DatabaseFile, keyspace: Keyspace, decrypt_for: _DecryptFor, wanted: Collection[Location]
+) -> HelmReleases | None:
+    """Read the revisions of these Helm releases in one more pass. Return None if the file cannot tell.
+
+    Raises InvalidInput and KmsUnavailable.
+    """
+    if not wanted or (file.may_change and file.has_changed()):
+        return None
+    releases = HelmReleases()
+    for revisions in file.revisions(tuple(map(keyspace.key, wanted))):
+        for entry in revisions.current:
+            if location := keyspace.locate(entry.key):
+                releases.add(location, _outline(location, entry, decrypt_for))
+    return None if file.fault() else releases
+
+
+def _outline(location: Location, entry: KeyValue, decrypt_for: _DecryptFor) -> Outline | None:
+    return outline_of(
+        location, examine(entry.value, entry.key, decrypt_for(location.group, location.resource))[1]
+    )

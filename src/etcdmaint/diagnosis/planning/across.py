@@ -1,0 +1,158 @@
+"""Makes the steps of all findings fit together, as the last stage of `conclusions.findings_of`. Pure.
+
+Each finding has chosen its steps without knowing the others. The rules here remove duplicates, reorder, and add
+warnings. They go by a step's `Effect` and `Role`, never by its text. An `Advice` is a step together with its
+warnings, notes, sequels and alternatives.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from dataclasses import replace
+from itertools import takewhile
+
+from etcdmaint.diagnosis.analysis.space_analysis import SpaceAnalysis
+from etcdmaint.diagnosis.analysis.step_groups import Advice, group_steps
+from etcdmaint.diagnosis.facts import Facts, Finding, Role, State, Step
+from etcdmaint.diagnosis.findings import members
+from etcdmaint.diagnosis.model.effects import Effect
+from etcdmaint.diagnosis.planning.lossless import defragmentation_suffices
+from etcdmaint.diagnosis.planning.plan import CALM_STATES
+from etcdmaint.diagnosis.remedies import cures
+
+_AdviceByFinding = list[list[Advice]]
+_OLD_REVISIONS = "First check how long the application needs old revisions."
+
+
+def reconcile_findings(facts: Facts, findings: Sequence[Finding]) -> tuple[Finding, ...]:
+    """Make the findings' steps fit together, and put the worst finding first."""
+    findings = sorted(findings, key=_urgency)
+    advice_lists = [group_steps(each.steps) for each in findings]
+    # The finding on space has weighed the most, so its steps are those that stay.
+    ranked = [
+        advice_lists[n]
+        for n in sorted(range(len(advice_lists)), key=lambda n: _precedence(findings[n]))
+    ]
+    for effect in (Effect.DEFRAGMENTS, Effect.RAISES_QUOTA):
+        _only_in_one(ranked, effect)
+    # If a defragmentation alone makes room, it need not wait for a compaction, which loses history.
+    if not (facts.fullest and defragmentation_suffices(SpaceAnalysis(facts, facts.fullest))):
+        _compact_first(advice_lists)
+    return tuple(
+        replace(
+            finding,
+            steps=tuple(_with_caveats(facts, _majority_first(facts, _writer_first(advice)))),
+        )
+        for finding, advice in zip(findings, advice_lists, strict=True)
+    )
+
+
+def _urgency(finding: Finding) -> tuple[int, bool]:
+    """Return the sort key of a finding: its state, and then whether it stops a writer, which cannot wait."""
+    stops = any(
+        each.role is Role.CURE and Effect.STOPS_WRITER in each.effect for each in finding.steps
+    )
+    return list(State).index(finding.state), not stops
+
+
+def _precedence(finding: Finding) -> tuple[bool, bool]:
+    """Return the sort key for whose duplicate step stays: urgent findings first, and then that on space."""
+    return finding.state in CALM_STATES, not finding.of_space
+
+
+def _with_effect(advice: list[Advice], effect: Effect) -> list[Advice]:
+    """Return the advice that has this effect, without the details."""
+    return [each for each in advice if each.role is not Role.DETAIL and each.does(effect)]
+
+
+def _only_in_one(ranked: _AdviceByFinding, effect: Effect) -> None:
+    """Remove the advice with this effect from all lists but the first that has it.
+
+    Each defragmentation blocks the members, and each new quota restarts them.
+    """
+    for advice in [each for each in ranked if _with_effect(each, effect)][1:]:
+        for each in _with_effect(advice, effect):
+            advice.remove(each)
+
+
+def _compact_first(lists: _AdviceByFinding) -> None:
+    """Copy a later finding's compaction before each earlier defragmentation, in place.
+
+    What a compaction frees after the defragmentation would stay in the file.
+    """
+    compacting = next((each for each in lists if _with_effect(each, Effect.COMPACTS)), None)
+    if compacting is None:
+        return
+    for advice in takewhile(lambda each: each is not compacting, lists):
+        for shrink in _with_effect(advice, Effect.DEFRAGMENTS):
+            if _with_effect(advice, Effect.RESTORES_MEMBER):
+                # It was only offered in case there is no other way to make room.
+                advice.remove(shrink)
+            else:
+                first = _with_effect(compacting, Effect.COMPACTS)[0]
+                advice.insert(advice.index(shrink), first.as_role(shrink.role))
+
+
+def _writer_first(advice: list[Advice]) -> list[Advice]:
+    """Move the preparation that stops a writer to the front: that writer's raft log may overload a member."""
+    first = [
+        each for each in advice if each.role is Role.PREPARATION and each.does(Effect.STOPS_WRITER)
+    ]
+    return first + [each for each in advice if each not in first]
+
+
+def _majority_first(facts: Facts, advice: list[Advice]) -> Iterator[Step]:
+    """Yield the steps, with missing members brought back before the others restart or are blocked.
+
+    Only a rescue under NOSPACE does not wait for that.
+    """
+    is_back = is_warned = False
+    for each in advice:
+        is_back |= each.does(Effect.RESTORES_MEMBER)
+        stalls = each.does(Effect.RESTARTS_MEMBERS) or each.lead.effect is Effect.DEFRAGMENTS
+        stalls |= bool(each.lead.call and each.lead.call.without_alarm)
+        # Empty unless the voters that answer are only just a majority, which one more absence would end.
+        before = list(members.before_restart(facts, each.role)) if stalls else []
+        if before and not is_back:
+            is_back = True
+            yield from (step for step in before if step.role is not Role.WARNING)
+        for step in each.steps:
+            if Effect.RESTARTS_MEMBERS in step.effect and not is_warned:
+                is_warned = True
+                yield from (warning for warning in before if warning.role is Role.WARNING)
+            yield step
+
+
+def _with_caveats(facts: Facts, steps: Iterator[Step]) -> Iterator[Step]:
+    """Yield the steps with warnings and notes, each of them only once.
+
+    They say what a command's checks have against it, which cluster it needs, and where etcd's flags are set.
+    """
+    said_before = {""}
+    route = facts.route
+    where_flags_are = cures.where_flags_are(facts.installer)
+    if facts.statefulset:
+        where_flags_are = (
+            f"Set etcd's flags in the chart or operator that makes StatefulSet {facts.statefulset}."
+        )
+    for step in steps:
+        # `diagnose` has run the checks of the advised command in advance. This is their objection, if any.
+        obstacle = facts.obstacles.get(step.call, "") if step.call else ""
+        # An etcd in Pods without Kubernetes' keys belongs to an application, which may read old revisions.
+        may_need_history = facts.statefulset and not facts.kubernetes
+        history_warning = (
+            _OLD_REVISIONS if may_need_history and Effect.LIMITS_HISTORY in step.effect else ""
+        )
+        deletes = facts.kubernetes and Effect.DELETES in step.effect
+        route_warnings = route.warnings(step.command, step.through, deletes_objects=deletes)
+        for warning in (obstacle, history_warning, *route_warnings):
+            if warning not in said_before:
+                said_before.add(warning)
+                yield Step(warning, role=Role.WARNING)
+        yield step
+        note = (
+            cures.how_to_restart(facts) if Effect.RAISES_QUOTA in step.effect else where_flags_are
+        )
+        if Effect.SETS_FLAG in step.effect and note not in said_before:
+            said_before.add(note)
+            yield Step(note, role=Role.NOTE)

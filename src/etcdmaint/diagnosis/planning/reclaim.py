@@ -1,0 +1,232 @@
+"""Advises the compaction and the one defragmentation that make room while etcd still takes writes. Pure.
+
+A compaction turns old revisions (the *history*) into free pages, and a defragmentation gives free pages back to
+the disk. `space_steps.py` calls `reclaim_steps`.
+
+`space` is the analysis of the fullest member. Its `parts` are the bytes of old revisions (`OLD`), free pages
+and so on, and are known if it `is_counted`. Its `reclaiming_suffices` if the two commands make enough room. Its
+`excess` is the largest group of objects, if there is too much live data. `facts.silent` are the voters that do
+not answer.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from dataclasses import replace
+
+from etcdmaint.diagnosis.analysis import snapshots, volume
+from etcdmaint.diagnosis.analysis.quotas import comparable_quota
+from etcdmaint.diagnosis.analysis.space_analysis import SpaceAnalysis
+from etcdmaint.diagnosis.analysis.time_left import HISTORY_SECONDS
+from etcdmaint.diagnosis.facts import Facts, Role, Step
+from etcdmaint.diagnosis.findings.fragmentation import blocking, is_due, unsafe_warning
+from etcdmaint.diagnosis.model.calls import ADVISED_DEFRAG_RULE, AdvisedCall, Verb
+from etcdmaint.diagnosis.model.effects import Effect
+from etcdmaint.diagnosis.planning.lossless import defragmentation_suffices
+from etcdmaint.diagnosis.planning.rescue_steps import full_learners
+from etcdmaint.diagnosis.remedies.defrag_steps import (
+    advised_run,
+    due_rule,
+    shrink_learners,
+    sparing_leases,
+)
+from etcdmaint.diagnosis.summary import MemberReport
+from etcdmaint.health.room.quota import NEARLY_FULL
+from etcdmaint.storage.account import FREE, LEASES, OLD, UNEXPLAINED, USERS
+
+_AFTER_DELETION = "Only after a deletion: "
+_WITHOUT_PROTECTION = "Only if quota protection does not run: "
+
+
+def reclaim_steps(space: SpaceAnalysis, deletable: int) -> Iterator[Step]:
+    """Yield the compaction and the defragmentation, each if it helps.
+
+    They are the cure only if they gain enough. Otherwise they follow the step that does. `deletable` is the
+    bytes that an advised deletion frees before them.
+    """
+    facts = space.facts
+    drops_history = _drops_history(space)
+    is_lossless = defragmentation_suffices(space)
+    follows_deletion = bool(deletable) and _needs_deletion(space)
+    is_cure = is_lossless or (
+        space.reclaiming_suffices and not (follows_deletion or space.has_smaller_quota)
+    )
+    role = Role.CURE if is_cure else Role.FOLLOW_UP
+    condition = _AFTER_DELETION if follows_deletion and not drops_history else ""
+    compacts = follows_deletion or (drops_history and not _is_under_way(space))
+    if compacts and is_cure and _needs_rescue(space):
+        yield from _rescue_without_alarm(space)
+        yield from shrink_learners(facts, full_learners(facts), role)
+        return
+    if compacts and space.is_left_to_protection:
+        role = Role.FOLLOW_UP
+        condition = _WITHOUT_PROTECTION
+    if compacts:
+        yield replace(compact_once_step(facts, condition, role), gain=compactable_bytes(space))
+    gain = (
+        space.size
+        - space.unreclaimable_bytes
+        - (0 if drops_history or follows_deletion else space.parts[OLD])
+    )
+    # It gives back at least a twentieth of the file.
+    helps = space.is_counted and 20 * gain >= space.size
+    if _can_begin(facts) and (is_cure or follows_deletion or helps):
+        yield from _defragmentation(
+            space,
+            role,
+            gain,
+            deletable * follows_deletion,
+            # If over a tenth of the file is free already, it helps without the deletion too.
+            "" if 10 * space.parts[FREE] > space.size else condition,
+        )
+    yield from shrink_learners(facts, full_learners(facts), role)
+
+
+def _can_begin(facts: Facts) -> bool:
+    """Return whether a run may go on without the missing voters.
+
+    It may not if one of them is known to run, and so would be left full, or if half of the voters are missing.
+    """
+    return bool(facts.accept_down) or not facts.silent
+
+
+def _is_under_way(space: SpaceAnalysis) -> bool:
+    """Return whether a running compaction leaves little history, and there is time to wait for it."""
+    return space.is_compacting and not _is_pressing(space) and 10 * space.parts[OLD] <= space.size
+
+
+def _needs_rescue(space: SpaceAnalysis) -> bool:
+    """Return whether the file has reached its quota, where `compact` refuses, and a rescue can begin."""
+    facts = space.facts
+    return (
+        space.member.usage >= 1 and _can_begin(facts) and not snapshots.members_with_snapshot(facts)
+    )
+
+
+def _rescue_without_alarm(space: SpaceAnalysis) -> list[Step]:
+    """Return the step that compacts and defragments an etcd whose next write may arm NOSPACE."""
+    facts = space.facts
+    lost = "" if facts.kubernetes else " Older revisions can no longer be read."
+    text = (
+        f"Drop all history but the last 5 seconds, and give the space back.{lost} This asks first. etcd may "
+        "refuse writes until it has ended:"
+    )
+    # etcd still takes writes, so a missing member is brought back first.
+    call = replace(advised_run(facts, Verb.RESCUE, accept_down=False), without_alarm=True)
+    gain = space.size - space.unreclaimable_bytes
+    return [*unsafe_warning(facts), replace(facts.step(text, call), gain=gain)]
+
+
+def _defragmentation(
+    space: SpaceAnalysis, role: Role, gain: int, deleted_bytes: int, condition: str
+) -> list[Step]:
+    """Return the `defrag` step with its warnings, and with flags that select the members that must shrink.
+
+    `gain` is the bytes that it is expected to give back. `deleted_bytes` are those of a deletion before it. Its
+    text begins with `condition`.
+    """
+    if not (due := _members_to_shrink(space)):
+        return []
+    facts = space.facts
+    freed = compactable_bytes(space) if _drops_history(space) else 0
+    # Live data may be this much larger than estimated, and so much less may be freed.
+    sample_error = space.live.most - space.live.likely
+    rule = due_rule(due, max(freed - sample_error, 0))
+    # `rule.all`: no threshold would select the due members, unless the deletion is counted too.
+    if deleted_bytes and rule and rule.all:
+        # A person may keep many of the objects, so the default would ask for too much.
+        rule = (
+            due_rule(due, max(compactable_bytes(space) + deleted_bytes - sample_error, 0))
+            or ADVISED_DEFRAG_RULE
+        )
+    call = advised_run(facts, Verb.DEFRAG, rule, accept_down=bool(facts.silent))
+    call = replace(call, after_compaction=bool(freed or deleted_bytes))
+    step = replace(facts.step(condition + _describe_defragmentation(space), call, role), gain=gain)
+    # What a deletion leaves is not known yet. The command warns by what it finds then.
+    if deleted_bytes:
+        return [*unsafe_warning(facts), step]
+    selected = [each for each in facts.measured if freed or (rule and rule.all) or is_due(each)]
+    return [*unsafe_warning(facts), *sparing_leases(facts, step, selected, freed)]
+
+
+def compactable_bytes(space: SpaceAnalysis) -> int:
+    """Return the bytes that a compaction is expected to free.
+
+    The unexplained bytes count too, because keys that were deleted long ago are among them.
+    """
+    return space.parts[OLD] + space.parts[UNEXPLAINED] if space.is_counted else 0
+
+
+def _is_pressing(space: SpaceAnalysis) -> bool:
+    """Return whether the present writes mostly become history, and fill etcd within ten minutes."""
+    return space.facts.rewriting and space.seconds_left < HISTORY_SECONDS
+
+
+def _drops_history(space: SpaceAnalysis) -> bool:
+    """Return whether to advise a compaction: there is much history, or the room depends on it.
+
+    History stays if the free pages suffice.
+    """
+    if defragmentation_suffices(space):
+        return False
+    in_use = space.member.db_size_in_use or 0
+    old = space.parts[OLD]
+    # Either only dropping history gets the size in use below 80 % of the quota, or history is the larger part
+    # of the gain, and the rest is not enough.
+    room_depends_on_it = in_use - old < NEARLY_FULL * comparable_quota(space.member.quota) < in_use
+    gain_without_history = space.size - space.unreclaimable_bytes - old
+    room_depends_on_it |= old > gain_without_history and not space.is_enough(gain_without_history)
+    is_needed = room_depends_on_it and space.is_nearly_full and space.reclaiming_suffices
+    return is_needed or _is_pressing(space) or 10 * compactable_bytes(space) > space.size
+
+
+def _needs_deletion(space: SpaceAnalysis) -> bool:
+    """Return whether the room depends on a deletion of objects, leases or users."""
+    if space.blamed_part in (LEASES, USERS):
+        return space.exceeds(space.live.likely + sum(space.facts.other.values()))
+    return space.excess is not None
+
+
+def _members_to_shrink(space: SpaceAnalysis) -> list[MemberReport]:
+    """Return the voters whose files have to shrink. Far from a limit, the writes reuse the free pages."""
+    facts = space.facts
+    member = space.member
+    if full := [each for each in facts.voters if each.usage > NEARLY_FULL]:
+        return full
+    # `Pace.room` leaves out the free pages if the writes cannot use them.
+    is_fragmented = facts.pace and facts.pace.room <= (member.limit or 0) - space.size
+    return (
+        list(filter(is_due, facts.measured)) if is_fragmented or volume.nearly_full(facts) else []
+    )
+
+
+def _describe_defragmentation(space: SpaceAnalysis) -> str:
+    give = "Give"
+    starts = "starts without asking"
+    if space.facts.silent:
+        give = "If the missing members cannot be brought back first, give"
+        starts = "asks first"
+    if space.is_compacting:
+        starts = "waits for the running compaction"
+    return f"{give} free space back to the disk. This {starts}, and {blocking(space.facts)}:"
+
+
+def compact_once_step(facts: Facts, condition: str = "", role: Role = Role.CURE) -> Step:
+    """Return the step that compacts once, with `condition` before its text.
+
+    While a snapshot is read, the step is to wait: a compaction would take room and free none.
+    """
+    if snapshots.members_with_snapshot(facts):
+        return Step(
+            "A compaction frees no page while a snapshot is read. Run `diagnose` again after that.",
+            role=role,
+            effect=Effect.WAITS,
+        )
+    lost = "" if facts.kubernetes else " Older revisions can no longer be read."
+    text = (
+        f"Drop all history but the last 5 seconds.{lost} Watchers that are further behind must list "
+        "again:"
+    )
+    command = facts.command("compact", "--interval=5s")
+    call = AdvisedCall(Verb.COMPACT)
+    return Step(condition + text, command, call, role=role, effect=call.effect)

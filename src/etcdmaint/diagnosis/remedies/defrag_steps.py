@@ -1,0 +1,166 @@
+"""Builds the steps that advise a defragmentation, with the flags that this etcd needs. Pure.
+
+`defrag` normally transfers leadership before it defragments the leader. A new leader gives every lease its
+whole time again, so keys that would have expired, such as Events, pile up. `sparing_leases` changes the advice
+where the quota has no room for that.
+
+A `Rule` selects the members to defragment, by their sizes or names. The *due* members are those that should
+shrink. `facts.pace` has the growth rates, and `kept`, the seconds of old revisions (*history*) that etcd keeps.
+"""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Collection, Iterator
+from dataclasses import replace
+
+from etcdmaint.defrag.checks import quota
+from etcdmaint.defrag.checks.result import RunCheckResult, Verdict
+from etcdmaint.defrag.cluster.inputs import MemberInputs, TransferInputs
+from etcdmaint.defrag.rule import MemberSizes, Rule, effective_quota, evaluate
+from etcdmaint.diagnosis.analysis.block_time import blocked_seconds
+from etcdmaint.diagnosis.facts import Facts, Role, Step
+from etcdmaint.diagnosis.model.calls import ADVISED_DEFRAG_RULE, AdvisedCall, Verb
+from etcdmaint.diagnosis.model.effects import Effect
+from etcdmaint.diagnosis.summary import MemberReport
+from etcdmaint.etcd import offline_commands
+from etcdmaint.etcd.types import AlarmKind
+from etcdmaint.health.versions import refused_releases
+
+
+def advised_run(
+    facts: Facts, verb: Verb, rule: Rule | None = None, *, accept_down: bool = True
+) -> AdvisedCall:
+    """Return a call of `defrag` or `rescue` that accepts the members' releases, even unsafe ones.
+
+    With `accept_down`, it also goes on without the members that are down.
+    """
+    releases = refused_releases(each.version for each in facts.members if each.version)
+    return AdvisedCall(verb, rule, facts.down if accept_down else (), ",".join(releases))
+
+
+def due_rule(due: Collection[MemberReport], freed: int = 0) -> Rule | None:
+    """Return the narrowest rule that selects all `due` members, after a compaction has `freed` so many bytes.
+
+    None stands for the default rule of `defrag`.
+    """
+
+    def selects(rule: Rule, member: MemberReport) -> bool:
+        in_use = member.db_size_in_use or 0
+        # Old revisions may share their pages with live ones, and bbolt keeps a page that is a quarter full.
+        # So if 900 of 1,000 MB are freed, up to 400 MB may stay in use.
+        in_use = min(in_use, 4 * max(in_use - freed, 0))
+        sizes = MemberSizes(member.db_size or 0, in_use, effective_quota(member.quota or 0))
+        return evaluate(rule, sizes)[0]
+
+    for rule in (None, ADVISED_DEFRAG_RULE):
+        if all(selects(rule or Rule(), each) for each in due):
+            return rule
+    return Rule(all=True)
+
+
+def learners_of(facts: Facts) -> list[MemberReport]:
+    """Return the learners that have reported their sizes."""
+    return [each for each in facts.measured if each.role == "learner"]
+
+
+def shrink_learners(
+    facts: Facts, learners: list[MemberReport], role: Role = Role.CURE
+) -> Iterator[Step]:
+    """Yield the steps that shrink the files of these learners: offline, or after a promotion.
+
+    A learner refuses a defragmentation, but can be stopped at no cost to the majority.
+    """
+    for name in (each.name for each in learners):
+        yield Step(
+            f"{name} is a learner, which etcd does not defragment. Stop it, run "
+            f"`{offline_commands.DEFRAGMENT}` as root on its host, and start it again. The majority does "
+            "not depend on it.",
+            role=role,
+            effect=Effect.SHRINKS_LEARNER,
+        )
+        if AlarmKind.NOSPACE not in facts.alarms:
+            how = "is to vote, promote it"
+            if len(facts.voters) % 2:
+                how = "is to replace a voter, promote it and remove that voter"
+            other = facts.step(
+                f"Or, if {name} {how}. Only after that:",
+                advised_run(
+                    facts, Verb.DEFRAG, Rule(all=True, members=frozenset([name])), accept_down=False
+                ),
+                Role.ALTERNATIVE,
+            )
+            yield replace(other, effect=Effect.SHRINKS_LEARNER)
+
+
+def sparing_leases(
+    facts: Facts, step: Step, due: Collection[MemberReport], freed: int = 0
+) -> list[Step]:
+    """Return the `step` that defragments the `due` members, adapted if a leadership transfer has no room.
+
+    It then gets a warning, keeps the leader in office, or leaves the leader out. The steps before it have
+    `freed` so many bytes.
+    """
+    leader = next((each for each in due if each.role == "leader"), None)
+    if leader is None or step.call is None or len(facts.voters) == 1:
+        return [step]
+    decision = _transfer_decision(facts, leader, freed)
+    # No `reason` means no objection to a transfer. Otherwise `defrag` would transfer all the same
+    # (`move_leader`), defragment the leader in office (GO), or skip it.
+    if not decision.reason:
+        return [step]
+    if decision.move_leader:
+        return [
+            Step(
+                f"The file of {leader.name} cannot wait, but {decision.message}.", role=Role.WARNING
+            ),
+            step,
+        ]
+    if decision.verdict is Verdict.GO:
+        why = Step(f"With the next command, {decision.message}.", role=Role.WARNING)
+        return [why, _with_call(facts, step, replace(step.call, leader_may_stay=True))]
+    followers = frozenset(each.name for each in due if each.role == "follower")
+    why = Step(
+        f"Leave the leader {leader.name} as it is: {decision.message}. A leader that is defragmented in "
+        "place can lose the short leases that clients keep alive. Raise the quota to make room for a transfer.",
+        role=Role.WARNING if followers else step.role,
+    )
+    call = replace(step.call, rule=Rule(all=True, members=followers))
+    return [why, _with_call(facts, step, call)] if followers else [why]
+
+
+def leader_has_room(facts: Facts) -> bool:
+    """Whether the leader can be defragmented as it is, without expiring keys piling up."""
+    leader = next((each for each in facts.measured if each.role == "leader"), None)
+    if leader is None or len(facts.voters) == 1:
+        return True
+    decision = _transfer_decision(facts, leader, 0)
+    return not decision.reason or (decision.verdict is Verdict.GO and not decision.move_leader)
+
+
+def _with_call(facts: Facts, step: Step, call: AdvisedCall) -> Step:
+    return replace(step, command=facts.command(call.verb, *call.run_flags), call=call)
+
+
+def _transfer_decision(facts: Facts, leader: MemberReport, freed: int) -> RunCheckResult:
+    """Return what `defrag`'s own check would decide about the leader, once so many bytes are `freed`."""
+    file = leader.db_size or 0
+    in_use = max(0, (leader.db_size_in_use or 0) - freed)
+    sizes = MemberSizes(file, in_use, effective_quota(leader.quota or 0))
+    # `Pace.room` leaves out the free pages if the writes cannot use them.
+    is_fragmented = facts.pace and facts.pace.room <= (sizes.quota or 0) - file and not freed
+    coming_history = 0.0
+    if (pace := facts.pace) and pace.kept.regular:
+        # With regular compactions, history still grows by this much until its peak.
+        coming_history = max(0, pace.history_rate * pace.kept.least - pace.history + freed)
+    transfer = TransferInputs(
+        # A person does not repeat a transfer as a schedule does.
+        leases=facts.lease_sample and replace(facts.lease_sample, moved_ago=None),
+        file_full_in=facts.full_in if is_fragmented and facts.full_in is not None else math.inf,
+        may_stay=True,
+        history=coming_history,
+        blocked=blocked_seconds(facts, leader, in_use),
+    )
+    rate = facts.bytes_per_second
+    inputs = MemberInputs(name=leader.name, sizes=sizes, of_policy=True, write_rate=rate)
+    return quota.check_leader(inputs, transfer)

@@ -1,0 +1,216 @@
+"""Advises how to make room for too much live data: by a deletion, or by a larger quota. Pure.
+
+`_planning/causes.py` calls `room_for_live_data`. A *group* is an `Evidence`: objects of one resource that take
+much space. Objects are *disposable* if deleting them is known to set nothing off. This file decides what comes
+first, and what a full etcd refuses. `purge_steps.py` words the deletion itself.
+
+A *rescue* compacts and defragments a full etcd, and disarms its alarm NOSPACE.
+
+A group's `kin` is the subgroup with most of its bytes. Its objects may share an `owner`, or the `phases` in
+which they have finished. `facts.undeletable` is set if the largest group waits for a finalizer, or has lost its
+CustomResourceDefinition. `facts.is_stopped` means that a stopped member's file was read.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from dataclasses import replace
+
+from etcdmaint.diagnosis.analysis.groups import groups_of, plural_of
+from etcdmaint.diagnosis.facts import Evidence, Facts, Role, Step
+from etcdmaint.diagnosis.model.effects import Effect
+from etcdmaint.diagnosis.remedies import cures
+from etcdmaint.diagnosis.remedies.purge_steps import deletion_steps, is_disposable, prefix_in_etcd
+from etcdmaint.diagnosis.remedies.submitters import pruning_advice
+from etcdmaint.etcd.types import AlarmKind
+from etcdmaint.health.versions import parse_version
+from etcdmaint.purge.candidates.undeletable import Undeletable
+from etcdmaint.quantities import format_list
+
+# The API server marks these as being deleted: they have a grace period, or Kubernetes gives them a finalizer.
+_WRITTEN_FIRST = (
+    "pods",
+    "namespaces",
+    "persistentvolumes",
+    "persistentvolumeclaims",
+    "customresourcedefinitions.apiextensions.k8s.io",
+)
+_HISTORY_MAX = Step(
+    "Keep fewer revisions of each Helm release: give `helm upgrade` a low --history-max, or set that in the "
+    "tool that runs Helm. 0 means no limit.",
+    role=Role.PREVENTION,
+)
+_EVENT_TTL = Step(
+    "New Events fill etcd again. Give each kube-apiserver a shorter --event-ttl (1h by default), or keep "
+    "Events in an etcd of their own with --etcd-servers-overrides.",
+    role=Role.PREVENTION,
+)
+_FINISHED_GO = {
+    "pods": "Have finished Pods deleted sooner: lower kube-controller-manager's "
+    "--terminated-pod-gc-threshold (12500 by default, and 0 keeps all).",
+    "jobs": "Have finished Jobs and their Pods deleted sooner: give new Jobs a short "
+    "spec.ttlSecondsAfterFinished.",
+    "backups.velero.io": "Velero restores a deleted Backup from its storage. Remove it for good with "
+    "`velero backup delete`, and shorten the ttl of its Schedule.",
+}
+_REQUESTS = "certificaterequests.cert-manager.io"
+_ORDERS = "orders.acme.cert-manager.io"
+_NO_FINALIZERS = '{"metadata":{"finalizers":null}}'
+
+
+def why_nospace_blocks_deletion(facts: Facts, group: Evidence) -> str:
+    """Say why none of these objects can be deleted until NOSPACE is disarmed; "" if they can."""
+    # `subtrees` are another application's keys, and no objects of Kubernetes.
+    if AlarmKind.NOSPACE not in facts.alarms or group.resource in facts.subtrees:
+        return ""
+    for version in sorted({each.version for each in facts.members if each.version}):
+        if (release := parse_version(version)) and (
+            release < (3, 4, 20) or (3, 5, 0) <= release < (3, 5, 7)
+        ):
+            return f"etcd {version} refuses to delete objects under NOSPACE."
+    first = groups_of(facts, group)[0]
+    # With a `prefix_in_etcd`, the purge deletes them in etcd itself, which writes nothing first.
+    if plural_of(first) not in _WRITTEN_FIRST or prefix_in_etcd(facts, group):
+        return ""
+    return f"The {first.resource} cannot be deleted under NOSPACE: each is written again first."
+
+
+def why_undeletable(undeletable: Undeletable) -> str:
+    """Say what keeps these objects in etcd, in a sentence."""
+    if undeletable.orphaned:
+        return (
+            "Their CustomResourceDefinition is gone, so kubectl can neither list nor delete them."
+        )
+    return (
+        f"By a sample, {undeletable.percent}% of their bytes are of objects that are deleted already, and "
+        f"wait for the finalizer {format_list(undeletable.finalizers)}."
+    )
+
+
+def room_for_live_data(facts: Facts, excess: Evidence, role: Role, needed: float) -> list[Step]:
+    """Return the steps for the group `excess`: a larger quota, a deletion, and what prevents a repeat.
+
+    The first step has the `role`. A purge comes first only if the `needed` bytes are disposable.
+    """
+    armed = AlarmKind.NOSPACE in facts.alarms
+    undeletable = facts.undeletable
+    prevention = certificate_request_limit_steps(facts, excess) or _lasting(excess)
+    if (why := why_nospace_blocks_deletion(facts, excess)) or (armed and facts.is_stopped):
+        when = "To keep all data" if facts.is_stopped else f"{why} To make room for that"
+        later = (
+            _release(facts, excess, undeletable, Role.FOLLOW_UP)
+            if undeletable
+            else _after_rescue(facts, excess, needed)
+        )
+        return [cures.raise_quota_step(facts, when, role), *later, *prevention]
+    if undeletable and not armed:
+        raise_quota = cures.raise_quota_step(facts, "To gain time", Role.ALTERNATIVE)
+        harmless, *lossy = _release(facts, excess, undeletable, role)
+        return [harmless, raise_quota, *lossy]
+    other = Role.ALTERNATIVE
+    # To delete an object with a finalizer is a write at first, which NOSPACE refuses.
+    must_wait = armed and excess.may_have_finalizers and plural_of(excess) != "events"
+    # Without its old revisions, a Helm release cannot be rolled back. So a larger quota comes first.
+    if is_disposable(facts, excess, needed) and not (undeletable or must_wait or excess.is_of_helm):
+        steps = deletion_steps(facts, excess, role, needed)
+        return [*steps, cures.raise_quota_step(facts, "To keep all data", other), *prevention]
+    deletion = (
+        _release(facts, excess, undeletable, other)
+        if undeletable
+        else deletion_steps(facts, excess, other, needed)
+    )
+    return [cures.raise_quota_step(facts, "To keep all data", role), *deletion, *prevention]
+
+
+def _release(facts: Facts, group: Evidence, undeletable: Undeletable, role: Role) -> Iterator[Step]:
+    """Yield the steps that remove objects which a plain deletion through the API server would leave.
+
+    Either their CustomResourceDefinition is gone (they are *orphaned*), or they wait for a finalizer.
+    """
+    resource = group.resource.rpartition("/")[2]
+    if undeletable.orphaned:
+        # A full etcd cannot store the definition.
+        if AlarmKind.NOSPACE not in facts.alarms:
+            yield Step(
+                f"Install the CustomResourceDefinition {resource} again. The objects are then served, and you "
+                "can delete those that are not needed. `diagnose` then says how.",
+                role=role,
+                effect=Effect.DELETES,
+                gain=group.bytes,
+            )
+            role = Role.ALTERNATIVE
+        yield Step(
+            f"If no {resource} are needed in any namespace, save a snapshot with "
+            f"`{facts.route.etcdctl('snapshot', 'save', 'FILE')}`. Then delete all their keys with "
+            f"`{facts.route.etcdctl('del', '--prefix', undeletable.prefix)}`.",
+            role=role,
+            effect=Effect.DELETES,
+            gain=group.bytes,
+        )
+        return
+    gain = group.bytes and group.bytes * undeletable.percent // 100
+    yield Step(
+        f"Start or repair the controller that removes the finalizer {format_list(undeletable.finalizers)}. "
+        f"The deleted {resource} then go, and the others stay.",
+        role=role,
+        effect=Effect.DELETES,
+        gain=gain,
+    )
+    namespace = f"--namespace={group.namespace or 'NAMESPACE'}"
+    route = facts.route.of(group.resource)
+    patch = route.for_objects(
+        "kubectl", "patch", resource, "NAME", namespace, "--type=merge", "--patch", _NO_FINALIZERS
+    )
+    yield Step(
+        f"If that controller is gone for good, patch the {resource} that have a metadata.deletionTimestamp. "
+        "This removes all their finalizers, also those of other controllers, and skips each cleanup: "
+        f"`{patch}`.",
+        through=route.identity,
+        role=Role.ALTERNATIVE,
+        effect=Effect.DELETES,
+        gain=gain,
+    )
+
+
+def certificate_request_limit_steps(facts: Facts, group: Evidence) -> list[Step]:
+    """Return the step that limits cert-manager's finished requests, if the group is such, or their Orders."""
+    if plural_of(group) not in (_REQUESTS, _ORDERS) or not (group.kin and group.kin.phases):
+        return []
+    text = "Give each Certificate a spec.revisionHistoryLimit."
+    # A group's `disposal` is what a sample has shown of its disposable objects, such as their Certificates.
+    judged = (each.disposal for each in (group, *facts.largest) if each.disposal)
+    if names := next((each.certificates for each in judged if each.certificates), ()):
+        text += f" Nearly all old requests are for {format_list(names)}."
+    text += " If one is issued again and again, check whether another Certificate has the same secretName."
+    return [Step(text, role=Role.PREVENTION)]
+
+
+def _lasting(group: Evidence) -> list[Step]:
+    """Return the steps that keep such objects from piling up again, if any is known."""
+    resource = plural_of(group)
+    kin = group.kin
+    # These Pods belong to Jobs, and not to one single Job. So the setting for Jobs is the one that helps.
+    if (
+        kin
+        and kin.owner_group == "batch"
+        and resource == "pods"
+        and not kin.owner.startswith("Job/")
+    ):
+        resource = "jobs"
+    # Objects of one owner have failed, so that owner may be why they pile up.
+    fails = kin and kin.owner and "Failed" in kin.phases
+    mend = f"Mend {kin.owner} if its {resource} still fail." if kin and fails else ""
+    if setting := pruning_advice(group):
+        return [Step(text, role=Role.PREVENTION) for text in (mend, setting) if text]
+    if kin and kin.phases and (text := _FINISHED_GO.get(resource)):
+        return [Step(f"{mend} {text}".lstrip(), role=Role.PREVENTION)]
+    return [_HISTORY_MAX] if group.is_of_helm else [_EVENT_TTL] if resource == "events" else []
+
+
+def _after_rescue(facts: Facts, group: Evidence, needed: float) -> list[Step]:
+    """Return the steps of the deletion, worded for the time after the rescue."""
+    after = facts if facts.is_stopped else replace(facts, alarms=frozenset())
+    steps = deletion_steps(after, group, Role.FOLLOW_UP, needed)
+    return [
+        replace(each, text=f"Only after the rescue: {each.text}") for each in steps[:1]
+    ] + steps[1:]

@@ -1,0 +1,276 @@
+"""Advises `storage purge`: a deletion of what is disposable, or else a dry run for a person to choose. Pure.
+
+`deletion.py` and `_planning/host_steps.py` call `deletion_steps`. A *group* is an `Evidence`: objects of one
+resource that take much space. Objects are *disposable* if deleting them is known to set nothing off. A step's
+words and its command both follow from one `Selection`, so they cannot disagree.
+
+A group's `kin` is the subgroup with most of its bytes, such as the objects of one owner. Its `disposal` is what
+a sample has shown: how much is disposable, and the main `objection` against the rest. `table_row` gives the
+group's row in the table of kinds that can be disposable, or None. `groups_of` gives the group itself, or what
+is purged instead: its owners, or finished Pods and then their owners.
+
+A step's `gain` is the bytes that it is expected to free. One with the role SEQUEL continues the step before it.
+"""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+from etcdmaint.api.protection import MIN_HISTORY_WHEN_CRITICAL
+from etcdmaint.compression.resources import INTERNAL
+from etcdmaint.diagnosis.analysis.groups import (
+    disposable_bytes,
+    disposable_percent,
+    group_bytes,
+    groups_of,
+    namespace_of,
+    plural_of,
+    resource_of,
+    selection_of,
+    table_row,
+)
+from etcdmaint.diagnosis.facts import Evidence, Facts, Role, Step
+from etcdmaint.diagnosis.model.calls import AdvisedCall, Verb
+from etcdmaint.diagnosis.model.effects import Effect
+from etcdmaint.diagnosis.remedies.purge_time import describe_slow_purge
+from etcdmaint.etcd.types import AlarmKind
+from etcdmaint.purge.safety.disposable import Reason
+from etcdmaint.purge.selection import Selection
+
+# With them go the objects and APIs that they hold or define.
+_NEVER_PURGED = (
+    "namespaces",
+    "customresourcedefinitions.apiextensions.k8s.io",
+    "apiservices.apiregistration.k8s.io",
+)
+_FINALIZERS = (
+    " Those with a finalizer cannot be deleted under NOSPACE: they need a larger quota first."
+)
+
+
+def prefix_in_etcd(facts: Facts, group: Evidence) -> str:
+    """Return the group's storage prefix if it is to be deleted in etcd, past the API server; else ""."""
+    if not (AlarmKind.NOSPACE in facts.alarms or facts.api_servers_down):
+        return ""
+    # Only the API server sees to finalizers.
+    groups = groups_of(facts, group)
+    if any(each.may_have_finalizers for each in groups):
+        return ""
+    # The minimum is "" as soon as one of the groups may not be deleted there.
+    return min(facts.deletable_in_etcd.get(each.resource, "") for each in groups)
+
+
+def is_disposable(facts: Facts, group: Evidence, needed: float) -> bool:
+    """Return whether the group's disposable objects free the `needed` bytes, or are all of its objects."""
+    groups = groups_of(facts, group)
+    if all(disposable_percent(each) == 100 for each in groups):
+        return True
+    gain = sum(disposable_bytes(each) or 0 for each in groups)
+    return gain > 0 and gain >= needed
+
+
+def deletion_steps(facts: Facts, group: Evidence, role: Role, needed: float) -> list[Step]:
+    """Return the steps that delete the group: one, or two for finished Pods and their owners.
+
+    The first step has the gain of all. Nodes are not offered: their Pods would go too.
+    """
+    if plural_of(group) == "nodes":
+        return []
+    is_enough = is_disposable(facts, group, needed)
+    first, *owners = groups_of(facts, group)
+    step = _deletion(facts, first, role, is_enough=is_enough)
+    sequels = [_deletion(facts, each, Role.SEQUEL, is_enough=is_enough) for each in owners]
+    gain = step.gain and sum(each.gain or 0 for each in (step, *sequels))
+    return [replace(step, gain=gain), *sequels]
+
+
+def _deletion(facts: Facts, group: Evidence, role: Role, *, is_enough: bool) -> Step:
+    """Return the step for one group: a purge if enough is disposable, else a dry run, or only a sentence."""
+    # These are another application's keys, and no objects of Kubernetes.
+    if group.resource in facts.subtrees:
+        text = f"Have the application that owns {group.resource} remove what it no longer needs."
+        return Step(text, role=role, effect=Effect.DELETES, gain=group.bytes)
+    if not _can_be_purged(facts, group):
+        objects = f"{group.kin.of(group.resource)} {_where(group)}" if group.kin else group.resource
+        text = f"Delete the {objects} that are not needed.{_hint_on_helm(facts, group)}"
+        return Step(text, role=role, effect=Effect.DELETES, gain=group_bytes(group))
+    deletes = is_enough and disposable_percent(group) > 0
+    if group.is_of_helm and deletes:
+        return _helm_purge(facts, group, role)
+    selection = selection_of(group)
+    objects = _describe_selection(group, selection)
+    text = (
+        _deletion_text(facts, group, objects, role)
+        if deletes
+        else _dry_run_text(facts, group, objects, role)
+    )
+    may_wait = AlarmKind.NOSPACE in facts.alarms and plural_of(group) not in ("events", "pods")
+    if may_wait and group.may_have_finalizers:
+        text += _FINALIZERS
+    return _purge(facts, group, text, role, _flags(selection), deletes=deletes)
+
+
+def _can_be_purged(facts: Facts, group: Evidence) -> bool:
+    """Return whether `storage purge` accepts this resource, and can run. It cannot reach a stopped member."""
+    plural = plural_of(group)
+    if plural.startswith(("(", "-")) or plural in _NEVER_PURGED or resource_of(group) in INTERNAL:
+        return False
+    return not (AlarmKind.NOSPACE in facts.alarms and facts.is_stopped)
+
+
+def _flags(selection: Selection) -> list[str]:
+    given = {
+        "owner": selection.owner,
+        "name-prefix": selection.name_prefix,
+        "writer": selection.writer,
+        "creator": selection.creator,
+    }
+    flags = [f"--{name}={value}" for name, value in given.items() if value]
+    return ["--finished", *flags] if selection.finished else flags
+
+
+def _describe_selection(group: Evidence, selection: Selection) -> str:
+    parts = (
+        "finished" if selection.finished else "",
+        plural_of(group),
+        f"of {selection.owner}" if selection.owner else "",
+        f"named {selection.name_prefix}*" if selection.name_prefix else "",
+        _where(group),
+        f"that {selection.writer} wrote" if selection.writer else "",
+        f"that {selection.creator} created" if selection.creator else "",
+    )
+    return " ".join(filter(None, parts))
+
+
+def _deletion_text(facts: Facts, group: Evidence, objects: str, role: Role) -> str:
+    """Return the sentences that advise the deletion, with what is lost and what stays."""
+    if role is Role.SEQUEL:
+        return f"Then delete the {objects}."
+    kind = table_row(group)
+    text = f"Delete the {objects}."
+    if plural_of(group) == "events":
+        return f"{text} To keep the latest, add --older-than=DURATION."
+    # These are reports, which their controller writes again after a deletion.
+    if kind and kind.is_made_anew:
+        return (
+            f"{text} Their findings go too. Stop their writer, or it makes them anew. If it also serves a "
+            "webhook, as Kyverno does, only turn off its reports."
+        )
+    # `runs`: creating such an object starts work, as with Pods and Jobs.
+    if not (kind and kind.runs):
+        return f"{text} Only those go that are superseded, or whose Certificate is gone."
+    text += " Their logs go too. Those that may run again or own other data stay."
+    if AlarmKind.NOSPACE in facts.alarms and group.kin and "Failed" in group.kin.phases:
+        text += " First see why they fail, with `kubectl describe` on one of them."
+    return text
+
+
+def _dry_run_text(facts: Facts, group: Evidence, objects: str, role: Role) -> str:
+    """Return the sentences that advise a look at the objects, and say why they are not simply deleted."""
+    look = "Then look" if role is Role.SEQUEL else "Look"
+    text = f"{look} at the {objects}. Delete only those that you know are not needed."
+    if table_row(group) is None:
+        return text + _hint_on_helm(facts, group)
+    objection = group.disposal.objection if group.disposal else None
+    if objection is None:
+        return f"{text} It is not known whether enough of them are disposable."
+    if objection.reason is Reason.UNREADABLE:
+        return (
+            f"{text} They cannot be read. If they are encrypted, add --encryption-config, or leave out "
+            "--disposable to select them unread."
+        )
+    text += " By a sample, too few are known to be disposable."
+    if objection.reason is Reason.NONE_DEPLOYED:
+        return (
+            f"{text} Their release has no later revision deployed, so Helm may need them. They become "
+            "disposable when an upgrade or a rollback succeeds."
+        )
+    # Without --disposable, the deployed revision would go too.
+    if group.is_of_helm:
+        return f"{text} The purge keeps those that are {objection}."
+    if objection.reason is Reason.OTHER_CREATOR and not selection_of(group).creator:
+        return f"{text} No client has created most of them, so choose one with --creator."
+    return f"{text} More can go without --disposable, which keeps those that are {objection}."
+
+
+def _hint_on_helm(facts: Facts, group: Evidence) -> str:
+    if group.is_of_helm or (facts.has_helm and plural_of(group) == "secrets"):
+        return " Of Helm's sh.helm.release.v1.*, delete only failed revisions and what --disposable selects."
+    return ""
+
+
+def _where(group: Evidence) -> str:
+    return f"in namespace {name}" if (name := namespace_of(group)) else "in any namespace"
+
+
+def _purge(
+    facts: Facts, group: Evidence, text: str, role: Role, conditions: list[str], *, deletes: bool
+) -> Step:
+    """Return the step with the `storage purge` command. Unless it `deletes`, that is a dry run.
+
+    `conditions` are the flags that select the objects. The storage prefix is the first of these that is not "":
+    that for a deletion in etcd, that in the resource's name (of another cluster in this etcd), and
+    `facts.storage_prefix`.
+    """
+    prefix, _, resource = group.resource.rpartition("/")
+    etcd_prefix = prefix_in_etcd(facts, group)
+    flags = [f"--namespace={name}"] if (name := namespace_of(group)) else []
+    flags += conditions
+    if table_row(group):
+        flags.append("--disposable")
+    if not deletes:
+        flags.append("--dry-run")
+    if etcd_prefix:
+        flags.append("--in-etcd")
+    else:
+        text += describe_slow_purge(facts, group)
+    if prefix := etcd_prefix or prefix or facts.storage_prefix:
+        flags.append(f"--storage-prefix={prefix}")
+    # Each deletion takes room until it is compacted.
+    if AlarmKind.NOSPACE not in facts.alarms:
+        flags.append(f"--history={MIN_HISTORY_WHEN_CRITICAL:g}s")
+    if role is Role.SEQUEL:
+        text = f"{text[:-1]}:"
+    elif deletes:
+        text += (
+            f" {_describe_method(facts, in_etcd=bool(etcd_prefix))}. It shows them first, and asks:"
+        )
+    else:
+        text += " This only shows them, and says how to delete them:"
+    return Step(
+        text,
+        facts.route.of(group.resource).etcdmaint("storage", "purge", resource, *flags),
+        AdvisedCall(Verb.PURGE, resource=resource, in_etcd=bool(etcd_prefix)),
+        role=role,
+        effect=Effect.DELETES,
+        # After a dry run, a person may choose all of them.
+        gain=disposable_bytes(group) if deletes else group_bytes(group),
+    )
+
+
+def _describe_method(facts: Facts, *, in_etcd: bool) -> str:
+    if AlarmKind.NOSPACE in facts.alarms:
+        return "This deletes them in etcd itself" if in_etcd else "This needs the API server"
+    if in_etcd:
+        return (
+            "No API server renews its Lease, so this deletes them in etcd itself, and compacts if room "
+            "runs out"
+        )
+    return "This needs the API server, and compacts if room runs out"
+
+
+def _helm_purge(facts: Facts, group: Evidence, role: Role) -> Step:
+    """Return the step that deletes Helm's superseded revisions."""
+    selector = "--selector=owner=helm,status=superseded"
+    whose = ""
+    if release := group.kin and group.kin.helm_release:
+        selector += f",name={release}"
+        whose = f" of {release}"
+    text = (
+        f"Delete Helm's superseded revisions{whose} {_where(group)}. "
+        "You can then no longer roll back to them."
+    )
+    # The command has no --encryption-config.
+    if not facts.route.of(group.resource).key_flags:
+        text += " If Secrets are encrypted, add --encryption-config."
+    return _purge(facts, group, text, role, [selector], deletes=True)

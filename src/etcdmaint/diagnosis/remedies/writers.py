@@ -1,0 +1,408 @@
+"""Names the writers that fill etcd, and words the steps that stop them. Pure.
+
+A *writer* is the name under which a client wrote, usually its field manager. A *group* is an `Evidence`: one
+writer's objects of one resource. `evidence` is a tuple of groups, the largest first.
+
+Some writers have to keep running, such as the kubelet or a workflow controller. For those, the step names the
+workload that makes them write. The modules of `_planning` decide when to stop a writer.
+
+A *rescue* compacts and defragments a full etcd, and disarms its alarm NOSPACE, so the writer can write again.
+*Quota protection* is etcdmaint's service that compacts early, and rescues by itself.
+
+A sample of its objects can add these to a group:
+
+- `kin`: the *subgroup* with most of its bytes. Its objects share an `owner`, a name `prefix`, or the `phases`
+  in which they have finished, such as Failed. `kin.of("pods")` describes them in words.
+- `runs`: the workflow runs of Argo or Tekton that the objects are or belong to. If a few single runs cause the
+  writes, they are *runaways*. Otherwise (`many_runs_of`) the cause is their *submitter*, which creates them.
+- `other_writers`: those that often wrote in the same second, so that the writes may be theirs.
+
+A group's `who` names its `writer` and its `other_writers`, joined by "or".
+
+`facts.growing` are the groups that write the most bytes now, and `facts.rewritten` those with the most old
+revisions (*history*). `facts.rewriting` says that most of the present writes replace values.
+"""
+
+from __future__ import annotations
+
+import math
+import re
+from collections.abc import Iterator
+from dataclasses import replace
+
+from etcdmaint.diagnosis.analysis import volume
+from etcdmaint.diagnosis.analysis.groups import namespace_of, resource_of
+from etcdmaint.diagnosis.analysis.time_left import HISTORY_SECONDS
+from etcdmaint.diagnosis.facts import Evidence, Facts, Finding, Role, State, Step
+from etcdmaint.diagnosis.model.effects import Effect
+from etcdmaint.diagnosis.model.pace import HOUR
+from etcdmaint.diagnosis.remedies import cures, submitters
+from etcdmaint.diagnosis.summary import MemberReport
+from etcdmaint.etcd.target import Target
+from etcdmaint.etcd.types import AlarmKind
+from etcdmaint.health.room.next_fill import overload_to_warn_of, smallest_quota
+from etcdmaint.health.survey import Survey
+from etcdmaint.purge.candidates.kin import Kin
+from etcdmaint.quantities import format_list, format_size, rough_duration
+from etcdmaint.storage.writes.activity import DELETED
+
+# Kubernetes does not work without the writers whose names begin so.
+_NEEDED_PREFIXES = ("kube", "etcd", "apiserver-")
+# Field managers, and the sources of Events in kube-controller-manager and kube-scheduler.
+_KUBERNETES_AGENTS = re.compile(
+    "kubelet|kube-controller-manager|(kube|default)-scheduler|k3s|horizontal-pod-autoscaler|controllermanager|"
+    "cidrAllocator|resource_claim|(endpoint-slice-mirroring|garbage-collector|taint)-controller|"
+    "(attachdetach|cronjob|daemonset|deployment|endpoint|endpoint-slice|job|node|persistentvolume|"
+    "replicaset|replication|service|statefulset|taint-eviction)-controller"
+)
+# Its webhooks fail closed by default, so without it the API server can refuse other clients.
+_KYVERNO = "kyverno"
+_ISSUANCE = (
+    ("cert-manager.io", "certificaterequests"),
+    ("acme.cert-manager.io", "orders"),
+    ("acme.cert-manager.io", "challenges"),
+)
+_SCALED = ("Deployment/", "ReplicaSet/", "StatefulSet/", "ReplicationController/")
+# The names of many programs' binaries, and of Go's HTTP client.
+_ANONYMOUS = ("controller", "manager", "operator", "main", "Go-http-client")
+# A writer with a smaller share is not blamed.
+_LEAST_PERCENT = 30
+_NEARLY_ALL = 80
+# Groups that together have a smaller share are not named.
+_ALMOST_NOTHING = 5
+_HOW_WHILE_FULL = (
+    "Deleting {} RoleBinding or ClusterRoleBinding works now: save it first. Scaling it down or deleting its "
+    "Pod works only after the rescue."
+)
+
+
+def worth_naming(evidence: tuple[Evidence, ...]) -> tuple[Evidence, ...]:
+    """Return the groups, or none if together they have almost nothing of what was counted."""
+    return evidence if sum(each.percent for each in evidence) >= _ALMOST_NOTHING else ()
+
+
+def describe_main_source(
+    evidence: tuple[Evidence, ...], preposition: str, by: str = ", written by"
+) -> str:
+    """Return a blank and the first group with its writer, if that has at least 80 %; else "".
+
+    An example is " in secrets/ci, written by helm".
+    """
+    if not evidence or (group := evidence[0]).percent < _NEARLY_ALL:
+        return ""
+    # A deletion has left these old revisions, so their writer is not to blame.
+    if group.is_deleted:
+        return f" {preposition} deleted {group.place}"
+    text = f" {preposition} {group.place}" + (f"{by} {group.who}" if group.writer else "")
+    if kin := group.kin:
+        share = "nearly all" if kin.percent > 95 else f"{kin.percent}%"
+        text += f". By a sample, {share} of that is in {kin.of(_plural(group))}"
+    return text
+
+
+def describe_present_writes(facts: Facts) -> str:
+    """Give the watched writes as the cause of growth, or say that they explain too little of it."""
+    watched = format_size(round(facts.bytes_per_second))
+    if facts.unexplained_rate:
+        measured = format_size(round(facts.unexplained_rate))
+        return f"not known. etcd takes {measured} a second, and the writes that were seen explain {watched}."
+    return f"{watched} are written a second{describe_main_source(facts.growing, 'to', ' by')}."
+
+
+def acts_for_others(evidence: Evidence) -> bool:
+    """Whether the writer is a part of Kubernetes that only carries out what workloads ask for."""
+    return any(map(_KUBERNETES_AGENTS.fullmatch, (evidence.writer, *evidence.other_writers)))
+
+
+def _has_to_run(evidence: Evidence) -> bool:
+    """Return whether the writer must keep running, so that the reason for its writes is stopped instead."""
+    is_kyverno = _KYVERNO in (evidence.writer, *evidence.other_writers)
+    works_for_an_owner = _issues_certificates(evidence) or submitters.runs_of(evidence) is not None
+    return acts_for_others(evidence) or is_kyverno or works_for_an_owner
+
+
+def _issues_certificates(evidence: Evidence) -> bool:
+    """Whether cert-manager writes these objects for those who ask for certificates."""
+    is_owned = evidence.kin is not None and evidence.kin.owner_group == "cert-manager.io"
+    return (is_owned or resource_of(evidence) in _ISSUANCE) and evidence.writer.startswith(
+        "cert-manager"
+    )
+
+
+def stop_writer_step(
+    facts: Facts, evidence: tuple[Evidence, ...], role: Role, otherwise: str = ""
+) -> Step:
+    """Return the step that says whom to stop. Without `evidence`, it says how to find that client.
+
+    `otherwise` ends its first sentence. The default is "or etcd fills up.", and under NOSPACE "… again."
+    """
+    otherwise = (
+        otherwise or f"or etcd fills {'again' if AlarmKind.NOSPACE in facts.alarms else 'up'}."
+    )
+    if not worth_naming(evidence):
+        text = (
+            f"Find the client that writes the most bytes, and end those writes, {otherwise} "
+            "A longer watch shows it:"
+        )
+        command = facts.command("top", "--sort=bytes")
+        return Step(text, command, role=role, effect=Effect.STOPS_WRITER)
+    group = evidence[0]
+    if group.percent < _LEAST_PERCENT or group.has_many_writers:
+        places = format_list(dict.fromkeys(each.place for each in evidence))
+        text = (
+            f"Reduce the writes to {places}, {otherwise} No single writer has most of it. "
+            "`storage scan --history` shows more, but misses deleted keys."
+        )
+    elif not group.writer:
+        # In an application's etcd, that client is the application itself.
+        end = "stop that client" if facts.kubernetes else "end the writes that are not needed"
+        text = f"Find out who writes {group.place}, and {end}, {otherwise}"
+    elif _has_to_run(group):
+        text = _stop_workload(facts, group, otherwise)
+    # `is_of_helm`: the Secrets that Helm keeps, one for each revision of a release.
+    elif _may_be_needed(group) or group.is_of_helm:
+        text = f"Find out why {group.who} writes so much, and end that, {otherwise}"
+    elif stoppable(evidence) in _ANONYMOUS:
+        text = f"Stop the client that writes {group.place} as {group.who}, {otherwise}"
+    else:
+        text = f"Stop {stoppable(evidence) or group.who}, {otherwise}"
+    return Step(text, role=role, effect=Effect.STOPS_WRITER)
+
+
+def _stop_workload(facts: Facts, group: Evidence, otherwise: str) -> str:
+    """Say which workload to stop or fix, for a writer that has to keep running."""
+    if _KYVERNO in (group.writer, *group.other_writers):
+        return (
+            f"End what makes kyverno write {group.place}, {otherwise} "
+            "Leave kyverno running: while its webhooks are down, other clients can be refused."
+        )
+    if _issues_certificates(group):
+        return _mend_certificates(group, otherwise)
+    kin = group.kin or _stored_kin(facts, group)
+    plural = _plural(group)
+    rewrites = group in facts.rewritten or (facts.rewriting and group in facts.growing)
+    if group.runs and group.runs.runaways:
+        return submitters.describe_runaways_to_stop(
+            group, group.runs, otherwise, is_history=rewrites
+        )
+    if runs := submitters.many_runs_of(group):
+        is_history = rewrites and not submitters.are_runs_added(facts, group)
+        return submitters.describe_whom_to_stop(group, runs, otherwise, is_history=is_history)
+    leave = f"Leave {group.who} running: it only acts for workloads."
+    # The sample for a purge (`disposal`) may have shown which client creates these objects.
+    creator = group.disposal.creator if group.disposal else ""
+    # The Pods of a deleted Job can lose their owner, and keep Kubernetes as their creator.
+    if creator and not _KUBERNETES_AGENTS.fullmatch(creator):
+        return f"Stop the client that creates {group.place} as {creator}, {otherwise}"
+    if not (kin and kin.owner):
+        objects = f"the {kin.of(plural)}" if kin else group.place
+        if plural not in ("pods", "events"):
+            return f"End what makes {group.who} write {objects}, {otherwise} Leave {group.who} running."
+        return f"Mend or slow down the workload behind {objects}, {otherwise} {leave}"
+    owner = kin.owner + (f" in namespace {kin.namespace}" if kin.namespace else "")
+    if rewrites and not kin.phases:
+        return f"Mend {owner}, whose {plural} keep changing, {otherwise} {leave}"
+    text = f"Stop {owner} from creating more {plural}, {otherwise}"
+    # Under NOSPACE, the step that purges the failed objects comes first, and gives this hint itself.
+    if "Failed" in kin.phases and AlarmKind.NOSPACE not in facts.alarms:
+        text += " `kubectl describe` on one of them shows why they fail."
+    if plural == "pods" and kin.owner.startswith(_SCALED):
+        text += " Scaling it to 0 also ends its running Pods."
+    if kin.owner.startswith("CronJob/"):
+        text += " To pause it, set its spec.suspend."
+    return text
+
+
+def _mend_certificates(group: Evidence, otherwise: str) -> str:
+    """Say which certificates to keep from being issued again and again."""
+    owner = group.kin.owner if group.kin else ""
+    which = owner if owner.startswith("Certificate/") else "Certificates"
+    if not (group.kin and group.kin.owner_group):
+        which = "certificates"  # Other clients can ask for them too.
+    where = f" in namespace {name}" if (name := namespace_of(group)) else ""
+    return (
+        f"Keep {which}{where} from being issued again and again, {otherwise} "
+        "Leave cert-manager running: it renews all other certificates."
+    )
+
+
+def _stored_kin(facts: Facts, written: Evidence) -> Kin | None:
+    """Return the name prefix of the largest stored objects as a subgroup, if the `written` ones have it too.
+
+    A stored subgroup with an owner gives None: only a sample of the written objects may blame an owner.
+    """
+    for each in facts.largest[:1]:
+        if (kin := each.kin) and kin.prefix and each.resource == written.resource:
+            is_alike = written.name.startswith(kin.prefix) and kin.namespace in (
+                "",
+                written.namespace,
+            )
+            return Kin(kin.percent, prefix=kin.prefix) if is_alike and not kin.owner else None
+    return None
+
+
+def _plural(evidence: Evidence) -> str:
+    return evidence.resource.rpartition("/")[2].partition(".")[0]
+
+
+def stop_before_rescue(facts: Facts, evidence: tuple[Evidence, ...]) -> Iterator[Step]:
+    """Yield a step that stops the writer before the rescue, if another fill could overload a member.
+
+    NOSPACE may then be all that keeps the raft log from filling that member. It refuses every put, but accepts
+    a plain deletion, such as that of the writer's RoleBinding.
+    """
+    # `next_fill` says in words how another fill of the quota would overload a member; "" if it would not.
+    if not facts.next_fill:
+        return
+    if text := _advice_after_rescue(facts, evidence):
+        text += f" If it fills etcd once more, {facts.next_fill}."
+        yield Step(text, role=Role.PREPARATION, effect=Effect.STOPS_WRITER)
+        return
+    if evidence and not stoppable(evidence) and submitters.is_behind_server(evidence[0]):
+        # Argo's server has recorded itself as the submitter, instead of its client. The only RoleBinding that
+        # a person would find is that of the server, which all its users need.
+        text = _stop_workload(facts, evidence[0], "before the rescue.")
+        text += f" If that client fills etcd once more, {facts.next_fill}."
+        yield Step(text, role=Role.PREPARATION, effect=Effect.STOPS_WRITER)
+        return
+    who = stoppable(evidence) or f"the client that {_describe_activity(evidence)}"
+    text = f"Stop {who} first. If it fills etcd once more, {facts.next_fill}."
+    if facts.kubernetes:
+        text += f" {_HOW_WHILE_FULL.format('its')}"
+    text += "".join(map(submitters.describe_last_writer, evidence[:1]))
+    yield Step(text, role=Role.PREPARATION, effect=Effect.STOPS_WRITER)
+
+
+def _describe_activity(evidence: tuple[Evidence, ...]) -> str:
+    """Say what a client does whose name is not known, such as "writes secrets/ci"."""
+    group = next((each for each in evidence if each.percent >= _LEAST_PERCENT), None)
+    if group is None:
+        return "fills etcd"
+    runs = submitters.runs_of(group)
+    return f"creates {submitters.describe_runs(group, runs)}" if runs else f"writes {group.place}"
+
+
+def _advice_after_rescue(facts: Facts, evidence: tuple[Evidence, ...]) -> str:
+    """Say what to stop right after the rescue, if the writer has to keep running; else "".
+
+    Nothing can be scaled under NOSPACE, and Kubernetes must keep its rights.
+    """
+    if not (evidence and _has_to_run(evidence[0])) or stoppable(evidence):
+        return ""
+    if submitters.is_submitter_unknown(evidence[0]):
+        return ""
+    text = _stop_workload(facts, evidence[0], "as soon as the rescue has ended.")
+    return f"Be ready for this: {text}"
+
+
+def stop_while_full(facts: Facts, evidence: tuple[Evidence, ...]) -> Iterator[Step]:
+    """Yield the step that stops a writer under NOSPACE, before the rescue lets it write again.
+
+    That needs a named client that need not run (`stoppable`). If a person has to search for the writer first,
+    the step follows the rescue, so as not to delay that. The workload behind a writer that has to run is
+    stopped right after the rescue.
+    """
+    if text := _advice_after_rescue(facts, evidence[:1]):
+        yield Step(text, effect=Effect.STOPS_WRITER)
+    elif not stoppable(evidence[:1]):
+        yield stop_writer_step(facts, evidence, Role.FOLLOW_UP)
+    else:
+        yield stop_writer_step(facts, evidence, Role.CURE)
+        # For workflow runs, that step's last sentence is about their controller, so "its" would point to that.
+        how = _HOW_WHILE_FULL.format("the client's" if submitters.runs_of(evidence[0]) else "its")
+        yield from [Step(how, role=Role.NOTE)] if facts.kubernetes else ()
+
+
+def next_fill_warning(survey: Survey, target: Target, history: int) -> str:
+    """Say which member may lack the disk or memory for another fill of the quota, as `rescue` does; else "".
+
+    `history` is the bytes of the old revisions. Their mean stands for a raft entry.
+    """
+    observation = replace(survey.observation, metrics=survey.latest.members)
+    quota = smallest_quota(survey.quota(each.id) for each in observation.members)
+    head = max((status.header.revision for _, _, status in survey.answers()), default=0)
+    kept = head - (survey.compacted_revision or 0)
+    entry = history / kept if history and kept > 0 else None
+    overload = overload_to_warn_of(target, observation, quota, entry)
+    return f"{overload.member} {overload.why}" if overload else ""
+
+
+def stoppable(evidence: tuple[Evidence, ...]) -> str:
+    """List in words the clients that can simply be stopped; "" if there is none.
+
+    They are the writers of at least 30 % that need not run, and the submitters of such a share of workflow
+    runs.
+    """
+    shares = [each for each in evidence if each.percent >= _LEAST_PERCENT]
+    large = [
+        each
+        for each in shares
+        if each.writer and not (_may_be_needed(each) or each.writer.startswith(DELETED))
+    ]
+    names = [name for each in large for name in (each.writer, *each.other_writers)]
+    clients = [submitters.client_of(each) for each in shares]
+    who = [large[0].who] if len(large) == 1 else names
+    return format_list(dict.fromkeys(filter(None, (*who, *clients))))
+
+
+def can_be_stopped(evidence: tuple[Evidence, ...]) -> bool:
+    """Whether a step can name what to stop: a client, a few runs, or the object that submits runs."""
+    runs = (each.runs for each in evidence if each.runs and each.percent >= _LEAST_PERCENT)
+    return bool(stoppable(evidence)) or any(each.runaways or each.submitter.name for each in runs)
+
+
+def are_deletions(evidence: tuple[Evidence, ...]) -> bool:
+    """Whether nearly all that is written are deletions.
+
+    That is false where new keys replace the deleted ones, as in a queue: the new keys then take at least half.
+    """
+    return sum(each.percent for each in evidence if each.writer == DELETED) >= _NEARLY_ALL
+
+
+def excluding_deletions(evidence: tuple[Evidence, ...]) -> tuple[Evidence, ...]:
+    """Return the groups of old revisions that writers have left, without those that a deletion has left.
+
+    If the largest is of a deletion, the others count only from 30 % on.
+    """
+    min_percent = _LEAST_PERCENT if evidence and evidence[0].is_deleted else 0
+    return tuple(each for each in evidence if not each.is_deleted and each.percent >= min_percent)
+
+
+def _may_be_needed(evidence: Evidence) -> bool:
+    """Return whether one of the group's possible writers must not simply be stopped."""
+    names = evidence.writer, *evidence.other_writers
+    return _has_to_run(evidence) or any(each.startswith(_NEEDED_PREFIXES) for each in names)
+
+
+def absorbed_history_finding(facts: Facts, member: MemberReport) -> Finding | None:
+    """Return the finding for history that would fill etcd in an hour, if quota protection did not drop it."""
+    pace = facts.pace
+    ago = facts.compacted_early_ago
+    # `is_written`: clients wrote while the diagnosis watched.
+    if not (pace and facts.protected and facts.rewriting and facts.is_written) or ago is None:
+        return None
+    # Quota protection compacts again before the writes have filled the quota. Its status shows that some
+    # minutes later. An older compaction therefore does not prove that it still works. So allow HISTORY_SECONDS
+    # (ten minutes) of delay, and require that the history written in the rest of `ago` fits the quota.
+    is_recent = (ago - HISTORY_SECONDS) * pace.history_rate < (member.quota or 0)
+    # `full_in` takes the seconds of history that are kept. With all, etcd is full in an hour; with none, not.
+    is_history = pace.full_in(math.inf) < HOUR < pace.full_in(0)
+    if (
+        facts.alarms
+        or member.usage >= 1
+        or volume.nearly_full(facts)
+        or not (is_recent and is_history)
+    ):
+        return None
+    cost = "or history stays short, and watchers that fall behind must list again."
+    return Finding(
+        State.AT_RISK,
+        "quota protection absorbs a runaway writer, and etcd takes writes. It compacted early "
+        f"{rough_duration(max(round(ago), 1))} ago. {member.name} has {member.size_of_quota}.",
+        describe_present_writes(facts),
+        facts.growing,
+        (
+            stop_writer_step(facts, facts.growing, Role.CURE, cost),
+            *cures.history_steps(facts, is_pressing=False),
+        ),
+    )

@@ -1,0 +1,452 @@
+"""Makes gRPC calls to one address: sets the deadline, logs in, translates errors, and verifies who answered.
+
+Every gRPC call of the client is sent here. This module does not know what the calls are for: `client` does.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import weakref
+from collections.abc import Awaitable, Callable, Iterator
+from dataclasses import dataclass
+from functools import partial
+from typing import Any, Final, NamedTuple, Self
+
+from google.protobuf.message import DecodeError
+from grpc import aio
+
+from etcdmaint.errors import (
+    ConnectionLost,
+    EtcdError,
+    MemberUnreachable,
+    NotEtcd,
+    ProposalDropped,
+    RPCTimeout,
+    TokenExpired,
+    WrongMember,
+)
+from etcdmaint.etcd.endpoint import Endpoint
+from etcdmaint.etcd.proto import etcd_pb2 as pb
+from etcdmaint.etcd.reachability import Unreachable
+from etcdmaint.etcd.transport.access import Access
+from etcdmaint.etcd.transport.channel import MemberConnection
+from etcdmaint.etcd.transport.faults import NOT_ETCD, fault
+from etcdmaint.etcd.types import format_id
+
+
+class LogEffect(NamedTuple):
+    """Whether a call can enter the raft log, and `since` which release every member can apply it."""
+
+    enters: bool
+    since: tuple[int, int, int] | None = None
+
+
+NOT_LOGGED: Final = LogEffect(enters=False)
+
+
+def logged_since(major: int, minor: int, patch: int = 0) -> LogEffect:
+    """Declare a call whose entry this release and all later ones can apply."""
+    return LogEffect(enters=True, since=(major, minor, patch))
+
+
+# Seconds by which the server's deadline is later than ours, so that a timeout always gives the same error.
+_LONGER = 1.0
+# Seconds between two attempts while the leader changes.
+_LEADER_CHANGE = 0.05
+
+
+RpcObserver = Callable[[str, str, float], None]
+"""Is called when a call has ended, with its method's name, gRPC's code (`OK`, `UNAVAILABLE`), and seconds."""
+
+
+@dataclass(frozen=True, slots=True)
+class MemberIdentity:
+    """Which member of which cluster is expected to answer."""
+
+    cluster_id: int
+    member_id: int
+
+
+class Rpc(NamedTuple):
+    """One of etcd's methods, and the message that it answers with."""
+
+    path: str
+    response: Any
+    unary: bool = False
+    """Send it as a unary call, which takes less CPU time than a stream but waits for the trailers too."""
+    log: LogEffect | None = None
+    """What it does to the raft log. Each call of etcdmaint states that."""
+
+    @property
+    def method(self) -> str:
+        """The last part of the path."""
+        return self.path.rpartition("/")[2]
+
+
+_AUTHENTICATE = Rpc(
+    "/etcdserverpb.Auth/Authenticate", pb.AuthenticateResponse, log=logged_since(3, 0)
+)
+
+MEMBER_LIST = Rpc(
+    "/etcdserverpb.Cluster/MemberList", pb.MemberListResponse, unary=True, log=NOT_LOGGED
+)
+
+Accept = Callable[[Any], None]
+"""Raises an EtcdError unless this answer is a good one."""
+
+
+class Session:
+    """The token of a login, asked for once by however many calls need one at the same time."""
+
+    def __init__(self, authenticate: Callable[[float], Awaitable[str]]) -> None:
+        """`authenticate` gives a new token within so many seconds."""
+        self._authenticate = authenticate
+        self._lock = asyncio.Lock()
+        self._refusal: EtcdError | None = None
+        self.current = ""
+        """The token, "" for none."""
+
+    async def token(self, deadline: float) -> str:
+        """Return the current token, or log in for a new one. `deadline` is in the event loop's time.
+
+        Calls that wait while a login is refused get the same refusal: a wrong password costs etcd a slow hash,
+        so a hundred waiting calls must not ask a hundred times.
+        """
+        earlier_refusal = self._refusal
+        try:
+            async with asyncio.timeout_at(deadline), self._lock:
+                if not self.current:
+                    # A refusal that came while this call waited for the lock counts; an earlier one does not.
+                    if self._refusal is not earlier_refusal and self._refusal is not None:
+                        raise self._refusal
+                    self.current = await self._authenticate(deadline - _now())
+                return self.current
+        except TimeoutError:
+            raise RPCTimeout("no answer to the log-in in time", code="DEADLINE_EXCEEDED") from None
+        except EtcdError as failure:
+            if not failure.retryable:
+                self._refusal = failure
+            raise
+
+
+class Answers:
+    """The messages that come back for one request. Every failure to read one is an EtcdError."""
+
+    def __init__(
+        self, caller: Caller, rpc: Rpc, channel: aio.Channel, call: Any, accept: Accept
+    ) -> None:
+        self._caller = caller
+        self._rpc = rpc
+        # Held, since a channel that nothing refers to is closed.
+        self._channel = channel
+        self._call = call
+        self._accept = accept
+
+    def cancel(self) -> None:
+        """End the call, and let go of it: it holds its socket, even after the channel is closed."""
+        if self._call is not None:
+            self._call.cancel()
+        self._call = None
+
+    async def read(self, timeout: float | None = None, limit: float | None = None) -> Any:
+        """Return the next message; None at the end. `timeout` is the seconds left of the call's `limit`."""
+        if self._call is None:
+            return None
+        try:
+            with self._caller.translated(self._rpc, limit or timeout):
+                async with asyncio.timeout(timeout):
+                    data = await (self._call if self._rpc.unary else self._call.read())
+                if data is aio.EOF or data is None:
+                    return None
+                # Parsed here: gRPC would log a message that it cannot parse.
+                answer = self._rpc.response.FromString(data)
+        except EtcdError as failure:
+            # Errors are kept for long, and gRPC's frames behind this one refer to the call.
+            failure.__context__ = None
+            raise failure.with_traceback(None) from None
+        self._accept(answer)
+        return answer
+
+
+class Caller:
+    """Makes calls to one address, as an async context manager; it connects at the first call.
+
+    `timeout` (seconds) bounds each call that is not given its own, and every attempt to connect.
+    `identity`, when set, must match every answer (WrongMember). `session` gives the tokens where
+    they come from elsewhere: a learner knows them but hands out none. `keepalive` is how often, in
+    seconds, the connection is pinged while a call is open; a peer that does not answer in as long again is
+    given up. Every method raises only subclasses of `EtcdError`.
+    """
+
+    def __init__(
+        self,
+        endpoint: Endpoint,
+        access: Access,
+        *,
+        timeout: float = 5.0,
+        observer: RpcObserver | None = None,
+        identity: MemberIdentity | None = None,
+        session: Session | None = None,
+        keepalive: float = 10.0,
+    ) -> None:
+        self.endpoint = endpoint
+        """The address as it was given: what is dialled may be another one, by the address map."""
+        self.identity = identity
+        self.timeout = timeout
+        self.read_timeout = access.read_timeout
+        self._connection = MemberConnection(endpoint, access, keepalive=keepalive)
+        # gRPC bounds answers by channel, not by call. This one is dialled only for a larger answer.
+        self._unbounded = MemberConnection(endpoint, access, keepalive=keepalive, bounded=False)
+        self._observer = observer
+        self._login = access.login
+        self._session = (session or Session(self.authenticate)) if access.login else None
+        # Whether this peer has ever answered as etcd, and the channel of its last verified answer.
+        self._proven = False
+        self._verified_on: Callable[[], aio.Channel | None] = lambda: None
+
+    async def __aenter__(self) -> Self:
+        return self
+
+    async def __aexit__(self, *_: object) -> None:
+        await self.close()
+
+    @property
+    def logs_in(self) -> bool:
+        """Whether calls are made with a user's password."""
+        return self._login is not None
+
+    @property
+    def connected(self) -> bool:
+        """Whether a call could be sent at once."""
+        return self._connection.channel is not None
+
+    async def close(self) -> None:
+        """Close the connection; calls that are still open end as ConnectionLost."""
+        await self._connection.close()
+        await self._unbounded.close()
+
+    async def authenticate(self, timeout: float) -> str:
+        """Log in (Auth/Authenticate), and return a new token. Calls do this by themselves.
+
+        Raises AuthenticationFailed, or AuthNotEnabled. It needs a quorum, and a member that is not
+        being defragmented; a learner refuses it.
+        """
+        assert self._login is not None
+        request = pb.AuthenticateRequest(name=self._login.user, password=self._login.password)
+        token = str((await self.unary(_AUTHENTICATE, request, timeout)).token)
+        if not (token.isascii() and token.isprintable() and token):
+            # It could not be sent as metadata.
+            raise NotEtcd(
+                f"Authenticate at {self.endpoint}: what it gives is no token",
+                code="INTERNAL",
+                endpoint=str(self.endpoint),
+            )
+        return token
+
+    async def unary(self, rpc: Rpc, request: Any, timeout: float | None = None) -> Any:
+        """Send a request, verify who has answered, and return the one answer."""
+        answers, answer = await self.open(rpc, request, timeout)
+        answers.cancel()
+        return answer
+
+    async def _unary_unbounded(self, rpc: Rpc, request: Any, timeout: float | None) -> Any:
+        """Send a request again whose answer was too large for the usual channel."""
+        channel = await self._unbounded.ready(_now() + min(timeout or self.timeout, self.timeout))
+        accept = partial(self._verify_answer, rpc)
+        answers, answer = await self.open(rpc, request, timeout, accept, channel=channel)
+        answers.cancel()
+        return answer
+
+    async def send_prepared(self, rpc: Rpc, request: Any, timeout: float | None) -> None:
+        """Send a request that cannot be undone, over the very connection on which its member was verified.
+
+        Its answer does not show who sent it. MemberUnreachable means that the request was not sent.
+        """
+        channel = self._connection.channel
+        verified = channel is not None and channel is self._verified_on()
+        # Do not send the request over a new connection, or if it would need a new login first.
+        if not verified or (self._session and not self._session.current):
+            raise self.not_sent(rpc, f"{self.endpoint}: the connection has just broken")
+        answers, _ = await self.open(rpc, request, timeout, lambda _: None, channel=channel)
+        answers.cancel()
+
+    async def open(
+        self,
+        rpc: Rpc,
+        request: Any,
+        timeout: float | None = None,
+        accept: Accept | None = None,
+        *metadata: tuple[str, str],
+        endless: bool = False,
+        channel: aio.Channel | None = None,
+    ) -> tuple[Answers, Any]:
+        """Send a request, and return the stream of its further answers, and its first answer.
+
+        That takes at most `timeout` seconds (None: the default). To connect and to log in may take the default
+        each, and no longer; a `Login.timeout` is added. The call itself has the same deadline, unless it is
+        `endless`. `accept` checks each answer in place of the usual check of who sent it.
+
+        Only one request is sent, also where etcd would take a stream of them: gRPC says `Internal error from
+        Core` when a server refuses a stream that is still being written to.
+
+        What etcd has refused before it began is sent again: once with a new token, and until the deadline in a
+        change of leader. On a `channel` that is given, it is sent once.
+        """
+        begun = _now()
+        limit = self.timeout if timeout is None else timeout
+        end = begun + limit
+        to_connect = min(limit, self.timeout)
+        check = accept or (lambda answer: self._verify_answer(rpc, answer))
+        code = "OK"
+        send_once = channel is not None
+        # An expired token is renewed once. A request that is sent only once gets no such renewal.
+        has_renewed_token = send_once
+        try:
+            channel = channel or await self._connection.ready(begun + to_connect, to_connect)
+            # Another etcd may have taken the address since the last connection. The answer to a write would
+            # show that too late. Authenticate is exempt, because no other call is answered before it.
+            is_write = rpc.log is not None and rpc.log.enters and rpc is not _AUTHENTICATE
+            if is_write and self.identity and channel is not self._verified_on():
+                channel = await self._verified_channel(rpc, end)
+            while True:
+                # Authenticate is what a session itself sends.
+                session = None if rpc is _AUTHENTICATE else self._session
+                token = ""
+                asked_at = _now()
+                if session and self._login and self._login.timeout:
+                    token = await session.token(asked_at + max(self._login.timeout, self.timeout))
+                    end += _now() - asked_at
+                elif session:
+                    token = await session.token(min(end, asked_at + self.timeout))
+                seconds = max(end - _now(), 0.001)
+                answers = None
+                try:
+                    with self.translated(rpc, limit):
+                        start = channel.unary_unary if rpc.unary else channel.unary_stream
+                        call = start(rpc.path)(
+                            request.SerializeToString(),
+                            timeout=None if endless else seconds + _LONGER,
+                            metadata=(*metadata, ("token", token)) if token else metadata,
+                        )
+                    answers = Answers(self, rpc, channel, call, check)
+                    del call  # An error would keep this frame, and so the call's socket.
+                    first = await answers.read(seconds, limit)
+                    if first is None:
+                        # etcd never ends a call well without a message, so a proxy has done that.
+                        raise self.fault(rpc, NOT_ETCD)
+                    # The usual check has verified the member on this channel. `send_prepared` relies on that.
+                    if accept is None:
+                        self._verified_on = weakref.ref(channel)
+                    return answers, first
+                except BaseException as failure:
+                    if answers:
+                        answers.cancel()
+                    # etcd drops a proposal during a change of leader, before it has had any effect.
+                    if isinstance(failure, ProposalDropped) and not send_once:
+                        if _now() + _LEADER_CHANGE >= end:
+                            raise
+                        await asyncio.sleep(_LEADER_CHANGE)
+                        continue
+                    if session is None or not isinstance(failure, TokenExpired):
+                        raise
+                    # Another call may have renewed the token already.
+                    if session.current == token:
+                        session.current = ""
+                    if has_renewed_token:
+                        raise
+                    has_renewed_token = True
+        except EtcdError as failure:
+            code = failure.code
+            raise
+        except BaseException:
+            code = "CANCELLED"
+            raise
+        finally:
+            if self._observer is not None:
+                self._observer(rpc.method, code, _now() - begun)
+
+    async def _verified_channel(self, rpc: Rpc, deadline: float) -> aio.Channel:
+        """Ask who answers before `rpc` is sent, and return the channel on which the expected member has."""
+        try:
+            await self.unary(MEMBER_LIST, pb.MemberListRequest(), max(deadline - _now(), 0.001))
+        except (RPCTimeout, ConnectionLost) as unknown:
+            raise self.not_sent(rpc, unknown) from unknown
+        if (channel := self._verified_on()) is None:
+            raise self.not_sent(rpc, f"{self.endpoint}: the connection has just broken")
+        return channel
+
+    @contextlib.contextmanager
+    def translated(self, rpc: Rpc, seconds: float | None) -> Iterator[None]:
+        """Turn whatever gRPC raises within the `with` into an EtcdError. `seconds` is the call's time limit."""
+        try:
+            yield
+        except aio.AioRpcError as failure:
+            code = failure.code().name
+            details = failure.details() or ""
+            raise self.fault(rpc, code, details, seconds or 0.0) from None
+        except TimeoutError:
+            raise self.fault(rpc, "DEADLINE_EXCEEDED", seconds=seconds or 0.0) from None
+        except DecodeError:
+            raise self.fault(rpc, NOT_ETCD) from None
+        except aio.UsageError:
+            raise self.not_sent(rpc, f"{self.endpoint}: this client is closed") from None
+        except asyncio.CancelledError:
+            # gRPC cancels what is open when a channel is closed; a cancelled caller is another thing.
+            task = asyncio.current_task()
+            if not self._connection.closed or task is None or task.cancelling():
+                raise
+            raise self.fault(rpc, "CANCELLED") from None
+
+    def fault(self, rpc: Rpc, code: str, details: str = "", seconds: float = 0.0) -> EtcdError:
+        """Return the exception for a call that failed after it was sent. It was given so many `seconds`."""
+        where = str(self.endpoint)
+        return fault(
+            code, details, method=rpc.method, endpoint=where, seconds=seconds, proven=self._proven
+        )
+
+    def not_sent(self, rpc: Rpc, why: object) -> MemberUnreachable:
+        """Return the exception for a call that was not sent, because something before it has failed."""
+        return MemberUnreachable(
+            f"{rpc.method} was not sent: {why}", code="UNAVAILABLE", endpoint=str(self.endpoint)
+        )
+
+    def _verify_answer(self, rpc: Rpc, answer: Any) -> None:
+        # etcd's proxy lists itself as the cluster, without any ID (grpcproxy/cluster.go).
+        listed = answer.members if isinstance(answer, pb.MemberListResponse) else ()
+        if listed and not answer.header.cluster_id and not any(each.id for each in listed):
+            raise NotEtcd(
+                f"{self.endpoint} answers as `etcd grpc-proxy` does, which hides the members. Use the "
+                "members' own addresses: the proxy has them in its --endpoints",
+                code=NOT_ETCD,
+                endpoint=str(self.endpoint),
+            )
+        self.verify(rpc, answer.header)
+
+    def verify(self, rpc: Rpc, header: Any) -> None:
+        """Raise WrongMember, or NotEtcd, unless this ResponseHeader is from the expected member."""
+        sender = MemberIdentity(header.cluster_id, header.member_id)
+        if sender.cluster_id == 0 or sender.member_id == 0:
+            raise self.fault(rpc, NOT_ETCD)
+        self._proven = True
+        # Without an `identity`, any member may answer.
+        wanted = self.identity or sender
+        if sender == wanted:
+            return
+        what = "member"
+        got = sender.member_id
+        expected = wanted.member_id
+        if sender.cluster_id != wanted.cluster_id:
+            what = "cluster"
+            got = sender.cluster_id
+            expected = wanted.cluster_id
+        raise WrongMember(
+            f"{rpc.method} at {self.endpoint}: {what} {format_id(got)} answered, "
+            f"not {format_id(expected)}",
+            observed=Unreachable.OTHER_CLUSTER if what == "cluster" else Unreachable.OTHER_MEMBER,
+            endpoint=str(self.endpoint),
+        )
+
+
+def _now() -> float:
+    return asyncio.get_running_loop().time()

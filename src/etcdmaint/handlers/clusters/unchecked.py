@@ -1,0 +1,35 @@
+"""Says on an EtcdConnection what its defragmentation runs cannot check, so that no run has to repeat it.
+
+The sentences end the message of the condition ChecksPassed. Only a run reads the liveness probes, because that
+takes several requests to the API server for each member. It passes on whether it has found them.
+"""
+
+from __future__ import annotations
+
+from etcdmaint.api.conditions import find_condition
+from etcdmaint.api.connection import ConnectionCondition
+from etcdmaint.api.objects import part_of
+from etcdmaint.defrag.checks.unchecked import PROBES_UNKNOWN, unchecked
+from etcdmaint.etcd.target import Target
+from etcdmaint.health.observation import Observation
+from etcdmaint.kube.client import Json
+
+
+def describe_unchecked(target: Target, observation: Observation, *, probes_unknown: bool) -> str:
+    """Return a sentence for each check that cannot be made, with the setting that would enable it."""
+    # /metrics that have been readable are only late, which is no lack of a setting.
+    blind = [
+        member.id
+        for member in observation.members
+        if observation.status(member.id) and member.id not in target.access.readable_pages
+    ]
+    lacks_limit = probes_unknown and target.max_turn is None
+    found = unchecked(target, observation, blind, lacks_limit=lacks_limit)
+    return " ".join(f"{what}: {why}." for what, why in found)
+
+
+def says_probes_unknown(connection: Json) -> bool:
+    """Return whether the stored status says that a run could not read the liveness probes."""
+    conditions = part_of(connection, "status").get("conditions") or ()
+    stored = find_condition(conditions, ConnectionCondition.CHECKS_PASSED) or {}
+    return PROBES_UNKNOWN in stored.get("message", "")

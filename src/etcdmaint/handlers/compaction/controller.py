@@ -1,0 +1,50 @@
+"""Has the common base of the controllers that have an etcd compacted.
+
+Those of the leader are in `cluster_object.py`, and those of every replica in `_contenders.py`.
+"""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from typing import TypeVar
+
+from etcdmaint.handlers.compaction.compactors import CompactionRequest
+from etcdmaint.handlers.monitor.etcd_monitor import EtcdMonitor
+from etcdmaint.handlers.runtime.controller import Controller, Tracked
+from etcdmaint.observability.reclaimed import forget_reclaimed
+
+
+@dataclass(slots=True, eq=False, kw_only=True)
+class Contender(Tracked):
+    """Holds the connection and the compaction request of one EtcdConnection or EtcdCluster."""
+
+    etcd: EtcdMonitor
+    compaction: CompactionRequest
+
+
+T = TypeVar("T", bound=Contender)
+
+
+class CompactingController(Controller[T]):
+    """Keeps a connection and a request for compaction for each object."""
+
+    polls = True
+    paced = True
+
+    async def may_compact(self, uid: str) -> bool:
+        """Return whether the object still asks for compaction at this interval, just before a round."""
+        if not await self._is_wanted(uid):
+            return False
+        tracked = self._tracked[uid]
+        return tracked.compaction.is_current(tracked.obj)
+
+    def on_delete(self, uid: str) -> None:
+        """Forget the object, and remove the metrics of the bytes that its members have reclaimed."""
+        if tracked := self._tracked.get(uid):
+            forget_reclaimed(tracked.ref.key)
+        super().on_delete(uid)
+
+    async def release(self, it: T) -> None:
+        """Leave the election, and close the connection."""
+        it.compaction.release()
+        await it.etcd.close()

@@ -1,0 +1,388 @@
+"""Reconciles EtcdDefrag objects: executes each one's run, and deletes the object when its TTL has passed.
+
+A *run* defragments the members of one etcd cluster, one at a time. An EtcdDefrag takes this path:
+
+1. kopf's event reaches `DefragController.on_update`, through `watch_kind` in `runtime/controller.py`.
+2. The loop in that file calls `DefragController.reconcile`, which adds the finalizer and calls `_execute`.
+3. `_execute` has `_build_sweep` build a `Sweep`, and calls `Sweep.run` in `defrag/sweep.py`. That does the work
+   in etcd. It finds the cluster and writes the status through `DefragEnvironment`.
+
+If its object is deleted or the operator shuts down, a run is not cancelled but asked to stop. It first waits
+for the member that is *in flight*: one that may be defragmenting now. The finalizer keeps a deleted object
+until then.
+
+Cozystack's etcd-operator may serve this kind too. A *deferral* says why a run is left to it. Its *older CRD*
+lacks our fields, so the API server drops them. A *rescue* is quota protection's work to free a full etcd.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import logging
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass, field, replace
+from datetime import datetime, timedelta
+from functools import partial
+from typing import Any
+
+from etcdmaint.api.defrag import ETCD_DEFRAGS, EtcdDefrag, EtcdDefragStatus
+from etcdmaint.api.metadata import waits_for_writes
+from etcdmaint.api.objects import ClusterKey, part_of
+from etcdmaint.api.vocabulary import ClusterKind, Phase, Severity
+from etcdmaint.defrag.record import RunGone
+from etcdmaint.defrag.rule import Rule
+from etcdmaint.defrag.run import RunDependencies, RunRequest
+from etcdmaint.defrag.runner import Sweep
+from etcdmaint.errors import (
+    ClusterNotFound,
+    ClusterNotReady,
+    CredentialsUnavailable,
+    InvalidInput,
+)
+from etcdmaint.handlers.defrag.environment import DefragEnvironment, write_record
+from etcdmaint.handlers.defrag.finished_run import corrected_status
+from etcdmaint.handlers.defrag.policy_runs import controller_of
+from etcdmaint.handlers.defrag.run_metrics import RunMetrics
+from etcdmaint.handlers.defrag.shared_object import SharedObject
+from etcdmaint.handlers.runtime.controller import Controller, Tracked
+from etcdmaint.handlers.runtime.dependencies import Dependencies
+from etcdmaint.handlers.runtime.other_controller import OTHER_CONTROLLER, status_writer
+from etcdmaint.handlers.runtime.precedence import RoutineJob
+from etcdmaint.handlers.runtime.run_status import (
+    member_at_stake,
+    phase_of,
+    read_state,
+    rows_lack_ids,
+)
+from etcdmaint.kube.client import Json, NotFound, Unavailable
+from etcdmaint.kube.finalizer import has_finalizer, set_finalizer
+from etcdmaint.kube.resources import ObjectRef
+from etcdmaint.observability.reclaimed import count_reclaimed
+from etcdmaint.protection.recent_writes import read_entry
+from etcdmaint.storage.room.copy_size import sample_copy
+
+log = logging.getLogger(__name__)
+
+_RETRY_SECONDS = 5.0
+"""The delay before the next reconcile of a run that has returned unfinished."""
+
+
+@dataclass(slots=True)
+class _ActiveRun:
+    """Holds the signals of a run that this process is executing."""
+
+    stop: asyncio.Event = field(default_factory=asyncio.Event)
+    """Set to ask the run to stop after the member in flight."""
+    returned: asyncio.Event = field(default_factory=asyncio.Event)
+    """Set once this process no longer executes the run, finished or not."""
+
+
+class DefragController(Controller[SharedObject]):
+    """Reconciles all EtcdDefrags. The parameter `it` of the inherited methods is one tracked EtcdDefrag.
+
+    The base class calls `track` for a new object, and `reconcile` in a task for each, until `is_settled`. It
+    calls `stop` when the object is gone. Its `refresh` reads the object anew into `it.obj`, and returns False
+    if it is gone. `changed.set()` has an object reconciled again at once.
+    """
+
+    resource = ETCD_DEFRAGS
+
+    def __init__(self, deps: Dependencies) -> None:
+        super().__init__(deps)
+        self.holds_burst: Callable[[ClusterKey], bool] = lambda cluster: False
+        """Returns whether early compaction is absorbing a burst of writes to a cluster."""
+        self.tell_connection: Callable[[ClusterKey, bool], None] = lambda *_: None
+        """Takes whether a run on an EtcdConnection could not read the liveness probes."""
+        self.clusters: Sequence[Controller[Any]] = ()
+        """The controllers that know which clusters exist, for the metrics."""
+        self._draining = False
+        self._status_fix_lock = asyncio.Lock()
+        self._active_runs: dict[str, _ActiveRun] = {}
+        """The runs that this process is executing, by the UID of their EtcdDefrag."""
+        self._metrics = RunMetrics(deps)
+
+    def track(self, ref: ObjectRef, obj: Json) -> SharedObject:
+        """Return the in-memory state for a new EtcdDefrag. The run's progress is only in the status."""
+        return SharedObject(ref, obj)
+
+    def on_update(self, obj: Json) -> SharedObject:
+        """Store a new version of an EtcdDefrag, and ask its run to stop if the object is being deleted.
+
+        Also notice whether another controller has written the status. The base class has `reconcile` called.
+        """
+        tracked = super().on_update(obj)
+        # Another field manager has written the status. Wake the object if that is news for a recent run, or if
+        # a run that was left to it (`deferral`) has finished. `deadline_floor` is an hour by default.
+        if status_writer(obj):
+            deps = self._deps
+            finished = phase_of(tracked.obj).terminal
+            # A restarted watch lists every finished run again, and old runs need no second warning.
+            recent = not finished or deps.api.age(tracked.obj) < deps.timing.deadline_floor
+            if (recent and tracked.note_writer(obj, deps.events)) or (
+                finished and tracked.deferral
+            ):
+                tracked.changed.set()
+        if tracked.deleting and (run := self._active_runs.get(tracked.ref.uid)):
+            run.stop.set()
+        return tracked
+
+    def on_delete(self, uid: str) -> None:
+        """Forget a deleted EtcdDefrag, but let the metrics keep its result."""
+        if (tracked := self._tracked.get(uid)) is not None:
+            self._metrics.on_delete(tracked)
+        super().on_delete(uid)
+
+    def stop(self, it: Tracked) -> None:
+        """Ask the run of an object that is gone to stop, instead of cancelling its task.
+
+        If the finalizer was removed by force, a member may still be in flight.
+        """
+        if run := self._active_runs.get(it.ref.uid):
+            run.stop.set()
+        it.changed.set()
+
+    def is_settled(self, it: Tracked) -> bool:
+        """Return whether the run is finished, and has no finalizer, no TTL and no status to fix."""
+        stays = (
+            phase_of(it.obj).terminal and not has_finalizer(it.obj) and _expiry_time(it.obj) is None
+        )
+        return stays and corrected_status(it.obj, self._deps.clock.now()) is None
+
+    def is_in_turn(self, cluster: ClusterKey, since: datetime, member_id: int) -> bool:
+        """Return whether a run has defragmented this member at any time from `since` on, or may have."""
+        since = since.replace(microsecond=0)  # as in a status
+        return any(
+            row.in_flight or (row.started_at and row.finished_at and row.finished_at >= since)
+            for tracked in self
+            if self._deps.resolver.key(tracked.obj) == cluster
+            for row in read_state(tracked.obj).rows
+            if row.member_id == member_id
+        )
+
+    async def drain(self, timeout: float) -> bool:
+        """Ask every run to stop after its member in flight. Return whether all did within `timeout` seconds."""
+        self._draining = True
+        for run in self._active_runs.values():
+            run.stop.set()
+        try:
+            async with asyncio.timeout(timeout):
+                while self._active_runs:
+                    await next(iter(self._active_runs.values())).returned.wait()
+        except TimeoutError:
+            return False
+        return True
+
+    async def reconcile(self, it: SharedObject) -> float | None:
+        """Execute the run (`_execute`) under a finalizer, then remove the finalizer and apply the TTL.
+
+        Return the seconds until the next reconcile, or None to wait until the object changes.
+        """
+        if phase_of(it.obj).terminal and not has_finalizer(it.obj):
+            it.deferral = None
+            # A finished run no longer changes. Skip the GET, of which each start could need a thousand.
+            return await self._apply_ttl(it)
+        if not await self.refresh(it):
+            return None
+        if await self._leave_to_other_controller(it):
+            if has_finalizer(it.obj):
+                self._deps.leadership.assert_held()
+                await set_finalizer(self._deps.api, it.ref, present=False)
+            # `seconds` is the longest that the run is left alone, or None if it is the other controller's for
+            # good.
+            return it.deferral.seconds if it.deferral else None
+        if _is_unfinished(it):
+            if self._draining:
+                return None  # the next leader resumes the run
+            if not (it.deleting or has_finalizer(it.obj)):
+                self._deps.leadership.assert_held()
+                await set_finalizer(self._deps.api, it.ref, present=True)
+            await self._execute(it)
+            if not await self.refresh(it):
+                return None
+            if _is_unfinished(it):
+                return _RETRY_SECONDS
+        if has_finalizer(it.obj):
+            self._deps.leadership.assert_held()
+            await set_finalizer(self._deps.api, it.ref, present=False)
+            if not await self.refresh(it):
+                return None
+        return await self._apply_ttl(it)
+
+    async def _leave_to_other_controller(self, tracked: SharedObject) -> bool:
+        """Return whether the run is left to another controller of EtcdDefrags, for now or for good.
+
+        This operator then writes no status. Each new reason is reported in an Event.
+        """
+        deps = self._deps
+        deferral = None
+        if _is_unfinished(tracked):
+            with contextlib.suppress(Unavailable):  # the run tries again before it begins
+                await deps.resolver.resolve(tracked.obj)
+            deferral = await deps.authority.defer_run(tracked.obj, tracked.other_writer)
+        # `defer` stores the deferral. For a new reason it posts the Event, and returns True.
+        if tracked.defer(deferral, deps.events):
+            deps.instrumentation.deferred(OTHER_CONTROLLER)
+            for listener in self.listeners:
+                listener(tracked, self.knows(tracked.ref.uid))
+        return deferral is not None
+
+    async def _execute(self, tracked: Tracked) -> None:
+        """Start or resume the run with `Sweep.run`, and return when it finishes or stops on request."""
+        run = self._active_runs[tracked.ref.uid] = _ActiveRun()
+        if tracked.deleting or self._draining or not self.knows(tracked.ref.uid):
+            run.stop.set()
+        log_fields = {"object": str(tracked.ref)}
+        try:
+            defrag = EtcdDefrag.parse(tracked.obj)
+            cluster = self._deps.resolver.reference(tracked.obj)
+            record_failure = partial(self.failing.note_attempt, tracked.ref.uid)
+            environment = DefragEnvironment(
+                self._deps, tracked.ref, defrag, cluster, record_failure
+            )
+            ids = await self._member_ids(tracked, environment) if rows_lack_ids(tracked.obj) else {}
+            sweep = self._build_sweep(tracked, defrag, environment, run.stop)
+            state = (await sweep.run(read_state(tracked.obj, ids))).state
+            message = "a run has ended" if state.phase.terminal else "a run is left for later"
+            log.info(message, extra={**log_fields, "phase": state.phase, "reason": state.reason})
+        except InvalidInput as error:
+            await self._fail_invalid(tracked, error)
+        except RunGone as gone:
+            log.info("the run is gone", extra={**log_fields, "why": str(gone)})
+        finally:
+            del self._active_runs[tracked.ref.uid]
+            run.returned.set()
+
+    def _build_sweep(
+        self,
+        tracked: Tracked,
+        defrag: EtcdDefrag,
+        environment: DefragEnvironment,
+        stop: asyncio.Event,
+    ) -> Sweep:
+        """Build the `Sweep` that does what this EtcdDefrag asks for."""
+        operator = self._deps
+        spec = defrag.spec
+        cluster = environment.cluster_ref
+        request = RunRequest(
+            name=str(tracked.ref),
+            uid=tracked.ref.uid,
+            rule=Rule(**dict(spec.rule)),
+            leader_transfer=spec.leader_transfer,
+            max_turn=spec.max_turn,
+            dry_run=defrag.dry_run,
+            allow_unsafe_version=defrag.allow_unsafe_version,
+            created=defrag.created.isoformat(),
+            cluster_ref=f"{tracked.ref.namespace}/{cluster.kind}/{cluster.name}",
+            age=operator.api.age(tracked.obj),
+            unattended=True,
+            # A policy's run waits while the writes during a defragmentation may fill etcd.
+            waits_for_room=bool(controller_of(tracked.obj)),
+        )
+        key = (tracked.ref.namespace, cluster.name, cluster.kind)
+        has_connection = cluster.kind is ClusterKind.ETCD_CONNECTION
+        start_job = RoutineJob(operator.precedence, operator.clock)
+        deps = RunDependencies(
+            request=request,
+            environment=environment,
+            leadership=operator.leadership,
+            recorder=environment,
+            clock=operator.clock,
+            stop=stop,
+            timing=operator.timing,
+            instrumentation=operator.instrumentation,
+            count_reclaimed=partial(count_reclaimed, key),
+            holds_burst=partial(self.holds_burst, key),
+            # While the process lacks CPU time, the start of a run waits for the rescue of a full etcd.
+            yields_to_rescue=lambda: start_job.delay(key) > 0,
+            waits_for_writes=lambda: waits_for_writes(tracked.obj["metadata"].get("annotations")),
+            sample_copy=sample_copy,
+            read_entry=read_entry,
+            tell_connection=partial(self.tell_connection, key) if has_connection else None,
+        )
+        return Sweep(deps, queue=operator.queue, observer=operator.observer)
+
+    async def _member_ids(self, tracked: Tracked, environment: DefragEnvironment) -> dict[str, int]:
+        """Return the members' IDs by name, for status rows that were written through the older CRD.
+
+        If the cluster cannot be looked up, return no IDs, so that its members count as gone. But until the
+        object is `deadline_floor` old, an hour by default, ClusterNotReady and CredentialsUnavailable are
+        raised for a retry.
+        """
+        try:
+            names = (await environment.look()).member_names
+        except ClusterNotFound:
+            return {}
+        except (ClusterNotReady, CredentialsUnavailable):
+            if self._deps.api.age(tracked.obj) < self._deps.timing.deadline_floor:
+                raise
+            return {}
+        return {name: member_id for member_id, name in names.items()}
+
+    async def _fail_invalid(self, tracked: Tracked, error: InvalidInput) -> None:
+        """Fail a run whose spec is invalid, with a message that names the field."""
+        deps = self._deps
+        reason = error.reason
+        state = replace(
+            read_state(tracked.obj),
+            phase=Phase.FAILED,
+            reason=reason,
+            message=str(error),
+            completed_at=deps.clock.now(),
+        )
+        await write_record(deps, tracked.ref, state)
+        deps.events.post(tracked.ref, Severity.WARNING, "DefragFailed", f"{reason}: {error}")
+        deps.instrumentation.run_finished(Phase.FAILED, reason)
+
+    def show_metrics(self) -> None:
+        """Set the gauges: the runs in each phase, and each cluster's last results and longest member time."""
+        self._metrics.show(self, self.clusters)
+
+    async def _fix_status(self, tracked: Tracked) -> None:
+        """Fix the status of a finished run where it would mislead Helm, Flux or `kubectl get`.
+
+        Objects are fixed one at a time, because an upgrade can find a thousand finished runs.
+        """
+        correct = partial(corrected_status, now=self._deps.clock.now())
+        if correct(tracked.obj) is None:
+            return
+        async with self._status_fix_lock:
+            with contextlib.suppress(NotFound):
+                obj = await self._deps.update_status(tracked.ref, tracked.obj, correct)
+                if self.knows(tracked.ref.uid):
+                    self.on_update(obj)
+
+    async def _apply_ttl(self, tracked: Tracked) -> float | None:
+        """Delete a finished EtcdDefrag whose TTL has passed, or else fix its status.
+
+        Return the seconds that are left of the TTL, or None if no deletion is left to do.
+        """
+        expiry = None if tracked.deleting else _expiry_time(tracked.obj)
+        seconds_left = (
+            None if expiry is None else (expiry - self._deps.api.server_now()).total_seconds()
+        )
+        if seconds_left is None or seconds_left > 0:
+            await self._fix_status(tracked)
+            return seconds_left
+        self._deps.leadership.assert_held()
+        with contextlib.suppress(NotFound):
+            version = tracked.obj["metadata"]["resourceVersion"]
+            await self._deps.api.delete(tracked.ref, resource_version=version)
+        log.info("deleted, its time to live is over", extra={"object": str(tracked.ref)})
+        return None
+
+
+def _is_unfinished(tracked: Tracked) -> bool:
+    """Return whether the run must go on. That of a deleted object must only while a member is in flight."""
+    return member_at_stake(tracked.obj) if tracked.deleting else not phase_of(tracked.obj).terminal
+
+
+def _expiry_time(obj: Json) -> datetime | None:
+    """Return when `ttlSecondsAfterFinished` ends, or None for an unfinished run or without a valid TTL."""
+    ttl = part_of(obj, "spec").get("ttlSecondsAfterFinished")
+    if not isinstance(ttl, int) or isinstance(ttl, bool) or ttl < 0:
+        return None
+    status = EtcdDefragStatus.of(obj)
+    if status.completed_at is None or not (status.phase and status.phase.terminal):
+        return None
+    return status.completed_at + timedelta(seconds=ttl)

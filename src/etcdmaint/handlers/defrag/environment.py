@@ -1,0 +1,244 @@
+"""Connects a defragmentation run to its EtcdDefrag: finds the cluster, writes the status, and posts Events.
+
+The run (`etcdmaint.defrag`) knows nothing of Kubernetes. `DefragController` gives it a `DefragEnvironment`,
+which it calls for all of that. The run's *record* is its whole state, and is kept in the status.
+
+Each call of `look` reads the object and its cluster anew, and checks that this operator may act. No failed
+request is retried here. The run itself waits and tries again.
+"""
+
+from __future__ import annotations
+
+import logging
+from collections.abc import Callable
+from dataclasses import dataclass, field, replace
+
+from etcdmaint.api.defrag import ClusterRef, EtcdDefrag
+from etcdmaint.api.defrag_policy import DEFRAG_POLICIES
+from etcdmaint.api.metadata import asks_for_dry_run, is_paused
+from etcdmaint.api.objects import cluster_of, part_of
+from etcdmaint.api.vocabulary import ClusterKind, Phase, Severity
+from etcdmaint.defrag.record import RunGone, RunState
+from etcdmaint.defrag.run import MemberTurn
+from etcdmaint.errors import (
+    ClusterNotFound,
+    ClusterNotReady,
+    InvalidInput,
+    KubeError,
+    StopRequested,
+)
+from etcdmaint.etcd.cluster import ClusterClient
+from etcdmaint.etcd.target import Target
+from etcdmaint.etcd.types import Member
+from etcdmaint.handlers.defrag.run_advice import IMMUTABLE, fields_of_run, how_to_change_spec
+from etcdmaint.handlers.runtime.dependencies import Dependencies
+from etcdmaint.handlers.runtime.other_controller import status_writer
+from etcdmaint.handlers.runtime.run_status import phase_of, write_state
+from etcdmaint.health.control_plane.probes import Probes, pod_probes
+from etcdmaint.kube.client import Forbidden, Json, NotFound, Rejected, read_exactly
+from etcdmaint.kube.resources import PODS, ObjectRef
+from etcdmaint.kube.targets.cozystack import paused_by
+from etcdmaint.kube.targets.probes import read_member_probes
+
+log = logging.getLogger(__name__)
+
+_SPEC_FAULT_REASONS = (ClusterNotFound.reason, InvalidInput.reason)
+"""The reasons that mean a fault in the spec. `write_record` adds to their messages where to correct it."""
+
+
+@dataclass(frozen=True, slots=True)
+class DefragEnvironment:
+    """Implements `defrag.run.Environment` and `EventRecorder` for one EtcdDefrag.
+
+    `defrag` is the object as it was when this environment was made, and `ref` identifies it for new reads. Of
+    `deps`, `authority` decides whether this operator or another controller may act on it, and `clusters` turns
+    a clusterRef into addresses and credentials.
+    """
+
+    deps: Dependencies
+    ref: ObjectRef
+    defrag: EtcdDefrag
+    resolved: ClusterRef | None = None
+    """`spec.clusterRef` as `ClusterResolver` has resolved it. The kind may differ from that in the spec."""
+    on_unwritten: Callable[[KubeError], None] | None = None
+    """Called when a status write fails. The run then waits, so the controller would not see the error."""
+    _written: list[Json] = field(default_factory=list, init=False, compare=False, repr=False)
+    """The object as the last `record` has left it. Empty before the first, and after a failure."""
+
+    @property
+    def cluster_ref(self) -> ClusterRef:
+        """The name and kind of the object that leads to this run's etcd."""
+        return self.resolved or self.defrag.spec.cluster_ref
+
+    async def look(self) -> Target:
+        """Read the EtcdDefrag and its cluster anew, and return how to reach etcd and whether it is paused.
+
+        Raises ClusterNotReady while this operator may not act, and RunGone if the run is gone or is another
+        controller's. Raises StopRequested if a run that has not begun now asks for something else. For example,
+        an annotation has made it a dry run, or the watch has delivered it without the fields that only the
+        newer CRD has.
+        """
+        deps = self.deps
+        try:
+            obj = await _read(deps, self.ref)
+            if phase_of(obj) is not Phase.RUNNING:
+                current = EtcdDefrag.parse(obj)
+                if (current.spec, current.dry_run) != (self.defrag.spec, self.defrag.dry_run):
+                    raise StopRequested("the EtcdDefrag has changed meanwhile")
+                # `resolve` returns the cluster's (namespace, name, kind).
+                if (await deps.resolver.resolve(obj))[-1] != self.cluster_ref.kind:
+                    raise StopRequested("clusterRef means another kind by now")
+                if not current.dry_run:
+                    await _check_policy(deps, obj)
+            await deps.authority.check(obj)
+            target = await deps.clusters.find(self.ref.namespace, self.cluster_ref)
+        except Forbidden as error:
+            if error.status == 401:  # a failed authentication may pass, and is no missing right
+                raise
+            message = f"this operator lacks a right: {error}"
+            raise ClusterNotReady("Forbidden", message) from None
+        paused = paused_by("this EtcdDefrag", obj) or target.paused
+        return replace(target, paused=paused, fields=fields_of_run(obj, target.fields))
+
+    async def probes(self, target: Target, cluster: ClusterClient, member: Member) -> Probes:
+        """Return the probes of the member's Pod. They are unknown if the Pod cannot be found or read."""
+        kind = self.cluster_ref.kind
+        return await member_probes(self.deps, self.ref.namespace, kind, target, cluster, member)
+
+    async def record(self, state: RunState) -> None:
+        """Write the run's state to the status of the EtcdDefrag."""
+        last_written = self._written.pop() if self._written else None
+        try:
+            obj = await write_record(
+                self.deps, self.ref, state, self.cluster_ref.kind, known=last_written
+            )
+        except KubeError as error:
+            if self.on_unwritten is not None:
+                self.on_unwritten(error)
+            raise
+        self._written[:] = [obj]
+
+    def event(self, severity: Severity, reason: str, message: str) -> None:
+        """Post an Event on the EtcdDefrag, which is also logged."""
+        self.deps.events.post(self.ref, severity, reason, message)
+
+    def turn(self, turn: MemberTurn) -> None:
+        """Log the state of one member's defragmentation. The status has the member's full row."""
+        log.info(
+            "defragmentation of a member",
+            extra={
+                "object": str(self.ref),
+                "member": turn.row.name,
+                "outcome": turn.row.outcome.value,
+                "reason": turn.row.reason,
+                "position": turn.position,
+                "total": turn.total,
+                "expected_seconds": round(turn.expected_seconds, 1),
+            },
+        )
+
+
+async def member_probes(
+    deps: Dependencies,
+    namespace: str,
+    kind: ClusterKind,
+    target: Target,
+    cluster: ClusterClient,
+    member: Member,
+) -> Probes:
+    """Read the liveness probes of a member whose cluster is an object of this kind and namespace."""
+    try:
+        if kind is ClusterKind.ETCD_CLUSTER:
+            name = target.member_names.get(member.id, member.name)
+            return pod_probes(await deps.api.get(PODS, namespace, name))
+        return await read_member_probes(
+            deps.api,
+            target,
+            cluster,
+            member,
+            namespace=namespace,
+            watched=deps.namespaces,
+            timeout=deps.timing.rpc_timeout,
+        )
+    except (NotFound, Forbidden) as error:
+        if error.status == 401:
+            raise
+        return Probes()
+
+
+async def write_record(
+    deps: Dependencies,
+    ref: ObjectRef,
+    state: RunState,
+    cluster_kind: ClusterKind | None = None,
+    *,
+    known: Json | None = None,
+) -> Json:
+    """Write a run's state to its EtcdDefrag's status by compare-and-swap, and return the object.
+
+    Nothing is written if the status is the same. A `known` version of the object saves the read before the
+    write. If that version is outdated, the write fails and is repeated after a read.
+
+    Raises RunGone if the object is deleted or replaced, was ended by another client, or is left to another
+    controller. Also raises LeadershipLost and KubeError.
+    """
+
+    def wanted(obj: Json) -> Json:
+        phase = phase_of(obj)
+        if phase.terminal and state.phase is not phase:
+            raise RunGone(f"EtcdDefrag {ref} is {phase} already")
+        _require_ours(deps, obj)
+        message = state.message
+        if state.reason in _SPEC_FAULT_REASONS and IMMUTABLE not in message:
+            message = f"{message.rstrip('.')}. {how_to_change_spec(obj)}"
+        status = write_state(obj, replace(state, message=message), deps.clock.now())
+        # The clusterRef was resolved to another kind than the object shows. Record which.
+        if cluster_kind and cluster_kind != cluster_of(obj)[-1]:
+            status["clusterKind"] = cluster_kind.value
+        return status
+
+    try:
+        # `update_status` returns `known` itself if it had nothing to write.
+        if known is not None and (obj := await deps.update_status(ref, known, wanted)) is not known:
+            return obj
+        # Where nothing was written, only a read shows what another client has done.
+        return await deps.update_status(ref, await _read(deps, ref), wanted)
+    except NotFound as gone:
+        raise RunGone(str(gone)) from None
+    except (Forbidden, Rejected) as error:
+        log_fields = {"object": str(ref), "error": str(error)}
+        log.warning("may not write the status of a run, and tries again", extra=log_fields)
+        raise
+
+
+async def _check_policy(deps: Dependencies, run: Json) -> None:
+    """Raise ClusterNotReady if the run's policy now allows no real run. The policy then deletes the run."""
+    for owner in run["metadata"].get("ownerReferences") or ():
+        if not owner.get("controller") or owner.get("kind") != DEFRAG_POLICIES.kind:
+            continue
+        ref = ObjectRef(DEFRAG_POLICIES, run["metadata"]["namespace"], owner["name"], owner["uid"])
+        try:
+            policy = await read_exactly(deps.api, ref)
+        except NotFound:
+            return  # the garbage collector deletes the run, or orphans it
+        paused = is_paused(policy["metadata"].get("annotations"))
+        if paused or part_of(policy, "spec").get("suspend") or asks_for_dry_run(policy):
+            message = f"EtcdDefragPolicy {ref.name} is suspended, or makes only dry runs"
+            raise ClusterNotReady("Paused", message)
+
+
+async def _read(deps: Dependencies, ref: ObjectRef) -> Json:
+    """Read the EtcdDefrag. Raise RunGone if it is gone, or is left to another controller."""
+    try:
+        obj = await read_exactly(deps.api, ref)
+    except NotFound as gone:
+        raise RunGone(str(gone)) from None
+    _require_ours(deps, obj)
+    return obj
+
+
+def _require_ours(deps: Dependencies, obj: Json) -> None:
+    """Raise RunGone if the object is left to another controller. That ends the run without a write."""
+    # `status_writer` is another field manager that has written the status, or "".
+    if deferral := deps.authority.yields(obj, status_writer(obj)):
+        raise RunGone(deferral.message)

@@ -1,0 +1,681 @@
+"""Reconciles EtcdDefragPolicies: creates their EtcdDefrags (*runs*), deletes old ones, and writes the status.
+
+A policy asks for a run at each *tick*, a time of its cron schedule, or when a condition in `spec.when` is true.
+Conditions are judged by *samples*, the measurements that the controllers in `clusters/` pass to `on_measured`.
+
+`reconcile` calls `_decide_and_act`. That collects the facts (`_situation`), lets `decide` in
+`defrag/scheduling/policy.py` choose, and carries the decision out. This happens whenever a run, the cluster or
+the policy changes, and at least once a minute. While nothing is due, the API server gets no request.
+
+A *slot* is one of --max-concurrent-runs. A run is `fresh` until it has a phase, and counts against the slots
+meanwhile. Another operator may serve these kinds too. A *deferral* says why an object is left to it: for at
+most `seconds`, or with None as long as it is that operator's. A `ClusterKey` is (namespace, name, kind).
+
+A *rescue* is quota protection's work to free a full etcd. Routine work waits for it while CPU time is short.
+"""
+
+from __future__ import annotations
+
+import logging
+from collections import Counter
+from collections.abc import Callable, Mapping, Sequence
+from contextlib import suppress
+from dataclasses import dataclass, field
+from datetime import datetime, timedelta
+from typing import Any, Final
+
+from etcdmaint.api.conditions import Condition, find_condition, set_conditions
+from etcdmaint.api.connection import ETCD_CONNECTIONS, ConnectionCondition
+from etcdmaint.api.defrag import ETCD_DEFRAGS, EtcdDefragStatus
+from etcdmaint.api.defrag_policy import (
+    DEFRAG_POLICIES,
+    EtcdDefragPolicy,
+    EtcdDefragPolicyStatus,
+)
+from etcdmaint.api.metadata import allowed_unsafe_version, generation_of
+from etcdmaint.api.objects import ClusterKey, part_of
+from etcdmaint.api.vocabulary import PolicyCondition, PolicyResult, Severity
+from etcdmaint.defrag.scheduling.decision import decide
+from etcdmaint.defrag.scheduling.policy_record import Attempt, NewRun, Sample, Situation
+from etcdmaint.errors import ClusterNotReady, InvalidInput, SpaceExceeded
+from etcdmaint.etcd.types import AlarmKind
+from etcdmaint.handlers.defrag.policy_index import PolicyIndex
+from etcdmaint.handlers.defrag.policy_runs import (
+    RunIndex,
+    cluster_fault,
+    controller_of,
+    make,
+)
+from etcdmaint.handlers.defrag.shared_object import SharedObject
+from etcdmaint.handlers.runtime.controller import Controller, Tracked
+from etcdmaint.handlers.runtime.dependencies import Dependencies
+from etcdmaint.handlers.runtime.other_controller import OTHER_CONTROLLER, is_for_etcd_cluster
+from etcdmaint.health.compacted import NOT_COMPACTING, UNCOMPACTED
+from etcdmaint.health.measurement import Measurement
+from etcdmaint.kube.client import (
+    Conflict,
+    Forbidden,
+    Json,
+    NotFound,
+    Rejected,
+    Unavailable,
+    read_exactly,
+)
+from etcdmaint.kube.finalizer import has_finalizer
+from etcdmaint.kube.resources import ObjectRef
+from etcdmaint.observability import metrics
+
+log = logging.getLogger(__name__)
+
+# The results whose Events are no warnings.
+_NORMAL_RESULTS = (PolicyResult.CREATED, PolicyResult.FORBIDDEN)
+_WAIT_FOR_LIST_SECONDS = 1.0
+_DEFERRED_SECONDS = 60.0
+_MAX_SAMPLE_AGE: Final = timedelta(minutes=5)
+"""The age at which a sample is no longer used. A cluster is normally measured twice a minute."""
+_UNANSWERED: Final = (
+    "A run is due, but the API server fails to create it. The operator keeps trying, and its log has the "
+    "error."
+)
+
+
+@dataclass(slots=True, eq=False)
+class PolicyState(SharedObject):
+    """Holds what is remembered of one EtcdDefragPolicy between two decisions."""
+
+    samples: tuple[Sample, ...] = ()
+    """The last two measurements of the cluster, the newest at the end."""
+    sampled: float = field(default=0.0, kw_only=True)
+    """When the last sample was taken, or the spec of the cluster's object last changed. Monotonic."""
+    cluster_generation: int = -1
+    """The generation of the cluster's EtcdConnection or EtcdCluster."""
+    hint: str = ""
+    """A sentence for the condition Active, if the cluster is not being compacted."""
+    checked: Json | None = None
+    """The spec that has passed the check that no older CRD has dropped fields of it."""
+    since: float = 0.0
+    """When the spec of `since_generation` was first seen."""
+    since_generation: int = -1
+    unwritten: tuple[int, NewRun, Attempt | None] | None = None
+    """The last create, until the status records it: the generation, the run, and the outcome if known."""
+    waits: datetime | None = None
+    """Since when a due run has waited for one of the operator's slots for concurrent runs."""
+    told: Attempt | None = None
+    """The last outcome that was reported, so that its Event is not repeated."""
+    deleted: set[str] = field(default_factory=set)
+    """The UIDs of runs whose deletion was asked for."""
+    abandoned: set[str] = field(default_factory=set)
+    """The UIDs of the runs in its namespace that another controller has given up. They block no new run."""
+    cluster: ClusterKey | None = None
+    """The resolved clusterRef, which the samples and decisions are about."""
+    outdated_at: datetime | None = None
+    """Samples from before this time trigger no run: the cluster was defragmented then, or a pause ended."""
+    was_paused: bool = False
+    """Whether the policy or its cluster was paused at the last decision."""
+
+
+class PolicyController(Controller[PolicyState]):
+    """Reconciles all EtcdDefragPolicies, and follows their runs and clusters.
+
+    The parameter `it` of the inherited methods, and `state` elsewhere, is the `PolicyState` of one policy. The
+    base class keeps these in `_tracked` by UID, and iterating over `self` yields them. It calls `track` for a
+    new policy, and then `reconcile` in a task for each. `state.changed.set()` has it called again at once. A
+    controller is `listed` once it has read all objects of its kind.
+
+    Other controllers call `_on_run`, `_on_cluster` and `on_measured`. These only update what is remembered, and
+    wake policies. `_runs` indexes all EtcdDefrags, and `_index` finds the policies that name a cluster.
+    """
+
+    resource = DEFRAG_POLICIES
+    paced = True
+
+    def __init__(self, deps: Dependencies, defrags: Controller[Any]) -> None:
+        super().__init__(deps)
+        self.after_run: list[Callable[[ClusterKey], None]] = []
+        """Each is called with the cluster of any EtcdDefrag that ends."""
+        self._defrags = defrags
+        self._cluster_of = deps.resolver.key
+        self._runs = RunIndex()
+        self._index = PolicyIndex[PolicyState]()
+        self._clusters: dict[str, Controller[Any]] = {}
+        self._cluster_ids: dict[ClusterKey, int] = {}
+        self._claims: dict[str, ClusterKey] = {}
+        """For each policy that is about to create a run, by its UID, the cluster that the run is for."""
+        self._foreign_runs: dict[str, SharedObject] = {}
+        """The unfinished runs that are left to another controller, by their UIDs."""
+        self.listeners.append(self._index.note)
+        defrags.listeners.append(self._on_run)
+
+    def know_clusters(self, *controllers: Controller[Any]) -> None:
+        """Follow these controllers of EtcdConnections and EtcdClusters, to know which clusters exist."""
+        for controller in controllers:
+            self._clusters[controller.resource.kind] = controller
+            controller.listeners.append(self._on_cluster)
+
+    def _on_cluster(self, cluster: Tracked, exists: bool) -> None:
+        """Wake the policies of a cluster whose object has changed or is gone."""
+        generation = generation_of(cluster.obj)
+        for state in self._index.naming(cluster.ref):
+            if self._cluster_of(state.obj) == cluster.ref.key:
+                if state.cluster_generation != generation:
+                    # The new spec may lead to another etcd, so drop the samples.
+                    state.cluster_generation = generation
+                    state.samples = ()
+                    state.sampled = self._deps.clock.monotonic()
+                state.changed.set()
+
+    def _cluster_fault(self, key: ClusterKey) -> tuple[PolicyResult, str] | None:
+        """Return why a cluster gets no run, if it is known to be missing or paused. This sends no request."""
+        controller = self._clusters.get(key[-1])
+        if controller is None or not controller.listed:
+            return None
+        cluster = controller.find(key)
+        return cluster_fault(key, cluster.obj if cluster else None)
+
+    def _is_healthy_connection(self, key: ClusterKey) -> bool:
+        """Return whether the cluster is an EtcdConnection whose status says Healthy for its current spec.
+
+        The status is used because a new policy has no sample until the next measurement.
+        """
+        connections = self._clusters.get(ETCD_CONNECTIONS.kind)
+        if connections is None or (connection := connections.find(key)) is None:
+            return False
+        conditions = part_of(connection.obj, "status").get("conditions") or ()
+        healthy = find_condition(conditions, ConnectionCondition.HEALTHY) or {}
+        status_and_generation = healthy.get("status"), healthy.get("observedGeneration")
+        return status_and_generation == ("True", generation_of(connection.obj))
+
+    def track(self, ref: ObjectRef, obj: Json) -> PolicyState:
+        """Return the state for a new policy, without samples."""
+        return PolicyState(ref, obj)
+
+    def on_update(self, obj: Json) -> PolicyState:
+        """Store a new version of a policy, and wake it when another controller first writes its status."""
+        state = super().on_update(obj)
+        if state.note_writer(obj, self._deps.events):
+            state.changed.set()
+        return state
+
+    def watches(self, cluster: ObjectRef) -> bool:
+        """Return whether a policy has `spec.when` for this cluster, so that it must be measured."""
+        return any(
+            _when(state) is not None and self._cluster_of(state.obj) == cluster.key
+            for state in self._index.naming(cluster)
+        )
+
+    def acts_on_no_space(self, cluster: ObjectRef) -> bool:
+        """Whether a policy has `when.noSpace` for this cluster. That is the default of any `when`."""
+        return any(
+            when.get("noSpace") is not False and self._cluster_of(state.obj) == cluster.key
+            for state in self._index.naming(cluster)
+            if (when := _when(state)) is not None
+        )
+
+    def routine_for(self, it: PolicyState) -> ClusterKey | None:
+        """Return the policy's cluster, because a decision may wait for another cluster's rescue.
+
+        A policy with `startingDeadlineSeconds` must not wait, because a late decision could lose the run of a
+        tick.
+        """
+        has_deadline = "startingDeadlineSeconds" in part_of(it.obj, "spec")
+        return None if has_deadline else self._cluster_of(it.obj)
+
+    def awaits_free_space(self, cluster: ObjectRef) -> bool:
+        """Return whether a policy only waits for free space in this full cluster, to create a real run."""
+        for state in self._index.naming(cluster):
+            if state.cluster == cluster.key:
+                with suppress(InvalidInput):
+                    policy = EtcdDefragPolicy.parse(state.obj)
+                    status = EtcdDefragPolicyStatus.of(state.obj)
+                    when = None if policy.suspended or policy.dry_run else policy.spec.when
+                    if (
+                        when
+                        and when.no_space
+                        and status.awaits_free_space
+                        and not self._has_working_run(state)
+                    ):
+                        return True
+        return False
+
+    def _has_working_run(self, state: PolicyState) -> bool:
+        """Return whether the policy has an unfinished run that is neither paused nor abandoned."""
+        unfinished = self._runs.own.get(state.ref.uid, {}).keys() & self._runs.unfinished.keys()
+        return bool(unfinished - self._runs.paused - state.abandoned)
+
+    def on_measured(self, cluster: ObjectRef, found: Measurement, *, compacted: bool) -> None:
+        """Give the measurement `found` to the cluster's policies as a sample, and wake those that depend on it.
+
+        `compacted` says whether the cluster's history is being compacted. If not, the policies show a hint.
+        """
+        if found.cluster_id is not None:
+            self._cluster_ids[cluster.key] = found.cluster_id
+        no_space = found.healthy.reason == SpaceExceeded.reason
+        sample = Sample(
+            taken_at=self._deps.clock.now(),
+            healthy=no_space or found.healthy.status is True,
+            no_space=no_space or AlarmKind.NOSPACE in found.alarms,
+            members=found.members,
+        )
+        for state in self._index.naming(cluster):
+            if (state.cluster or self._cluster_of(state.obj)) != cluster.key:
+                continue
+            state.samples = (*state.samples, sample)[-2:]
+            state.sampled = self._deps.clock.monotonic()
+            if (when := _when(state)) is not None:
+                # `compacting` is None if the cluster's object does not ask this operator to compact.
+                hint = UNCOMPACTED if found.compacting is None else NOT_COMPACTING
+                state.hint = "" if compacted or when.get("noSpace") is False else hint
+            if when is not None or any(each.no_space for each in state.samples):
+                state.changed.set()
+
+    def _on_run(self, run: Tracked, exists: bool) -> None:
+        """Update the index for an EtcdDefrag that has changed or is gone, and wake the affected policies."""
+        owner = self._tracked.get(controller_of(run.obj))
+        self._foreign_runs.pop(run.ref.uid, None)
+        # Only set if the run was unfinished before this change.
+        cluster = self._runs.unfinished.get(run.ref.uid)
+        # A run that is being deleted without our finalizer will not go on, so it counts as gone.
+        if exists and (has_finalizer(run.obj) or not run.deleting):
+            self._runs.put(run.obj, self._cluster_of(run.obj))
+            if isinstance(run, SharedObject) and run.deferral:
+                self._runs.fresh.discard(run.ref.uid)  # a deferred run takes no slot
+                if run.deferral.seconds is None and run.ref.uid in self._runs.unfinished:
+                    self._foreign_runs[run.ref.uid] = run
+        else:
+            # A deleted run's result stays in the index until its policy's status has counted it. For an unknown
+            # policy, it stays until all policies are listed.
+            counted = self.listed if owner is None else run.ref.name not in _uncounted_runs(owner)
+            self._runs.remove(run.obj, counted=counted)
+        if owner is not None:
+            owner.changed.set()
+        if run.ref.uid not in self._runs.unfinished:
+            if cluster is not None:
+                self._on_run_end(run, cluster)
+            # A slot may be free now, so wake the policies that are next. Skip that during the first list: it
+            # brings thousands of finished runs, and no policy waits yet.
+            if self._defrags.listed:
+                waiting = sorted((each for each in self if each.waits), key=self._rank)
+                for each in waiting[: max(0, self._free_slots)]:
+                    each.changed.set()
+
+    def _rank(self, state: PolicyState) -> tuple[bool, datetime, str]:
+        """Return the sort key by which policies get a free slot: the longest wait first.
+
+        Policies whose work is delayed for a rescue come last.
+        """
+        may_wait = state.cluster is not None and self._deps.precedence.should_delay(state.cluster)
+        is_delayed = may_wait and self.routine_for(state) is not None
+        return is_delayed, state.waits or self._deps.api.server_now(), state.ref.name
+
+    def _on_run_end(self, run: Tracked, cluster: ClusterKey) -> None:
+        """Call `after_run`, and mark the samples of that etcd as outdated if a member was defragmented.
+
+        This applies to any run, whoever has created it.
+        """
+        for listener in self.after_run:
+            listener(cluster)
+        if EtcdDefragStatus.of(run.obj).defragmented:
+            for state in self:
+                if state.cluster and self._is_same_etcd(state.cluster, cluster):
+                    state.outdated_at = self._deps.clock.now()
+
+    def _is_same_etcd(self, one: ClusterKey, other: ClusterKey) -> bool:
+        """Return whether two objects lead to one etcd. Etcds can share an ID, so it counts per namespace."""
+        cluster_id = self._cluster_ids.get(one)
+        has_same_id = cluster_id is not None and self._cluster_ids.get(other) == cluster_id
+        return one == other or (has_same_id and one[0] == other[0])
+
+    @property
+    def _free_slots(self) -> int:
+        """How many more runs could begin now, after those that are about to begin or to be created."""
+        return self._deps.queue.free - len(self._runs.fresh) - len(self._claims)
+
+    async def reconcile(self, it: PolicyState) -> float | None:
+        """Check that this operator may act on the policy, update its state, and call `_decide_and_act`.
+
+        Return the seconds until the next reconcile, or None to wait until something changes.
+        """
+        # A policy that returns early below no longer waits for a slot.
+        waiting_since = it.waits
+        it.waits = None
+        if it.deleting:
+            return None
+        cluster = await self._deps.resolver.resolve(it.obj, max_age=self._deps.list_interval)
+        if it.cluster != cluster:
+            it.cluster = cluster
+            it.samples = ()
+        # Before the clusters are known, a policy for a missing one would look ready.
+        clusters = self._clusters.get(cluster[-1])
+        if not self._defrags.listed or (clusters is not None and clusters.starting):
+            return _WAIT_FOR_LIST_SECONDS
+        # A list does not show who has written the status, so read the object itself.
+        if it.checked is None and is_for_etcd_cluster(it.obj) and not await self.refresh(it):
+            return None
+        deferral = await self._deps.authority.defer_policy(
+            it.obj, it.other_writer, it.other_written
+        )
+        it.defer(deferral, self._deps.events)
+        if deferral is not None:
+            return deferral.seconds or _DEFERRED_SECONDS
+        try:
+            policy = EtcdDefragPolicy.parse(it.obj)
+        except InvalidInput as error:
+            fault = Condition(False, error.reason, str(error))
+            conditions = {PolicyCondition.READY: fault, PolicyCondition.ACTIVE: fault}
+            status = EtcdDefragPolicyStatus.of(it.obj).model_copy(
+                update={"next_schedule_time": None}
+            )
+            await self._write_policy_status(it, status, conditions)
+            return None
+        it.waits = waiting_since
+        it.abandoned = {
+            run.ref.uid
+            for run in tuple(self._foreign_runs.values())
+            if run.ref.namespace == it.ref.namespace
+            and await self._deps.authority.is_abandoned(run.other_written)
+        }
+        if it.since_generation != it.generation:
+            it.since_generation = it.generation
+            it.since = self._deps.clock.monotonic()
+        cluster_reason, _ = self._cluster_fault(cluster) or (None, "")
+        is_paused = policy.suspended or cluster_reason is PolicyResult.CLUSTER_PAUSED
+        if it.was_paused and not is_paused:
+            it.outdated_at = self._deps.clock.now()  # People pause to defragment by hand.
+        it.was_paused = is_paused
+        try:
+            return await self._decide_and_act(it, policy)
+        finally:
+            self._claims.pop(it.ref.uid, None)
+
+    async def _decide_and_act(self, state: PolicyState, policy: EtcdDefragPolicy) -> float:
+        """Decide, write the status, and create a run that is due. Return the seconds until the next decision.
+
+        After a create, the loop decides again, so that the status records the outcome. Once no run is due, the
+        runs beyond the history limit and the withdrawn ones are deleted.
+        """
+        refusal = None
+        if state.checked != state.obj["spec"]:
+            state.samples = ()  # the new spec may name another cluster
+            refusal = await self._check_crd(state)
+        attempt = await self._resume_unrecorded_attempt(state, policy) if refusal is None else None
+        while True:
+            self._claims.pop(state.ref.uid, None)
+            decision = decide(self._situation(state, policy, refusal, attempt))
+            if decision.run is not None:
+                # Claim the cluster before any await: the same measurement wakes its other policies too.
+                self._claims[state.ref.uid] = self._cluster_of(state.obj)
+            # `decision.waits` is None unless a due run waits for a slot. Keep the earliest start of that wait.
+            state.waits = decision.waits and min(state.waits or decision.waits, decision.waits)
+            deleted_runs = [
+                run for run in self._runs.own.get(state.ref.uid, {}) if not self._defrags.knows(run)
+            ]
+            if not await self._write_policy_status(state, decision.status, decision.conditions):
+                return 0.0  # the policy was edited or deleted meanwhile
+            state.unwritten = None
+            self._runs.forget(state.ref.uid, deleted_runs)
+            state.deleted.intersection_update(self._runs.own.get(state.ref.uid, ()))
+            # `told` is the attempt to create a run that is now to be reported.
+            if decision.told is not None:
+                self._report_attempt(state, decision.told)
+            if decision.run is None:
+                # Delete last, so that a webhook that is down cannot block the creation of the next run.
+                for run in decision.expired:
+                    await self._delete(state, run.obj)
+                for run in decision.withdrawn:
+                    if await self._delete(state, run.obj):
+                        why = "is suspended" if policy.suspended else "makes only dry runs"
+                        message = (
+                            f"Deleted EtcdDefrag {run.name} before it began: the policy {why}."
+                        )
+                        self._deps.events.post(state.ref, Severity.NORMAL, "WithdrewRun", message)
+                return decision.pause
+            refusal = await self._check_crd(state)
+            if generation_of(state.obj) != state.generation:
+                return 0.0  # edited meanwhile, and a run must not mix two specs
+            if refusal is None:
+                attempt = await self._create_run(state, policy, decision.run)
+
+    def _situation(
+        self,
+        state: PolicyState,
+        policy: EtcdDefragPolicy,
+        refusal: Condition | None,
+        attempt: Attempt | None,
+    ) -> Situation:
+        """Collect what `decide` must know about the policy, its runs, its cluster and the free slots."""
+        now = self._deps.api.server_now()
+        key = self._cluster_of(state.obj)
+        rank = self._rank(state)
+        # The namespace of each run that gets a slot first: those of policies with a better rank, new runs, and
+        # runs that are about to be created.
+        ahead = [other.ref.namespace for other in self if other.waits and self._rank(other) < rank]
+        ahead += (
+            self._runs.unfinished[uid][0]
+            for uid in self._runs.fresh
+            if uid in self._runs.unfinished
+        )
+        ahead += (namespace for namespace, _, _ in self._claims.values())
+        own_runs = self._runs.own.get(state.ref.uid, {})
+        unfinished = {
+            uid
+            for uid, other in (self._runs.unfinished | self._claims).items()
+            if self._is_same_etcd(key, other) and uid not in state.abandoned
+        }
+        is_full = bool(state.samples) and state.samples[-1].no_space
+        sample_age = self._deps.clock.monotonic() - max(state.sampled, state.since)
+        return Situation(
+            policy=policy,
+            generation=state.generation,
+            status=EtcdDefragPolicyStatus.of(state.obj),
+            now=now,
+            runs=tuple(
+                run
+                for uid, run in own_runs.items()
+                if run.phase.terminal or uid not in state.abandoned
+            ),
+            # Samples can be old, because a cluster that is gone or cannot be found is no longer measured.
+            samples=state.samples if _is_fresh(state.samples, self._deps.clock.now()) else (),
+            busy=bool(unfinished),
+            only_paused=unfinished <= self._runs.paused and not self._has_working_run(state),
+            room=self._deps.queue.has_room(state.ref.namespace, ahead, full=is_full),
+            refusal=refusal,
+            attempt=attempt,
+            cluster_fault=self._cluster_fault(key),
+            hint=state.hint,
+            connection_healthy=self._is_healthy_connection(key),
+            unmeasured=sample_age >= _MAX_SAMPLE_AGE.total_seconds(),
+            outdated_at=state.outdated_at,
+        )
+
+    async def _check_crd(self, state: PolicyState) -> Condition | None:
+        """Return a refusal if an older CRD may have dropped fields of the policy. Raises KubeError."""
+        spec = state.obj["spec"]
+        state.checked = None
+        try:
+            await self._deps.authority.check_policy(
+                state.obj, self._deps.clock.monotonic() - state.since
+            )
+        except ClusterNotReady as error:
+            return Condition(False, error.reason, str(error))
+        state.checked = spec
+        return None
+
+    async def _resume_unrecorded_attempt(
+        self, state: PolicyState, policy: EtcdDefragPolicy
+    ) -> Attempt | None:
+        """Return the outcome of the last create if the status does not record it yet.
+
+        A create that got no answer is repeated, unless the spec has changed, the policy is suspended, or the
+        run is known to have been created and deleted. For the run of a tick, that is left to `decide`.
+        """
+        if state.unwritten is None:
+            return None
+        generation, run, attempt = state.unwritten
+        if generation == state.generation and not policy.suspended:
+            if attempt is None and self._was_created_and_deleted(state, run):
+                message = f"Created EtcdDefrag {run.name} ({run.cause})."
+                attempt = Attempt(run, PolicyResult.CREATED, message)
+            if attempt is not None:
+                if not _is_recorded(state, run):
+                    return attempt
+                self._report_attempt(state, attempt)  # the status write succeeded without an answer
+                state.unwritten = None
+                return None
+            if run.tick is None:  # `decide` names the run of a tick again, by the same name
+                return await self._create_run(state, policy, run)
+        # The create is not repeated here, but it may have succeeded. If so, add the run to the index.
+        with suppress(NotFound):
+            self._defrags.on_update(
+                await self._deps.api.get(ETCD_DEFRAGS, state.ref.namespace, run.name)
+            )
+        state.unwritten = None
+        return None
+
+    def _was_created_and_deleted(self, state: PolicyState, run: NewRun) -> bool:
+        """Return whether a run with this name is indexed but gone. A repeat would create a second one."""
+        own_runs = self._runs.own.get(state.ref.uid, {})
+        return any(
+            each.name == run.name and not self._defrags.knows(uid) for uid, each in own_runs.items()
+        )
+
+    async def _create_run(
+        self, state: PolicyState, policy: EtcdDefragPolicy, run: NewRun
+    ) -> Attempt:
+        """Create the run, unless the policy has changed. After a KubeError, the caller must try again."""
+        self._claims[state.ref.uid] = self._cluster_of(state.obj)
+        # Read the policy anew. The watch may have dropped fields of the newer CRD, above all `dryRun`.
+        current = await read_exactly(self._deps.api, state.ref)
+        cluster = await self._deps.resolver.resolve(current)
+        if (
+            _run_settings(EtcdDefragPolicy.parse(current)) != _run_settings(policy)
+            or cluster != state.cluster
+        ):
+            self.on_update(current)
+            raise Conflict(f"EtcdDefragPolicy {state.ref} has changed meanwhile")
+        resolved = {"cluster_ref": self._deps.resolver.reference(current)}
+        policy = policy.model_copy(update={"spec": policy.spec.model_copy(update=resolved)})
+        state.unwritten = (state.generation, run, None)
+        try:
+            attempt = await make(self._deps, policy, current["spec"], run, self._defrags.on_update)
+        except Unavailable:
+            await self._report_failing_create(state)
+            raise
+        state.unwritten = (state.generation, run, attempt)
+        return attempt
+
+    async def _report_failing_create(self, state: PolicyState) -> None:
+        """Write into the conditions that the API server fails to create the run.
+
+        No decision is completed while the create fails, so otherwise the last decision's message would stay.
+        """
+        status = EtcdDefragPolicyStatus.of(state.obj)
+        active = find_condition(status.conditions, PolicyCondition.ACTIVE) or {}
+        if active.get("status") == "True":
+            failing = Condition(True, str(active.get("reason")), _UNANSWERED)
+            await self._write_policy_status(
+                state, status, {PolicyCondition.READY: failing, PolicyCondition.ACTIVE: failing}
+            )
+
+    async def _delete(self, state: PolicyState, run: Mapping[str, Any]) -> bool:
+        """Delete a run unless it has changed since it was seen. Return whether this call has deleted it."""
+        metadata = run["metadata"]
+        if metadata["uid"] in state.deleted or metadata.get("deletionTimestamp"):
+            return False
+        ref = ObjectRef(ETCD_DEFRAGS, metadata["namespace"], metadata["name"], metadata["uid"])
+        self._deps.leadership.assert_held()
+        try:
+            await self._deps.api.delete(ref, resource_version=metadata["resourceVersion"])
+        except (NotFound, Conflict):
+            return False
+        except (Forbidden, Rejected) as error:
+            # A webhook may refuse it. Give up, because an old run must not block the creation of the next.
+            log_fields = {"object": str(ref), "error": str(error)}
+            log.warning("cannot delete a run", extra=log_fields)
+            state.deleted.add(ref.uid)
+            return False
+        state.deleted.add(ref.uid)
+        return True
+
+    async def _write_policy_status(
+        self,
+        state: PolicyState,
+        status: EtcdDefragPolicyStatus,
+        conditions: Mapping[PolicyCondition, Condition],
+    ) -> bool:
+        """Write the status with these conditions. Return False if the policy was edited or deleted."""
+
+        def wanted(obj: Json) -> Json:
+            before = EtcdDefragPolicyStatus.of(obj).conditions
+            now = self._deps.clock.now()
+            merged = set_conditions(before, conditions, state.generation, now)
+            return status.model_copy(update={"conditions": tuple(merged)}).to_wire()
+
+        return await self.write_status(state, wanted)
+
+    def show_metrics(self) -> None:
+        """Set the gauges from the policies' statuses. One left to another controller is only counted."""
+        reasons: Counter[str] = Counter()
+        for state in self:
+            status = EtcdDefragPolicyStatus.of(state.obj)
+            labels = (state.ref.namespace, state.ref.name)
+            active, healthy = (
+                str((find_condition(status.conditions, each) or {}).get("reason") or "")
+                for each in (PolicyCondition.ACTIVE, PolicyCondition.HEALTHY)
+            )
+            if state.deferral and state.deferral.seconds is None:
+                reasons[OTHER_CONTROLLER] += 1
+                continue
+            reasons[healthy if healthy == PolicyResult.CLUSTER_NOT_FOUND else active] += 1
+            metrics.POLICY_NEXT_RUN.show(status.next_schedule_time, *labels)
+            metrics.POLICY_LAST_SUCCESS.show(status.last_successful_time, *labels)
+            metrics.POLICY_UNSUCCESSFUL_TICKS.show(status.unsuccessful_ticks or 0, *labels)
+        for reason, count in reasons.items():
+            metrics.POLICIES.show(count, reason)
+
+    def _report_attempt(self, state: PolicyState, attempt: Attempt) -> None:
+        """Count an outcome in the metrics, and post its Event.
+
+        A condition that stays true is judged at every measurement. So a repeated outcome gets no Event, and is
+        counted only for a tick. A created run is always reported.
+        """
+        previous = state.told
+        state.told = attempt
+        outcome = (attempt.run.cause, attempt.result)
+        is_repeat = previous is not None and (previous.run.cause, previous.result) == outcome
+        is_created = attempt.result is PolicyResult.CREATED
+        if is_created or not is_repeat or attempt.run.tick is not None:
+            metrics.POLICY_DECISIONS.labels(*outcome).inc()
+        if is_created or not is_repeat:
+            severity = Severity.NORMAL if attempt.result in _NORMAL_RESULTS else Severity.WARNING
+            reason = "StampedRun" if is_created else attempt.result.value
+            self._deps.events.post(state.ref, severity, reason, attempt.message)
+
+
+def _run_settings(policy: EtcdDefragPolicy) -> tuple[object, ...]:
+    """Return all that decides about a run: the spec, and what the annotations add to it."""
+    allowed = allowed_unsafe_version(policy.metadata.annotations)
+    return policy.spec, policy.dry_run, policy.suspended, allowed
+
+
+def _is_recorded(state: PolicyState, run: NewRun) -> bool:
+    """Return whether the status already records this run's outcome, which must not count twice."""
+    status = EtcdDefragPolicyStatus.of(state.obj)
+    if run.tick is not None:
+        return status.last_schedule_time == run.tick
+    return status.last_run is not None and status.last_run.name == run.name
+
+
+def _uncounted_runs(state: PolicyState) -> set[str]:
+    """Return the names of the policy's runs whose results its status has not counted yet."""
+    names = {each.name for each in EtcdDefragPolicyStatus.of(state.obj).active}
+    return names | {state.unwritten[1].name} if state.unwritten else names
+
+
+def _is_fresh(samples: Sequence[Sample], now: datetime) -> bool:
+    return bool(samples) and abs(now - samples[-1].taken_at) < _MAX_SAMPLE_AGE
+
+
+def _when(state: PolicyState) -> Mapping[str, Any] | None:
+    """Return `spec.when`, the conditions on which the policy acts, or None."""
+    when = part_of(state.obj, "spec").get("when")
+    return when if isinstance(when, Mapping) else None

@@ -1,0 +1,154 @@
+"""Follows which members of one etcd do not answer, for `status.absences` and for Events.
+
+Kubernetes keeps an Event for an hour by default, so only the status still shows an absence in the morning.
+
+A member *flaps* if it is lost again within ten minutes of its return. That continues its absence, and gets one
+Event. The next Event comes when the member has stayed in one state for ten minutes.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping
+from datetime import datetime, timedelta
+from typing import Final
+
+from etcdmaint.api.connection import Absence, ConnectionMember
+from etcdmaint.api.fields import format_time
+from etcdmaint.api.vocabulary import Severity
+from etcdmaint.errors import ConnectionLost, EtcdError, MemberUnreachable, RPCTimeout, TLSFailed
+from etcdmaint.etcd.discovery import endpoint_faults
+from etcdmaint.etcd.reachability import Unreachable, why_unreachable
+from etcdmaint.etcd.types import format_id
+from etcdmaint.health.defragmenting import may_be_blocked
+from etcdmaint.health.measurement import Measurement
+from etcdmaint.quantities import format_duration
+
+_MOST_ABSENCES: Final = 10
+_STEADY: Final = timedelta(minutes=10)
+
+
+def _is_silence(error: EtcdError) -> bool:
+    """Return whether the error is that of a member that does not answer.
+
+    A refused login or certificate is an answer. A handshake that just ends is none: a proxy may have ended it.
+    """
+    if isinstance(error, TLSFailed):
+        return why_unreachable(error) is Unreachable.TLS_FAILED
+    return isinstance(error, MemberUnreachable | ConnectionLost | RPCTimeout)
+
+
+class AbsenceLog:
+    """Keeps the absences of one cluster's members, and posts an Event for each change.
+
+    `stored` are the absences in the status, whose Events an earlier process has posted.
+    """
+
+    def __init__(
+        self, post: Callable[[Severity, str, str], None], stored: tuple[Absence, ...] = ()
+    ) -> None:
+        self.absences = stored
+        self._post = post
+        self._names: dict[int, str] = {}
+        self._flapped_at: dict[int, datetime] = {}
+        """For each member that flaps, when it was last lost or last returned."""
+
+    def expect(self, members: tuple[ConnectionMember, ...]) -> None:
+        """Set the members that are lost if none can be asked. One that has never started has no endpoint."""
+        self._names = {
+            each.member_id: each.name or format_id(each.member_id)
+            for each in members
+            if each.endpoint
+        }
+
+    def note(self, found: Measurement, now: datetime, is_in_turn: Callable[[int], bool]) -> None:
+        """Follow a measurement. `is_in_turn` says whether the operator may have blocked a member meanwhile."""
+        now = now.replace(microsecond=0)
+        faults: Mapping[int, EtcdError] = found.faults
+        if found.cluster_id is not None:
+            self.expect(found.members)
+            self._note_removals({each.member_id for each in found.members}, now)
+        elif isinstance(found.error, EtcdError):
+            faults = dict.fromkeys(self._names, found.error)
+        answering = {each.member_id for each in found.members if each.role is not None}
+        for member_id in self._names:
+            fault = faults.get(member_id)
+            if member_id in answering:
+                self._note_answer(member_id, now)
+            elif fault and _is_silence(fault):
+                has_timed_out = any(map(may_be_blocked, (fault, *endpoint_faults(fault))))
+                if not (has_timed_out and is_in_turn(member_id)):
+                    self._note_silence(member_id, fault, now)
+
+    def _note_silence(self, member_id: int, fault: EtcdError, now: datetime) -> None:
+        name = self._names[member_id]
+        last = self._last(member_id)
+        if last and last.is_open:
+            if self._has_settled(member_id, now):
+                message = f"Member {name} has not answered for ten minutes: {fault}"
+                self._post(Severity.WARNING, "MemberLost", message)
+        elif last and last.returned_at and abs(now - last.returned_at) < _STEADY:
+            again = {"returned_at": None, "duration": None, "losses": last.losses + 1}
+            self._replace(last, last.model_copy(update=again))
+            if member_id not in self._flapped_at:
+                message = (
+                    f"Member {name} is lost again. The next Event comes when its state has not changed for "
+                    f"ten minutes: {fault}"
+                )
+                self._post(Severity.WARNING, "MemberFlapping", message)
+            self._flapped_at[member_id] = now
+        else:
+            self._flapped_at.pop(member_id, None)
+            self._add(Absence(member_id=member_id, member=name, lost_at=now, reason=fault.reason))
+            self._post(Severity.WARNING, "MemberLost", f"Member {name} does not answer: {fault}")
+
+    def _note_answer(self, member_id: int, now: datetime) -> None:
+        if (last := self._last(member_id)) is None:
+            return
+        if last.is_open:
+            last = self._end(last, "returned_at", now)
+            if member_id in self._flapped_at:
+                self._flapped_at[member_id] = now
+                return
+        elif not self._has_settled(member_id, now):
+            return
+        # Only the times of the measurements are known, and not for how long the member was away.
+        found = f"{last.losses} times, first at" if last.losses > 1 else "at"
+        message = (
+            f"Member {self._names[member_id]} answers again. It was found lost {found} "
+            f"{format_time(last.lost_at)}, and found back at {format_time(last.returned_at or now)}."
+        )
+        self._post(Severity.NORMAL, "MemberReturned", message)
+
+    def _note_removals(self, members: set[int], now: datetime) -> None:
+        """End the absences of those that are not among the `members`."""
+        for each in self.absences:
+            if each.is_open and each.member_id not in members:
+                self._end(each, "removed_at", now)
+                message = f"The lost member {each.member} is not a member of this cluster any more."
+                self._post(Severity.NORMAL, "MemberRemoved", message)
+
+    def _has_settled(self, member_id: int, now: datetime) -> bool:
+        """Return True once, when a flapping member has been in one state for ten minutes."""
+        if abs(now - self._flapped_at.get(member_id, now)) < _STEADY:
+            return False
+        del self._flapped_at[member_id]
+        return True
+
+    def _last(self, member_id: int) -> Absence | None:
+        return next((each for each in reversed(self.absences) if each.member_id == member_id), None)
+
+    def _add(self, absence: Absence) -> None:
+        """Add an absence, and drop the oldest that are over if there are too many."""
+        absences = (*self.absences, absence)
+        excess = max(0, len(absences) - _MOST_ABSENCES)
+        dropped = [each for each in absences if not each.is_open][:excess]
+        self.absences = tuple(each for each in absences if each not in dropped)
+
+    def _end(self, absence: Absence, field: str, now: datetime) -> Absence:
+        duration = format_duration(max(0.0, (now - absence.lost_at).total_seconds()))
+        ended = absence.model_copy(update={field: now, "duration": duration})
+        self._replace(absence, ended)
+        return ended
+
+    def _replace(self, old: Absence, new: Absence) -> None:
+        self.absences = tuple(new if each is old else each for each in self.absences)

@@ -1,0 +1,248 @@
+"""Keeps a connection to the etcd of one EtcdConnection or EtcdCluster, and has that etcd's health measured.
+
+The controllers for the status, for compaction and for quota protection each use an `EtcdMonitor` per object.
+The monitors of one object share their connection through a pool. The measuring is in `_surveyor.py`.
+
+Members come and go, Secrets are replaced, and a cluster can be restored under another ID. So the object and
+its Secrets are read again every ten minutes, and at once after a failure.
+
+The *target* is the endpoints and credentials from the object. Its *seeds* are the endpoints of the spec. To
+*dial* is to open a connection. A *survey* asks all members for their status.
+
+`target.access.last_seen` remembers the members that earlier connections have found. It is in `access`, the
+settings for dialling, because a new connection asks those members too. Only an EtcdConnection has it. All
+connections for the object share it, and record there which seeds lead to no member or to another cluster.
+"""
+
+from __future__ import annotations
+
+import math
+from contextlib import suppress
+from dataclasses import dataclass
+from functools import partial
+
+from etcdmaint.api.defrag import ClusterRef
+from etcdmaint.api.vocabulary import ClusterKind
+from etcdmaint.errors import ClusterNotReady, EtcdError, EtcdmaintError, KubeError
+from etcdmaint.etcd.cluster import ClusterClient, voters_of
+from etcdmaint.etcd.target import Target
+from etcdmaint.handlers.monitor.surveyor import ShiftedPeriods, Surveyor
+from etcdmaint.handlers.runtime.connection_pool import SharedConnection
+from etcdmaint.handlers.runtime.dependencies import Dependencies
+from etcdmaint.health.compacted import CompactionObserver
+from etcdmaint.health.measurement import Measurement, unreachable
+from etcdmaint.health.observation import Observation
+from etcdmaint.health.survey import Survey
+from etcdmaint.kube.resources import ObjectRef
+from etcdmaint.kube.targets.pod_hosts import PodHosts
+
+# The gRPC keepalive in seconds, as in kube-apiserver's compactor, whose watch is also always open.
+_KEEPALIVE = 30.0
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class ConnectionIntervals:
+    """Sets how often a cluster is measured and read again, and how long a request may take, in seconds."""
+
+    interval: float = 30.0
+    retry: float = 15.0
+    """Replaces `interval` after a failure, so that a corrected Secret shows within 30 s."""
+    reread_secrets: float = 600.0
+    refresh_members: float = 300.0
+    """How often the member list is read, /metrics are scraped, and the members' key counts are compared."""
+    rpc_timeout: float = 5.0
+
+
+class EtcdMonitor:
+    """Connects to the etcd of one object, and measures it.
+
+    - `client`: the connection, or None. `error` then says why, if an attempt has failed.
+    - `target`: the endpoints and credentials as last read from the object, even if connecting has failed.
+    - `witness`: what etcd has shown so far of how far it is compacted.
+    """
+
+    def __init__(self, deps: Dependencies, ref: ObjectRef, intervals: ConnectionIntervals) -> None:
+        self.client: ClusterClient | None = None
+        self.target: Target | None = None
+        self.error: EtcdmaintError | None = None
+        self.witness = CompactionObserver()
+        self._deps = deps
+        self._ref = ref
+        self._intervals = intervals
+        # Shifts the periodic reads by an offset from the UID, so that not all objects are due at once.
+        self._periods = ShiftedPeriods(deps.clock, ref.uid)
+        self._surveyor = Surveyor(
+            deps.clock,
+            self._periods,
+            self.witness,
+            period=intervals.refresh_members,
+            timeout=intervals.rpc_timeout,
+        )
+        self._connection: SharedConnection | None = None
+        self._target_generation = -1
+        self._target_read_at = -math.inf
+        self._must_reread_members = False
+
+    # Connecting
+
+    async def open(
+        self, generation: int, *, urgent: bool = False, own_dial: bool = False
+    ) -> ClusterClient | None:
+        """Return a client, or None with the cause in `error`. Reconnect if the spec or a Secret has changed.
+
+        - `generation`: the object's `metadata.generation`, which shows a changed spec.
+        - `urgent`: postpone the periodic read of Secrets and members, which can take half a minute.
+        - `own_dial`: if another monitor's attempt to connect fails meanwhile, try again instead of sharing
+          its error.
+
+        Raises KubeError if the API server is needed and does not answer.
+        """
+        return await self._open(generation, urgent=urgent, check_seeds=False, own_dial=own_dial)
+
+    async def _open(
+        self, generation: int, *, urgent: bool, check_seeds: bool, own_dial: bool = False
+    ) -> ClusterClient | None:
+        """Do the work of `open`. `check_seeds` also checks that the spec's endpoints lead to one cluster."""
+        # Another connection has found that an endpoint of the spec leads to another cluster. Check now.
+        if self.target and (last_seen := self.target.access.last_seen) and last_seen.conflict:
+            urgent = False
+            check_seeds = True
+        spec_changed = generation != self._target_generation
+        if urgent and self.client and not self._must_reread_members and not spec_changed:
+            return self.client
+        now = self._deps.clock.monotonic()
+        target_is_stale = self._periods.is_due(self._target_read_at, self._intervals.reread_secrets)
+        try:
+            if self._connection is None or target_is_stale or spec_changed:
+                self._connection = await self._connect(generation, own_dial=own_dial)
+                self.client = self._connection.client
+                self._target_read_at = now
+            interval = 0.0 if self._must_reread_members else self._intervals.refresh_members
+            self._must_reread_members = False
+            await self._connection.refresh(now, interval)
+            # The check compares the seeds' answers with `last_seen`, and stores its result there.
+            if check_seeds and self.target and self.target.access.last_seen:
+                await self._connection.client.check_seeds()
+            # Quota protection's first step needs the sizes. Later, only the measurements read them again.
+            if self.target and isinstance(self.target.hosts, PodHosts) and not urgent:
+                await self.target.hosts.read_new(self._connection.client.members)
+        except KubeError:
+            raise
+        except EtcdmaintError as error:
+            self.error = error
+            # Offer the connection to no other monitor: the cluster may have been restored under another ID.
+            if self._connection is not None:
+                self._deps.connections.retire(self._connection)
+            await self.close()
+            self.distrust()
+        return self.client
+
+    async def _connect(self, generation: int, *, own_dial: bool) -> SharedConnection:
+        """Read the object and its Secrets, and return a connection for them, if possible the current one."""
+        ref = ClusterRef(name=self._ref.name, kind=ClusterKind(self._ref.resource.kind))
+        try:
+            target = await self._deps.clusters.find(self._ref.namespace, ref)
+        except (KubeError, ClusterNotReady) as error:
+            if self.target is None or generation != self._target_generation:
+                raise
+            # The spec is the same, so go on with what is known. Either the API server is down, perhaps
+            # because of this etcd, or the cluster is being changed. Only the first allows a new connection.
+            if self._connection is not None:
+                return self._connection
+            if isinstance(error, ClusterNotReady):
+                raise
+            target = self.target
+        except EtcdmaintError:
+            self.target = None
+            raise
+        address = target.seeds, target.access, target.metrics_port
+        self.target = target
+        self._target_generation = generation
+        if self._connection is not None and self._connection.address == address:
+            return self._connection
+        await self.close()
+        self._must_reread_members = False
+        self._surveyor.forget_readings()
+        deps = self._deps
+        dial = partial(deps.dial, target, timeout=self._intervals.rpc_timeout, keepalive=_KEEPALIVE)
+        return await deps.connections.acquire(
+            self._ref.uid, address, dial, deps.clock, self._ref.namespace, own_dial=own_dial
+        )
+
+    async def close(self) -> None:
+        """Release the connection to the pool. The next `open` gets another."""
+        connection = self._connection
+        self._connection = None
+        self.client = None
+        if connection is not None:
+            await self._deps.connections.release(connection)
+
+    def distrust(self) -> None:
+        """After a failure, have the object, its Secrets, the member list and /metrics read again."""
+        self._target_read_at = -math.inf
+        self.reread_members()
+        self._surveyor.expire_scrape()
+
+    def reread_target(self, max_age: float) -> None:
+        """Have the next `open` read the object and its Secrets again, if they were read so many seconds ago."""
+        if self._deps.clock.monotonic() - self._target_read_at >= max_age:
+            self._target_read_at = -math.inf
+
+    def reread_members(self) -> None:
+        """Have the next `open` read the member list again. That needs no Kubernetes API."""
+        # The flag is per monitor, so only this one waits for a member that does not answer. Quota protection
+        # shares the connection, and may have no seconds to spare.
+        self._must_reread_members = True
+
+    # Measuring
+
+    async def measure(self, generation: int, *, compaction_gap: float) -> Measurement:
+        """Connect as `open` does, and return the cluster's health. Raises KubeError as `open` does.
+
+        Most measurements cost one Status request per member, and a read of one key. /metrics are scraped and
+        the members compared every `refresh_members` seconds. /metrics are also scraped after a failure, and
+        when a restart, defragmentation or compaction has made them outdated.
+
+        `compaction_gap` is how many seconds may pass between two compactions at the configured interval, or 0.
+        """
+        client = await self._open(generation, urgent=False, check_seeds=True)
+        if client is None:
+            assert self.error is not None
+            return unreachable(self.error)
+        assert self.target is not None
+        target = self.target
+        survey, measurement = await self._measure_once(client, target, compaction_gap)
+        if self._surveyor.forget_if_restored(survey):
+            # That verdict rests on readings from before the restore.
+            _, measurement = await self._measure_once(client, target, compaction_gap)
+            measurement.restored = True
+        if known := target.access.known_cluster:
+            if measurement.answered:
+                with suppress(EtcdError):
+                    now = self._deps.clock.monotonic()
+                    await known.note_kube_system(client.cluster_id, voters_of(client).values(), now)
+            if known.fingerprint.cluster_id == measurement.cluster_id:
+                measurement.fingerprint = known.fingerprint
+        return measurement
+
+    async def _measure_once(
+        self, client: ClusterClient, target: Target, compaction_gap: float
+    ) -> tuple[Survey, Measurement]:
+        """Take one survey. If a member does not answer, have everything read again next time."""
+        survey, measurement = await self._surveyor.measure(client, target, compaction_gap)
+        if survey.silent:
+            self.distrust()
+        return survey, measurement
+
+    @property
+    def observation(self) -> Observation | None:
+        """What the last measurement that reached etcd has seen."""
+        return self._surveyor.observation
+
+    def reread_metrics(self) -> None:
+        """Have the next measurement scrape /metrics. This does not make that measurement come sooner."""
+        self._surveyor.expire_scrape()
+
+    def note_compaction(self, revision: int) -> None:
+        """Record that history is compacted up to `revision`, which may make the last scrape outdated."""
+        self._surveyor.record_compaction(revision)

@@ -1,0 +1,110 @@
+"""Follows the tests that show whether an automatic brake names the right user.
+
+Stored objects do not name their user, so the operator guesses who causes a flood of new objects. It then
+watches how the flood behaves under a brake on that user. Each test goes through these states:
+
+    RUNNING -> WENT_ON     The flood goes on under the brake. The guess was wrong, and the brake is withdrawn.
+    RUNNING -> STOPPED     The flood has stopped under the brake, perhaps by chance.
+    STOPPED -> CAME_BACK   The flood is back after the brake has ended. The user may get a full-length brake.
+
+`BrakeTest` computes the state of one test. `BrakingStep` in `_braking_step.py` begins, updates and ends the
+tests.
+
+A *brake* (an EtcdBrake) denies new objects in its *scope*: a resource, perhaps narrowed to a namespace or user.
+`watch` is the `FloodWatch`, which counts the bytes that each scope has gained.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from dataclasses import replace
+from typing import Final
+
+from etcdmaint.api.brake import Brake, BrakeScope
+from etcdmaint.handlers.protection.brakes import AutomaticBrakes
+from etcdmaint.protection.brakes.brake_testing import BrakeTest, BrakeTestResult, is_test_brake
+from etcdmaint.protection.brakes.flood import Flood
+from etcdmaint.protection.brakes.flood_watch import FloodWatch
+
+# A test that has had no new result for this long is dropped.
+_EXPIRY_SECONDS: Final = 3600.0
+
+
+class BrakeTests:
+    """Owns the brake tests of one etcd: at most one for each scope. It is false while there is none."""
+
+    def __init__(self) -> None:
+        self._by_scope: dict[BrakeScope, BrakeTest] = {}
+
+    def __bool__(self) -> bool:
+        return bool(self._by_scope)
+
+    @property
+    def is_running(self) -> bool:
+        """Whether any test still waits for its result."""
+        return any(test.result is BrakeTestResult.RUNNING for test in self._by_scope.values())
+
+    def results(self, resource: str) -> dict[BrakeScope, BrakeTestResult]:
+        """Return the state of each test of one resource."""
+        return {
+            scope: test.result
+            for scope, test in self._by_scope.items()
+            if scope.resource == resource
+        }
+
+    def begin(self, scope: BrakeScope, flood: Flood, now: float, gained: float) -> None:
+        """Begin to test a user's first brake. `gained` is the scope's baseline, in bytes."""
+        self._by_scope[scope] = BrakeTest(flood, now, gained, is_first=True)
+
+    def end(self, scope: BrakeScope) -> BrakeTest | None:
+        """Remove the test of a scope, and return it if there was one."""
+        return self._by_scope.pop(scope, None)
+
+    async def update(
+        self,
+        watch: FloodWatch,
+        brakes: AutomaticBrakes,
+        braked_rates: Mapping[BrakeScope, float],
+        now: float,
+    ) -> None:
+        """Update each test with the bytes that its scope has gained, and drop those that are over.
+
+        Any automatic brake on a user gets a test while its scope floods, also long after it was set.
+        `braked_rates` has the bytes per second of the flood for which each brake was set.
+        """
+        user_brakes = {b.scope: b for b in brakes.in_force if b.automatic and b.scope.user}
+        for scope in dict.fromkeys([*self._by_scope, *user_brakes]):
+            test = self.end(scope) or _new_test(scope, watch, braked_rates.get(scope, 0), now)
+            if test is None or now > test.at + _EXPIRY_SECONDS:
+                continue
+            brake = user_brakes.get(scope)
+            gained = watch.gained(scope)
+            # Growth counts against a brake only if every API server enforces the brake.
+            enforced = brake and test.has_grown(now, gained) and await brakes.is_enforced(brake)
+            test.update(now, gained, braked=bool(brake), enforced=bool(enforced))
+            if _has_passed_at_full_length(test, brake):
+                # The test is over. The brake has changed the writes, so a flood must be proven anew.
+                watch.forget(scope.resource)
+            elif brake or test.result is not BrakeTestResult.RUNNING:
+                # A result outlasts its brake, because the next decision depends on it.
+                self._by_scope[scope] = test
+
+
+def _new_test(
+    scope: BrakeScope, watch: FloodWatch, braked_rate: float, now: float
+) -> BrakeTest | None:
+    """Return a test for a brake that has none, if there is a flood in the brake's scope."""
+    flood = watch.floods.get(scope.resource)
+    if not flood or scope.namespace not in ("", flood.source.namespace):
+        return None
+    # Judge by the braked flood's rate: a smaller flood at the same time does not show a wrong guess.
+    return BrakeTest(replace(flood, rate=max(flood.rate, braked_rate)), now, watch.gained(scope))
+
+
+def _has_passed_at_full_length(test: BrakeTest, brake: Brake | None) -> bool:
+    """Return whether a user's first brake has the full length, and has stopped the flood.
+
+    The short test brake is skipped if etcd is too full to let the flood come back.
+    """
+    is_full_length = brake is not None and not is_test_brake(brake)
+    return is_full_length and test.is_first and test.result is BrakeTestResult.STOPPED

@@ -1,0 +1,136 @@
+"""Converts between the status of an EtcdDefrag and `RunState`, the state that a defragmentation run works with.
+
+`read_state` lets a new process resume a run, and `write_state` builds the status that `environment.py` writes.
+Nothing here sends a request. The older CRD of Cozystack's etcd-operator prunes some of our fields, so a run
+must be resumable from the fields that both CRDs have.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from dataclasses import asdict
+from datetime import datetime
+from typing import Any
+
+from etcdmaint.api import stored_text
+from etcdmaint.api.conditions import Condition, find_condition, set_conditions
+from etcdmaint.api.defrag import DefragCondition, EtcdDefragStatus, StatusRow
+from etcdmaint.api.metadata import asks_for_dry_run, generation_of
+from etcdmaint.api.objects import part_of
+from etcdmaint.api.vocabulary import Phase
+from etcdmaint.defrag.record import MemberRow, RunState, plan_of
+from etcdmaint.handlers.runtime.run_columns import blocked_of, summary_of
+from etcdmaint.kube.client import Json
+from etcdmaint.quantities import format_bytes
+
+
+def phase_of(obj: Mapping[str, Any]) -> Phase:
+    """Return the phase of an EtcdDefrag, or NEW if it has none yet."""
+    phase = part_of(obj, "status").get("phase")
+    return next((each for each in Phase if each == phase), Phase.NEW)
+
+
+def read_state(obj: Mapping[str, Any], member_ids: Mapping[str, int] | None = None) -> RunState:
+    """Return the run's state as the status records it. This never raises.
+
+    The older CRD has no field for a member's ID, so `member_ids` gives the IDs by name. A name that is missing
+    there gets its row number, an ID that no member has. The run then treats that member as gone.
+    """
+    status = EtcdDefragStatus.of(obj)
+    phase = status.phase or Phase.NEW
+    condition_type = DefragCondition(phase.value) if phase.terminal else DefragCondition.PROGRESSING
+    condition = find_condition(status.conditions, condition_type) or {}
+    message, *notes = str(condition.get("message") or "").split("\n")
+    return RunState(
+        phase=phase,
+        reason=str(condition.get("reason") or ""),
+        message=message,
+        notes=tuple(notes),
+        rows=tuple(
+            _read_row(row, (member_ids or {}).get(row.name, index))
+            for index, row in enumerate(status.members, start=1)
+        ),
+        started_at=status.started_at,
+        completed_at=status.completed_at,
+    )
+
+
+def member_at_stake(obj: Mapping[str, Any]) -> bool:
+    """Return whether this run is unfinished, and a member may be defragmenting for it. This never raises."""
+    state = read_state(obj)
+    return not state.phase.terminal and state.in_flight is not None
+
+
+def rows_lack_ids(obj: Mapping[str, Any]) -> bool:
+    """Return whether a member's row has no ID, because it was written through the older CRD."""
+    return any(row.member_id is None for row in EtcdDefragStatus.of(obj).members)
+
+
+def write_state(obj: Mapping[str, Any], state: RunState, now: datetime) -> Json:
+    """Return the object's new status for this state of its run. The caller writes it."""
+    before = EtcdDefragStatus.of(obj)
+    is_dry = _is_dry(obj, state)
+    return EtcdDefragStatus(
+        observed_generation=generation_of(obj),
+        phase=state.phase or None,
+        dry_run=is_dry or None,
+        started_at=state.started_at or before.started_at,
+        completed_at=state.completed_at,
+        defragmented=state.defragmented if state.rows else None,
+        reclaimed_bytes=state.reclaimed_bytes if state.rows else None,
+        reclaimed=format_bytes(state.reclaimed_bytes) if state.rows else None,
+        plan=plan_of(state) if state.dry_run else None,
+        blocked_seconds=state.blocked_seconds if state.rows else None,
+        blocked=blocked_of(state) if state.rows else None,
+        summary=summary_of(state, is_dry=is_dry),
+        members=tuple(_write_row(row) for row in state.rows),
+        conditions=tuple(
+            set_conditions(before.conditions, _conditions(state), generation_of(obj), now)
+        ),
+    ).to_wire()
+
+
+def _is_dry(obj: Mapping[str, Any], state: RunState) -> bool:
+    """Return whether to show the run as a dry run. An annotation added after its start does not count."""
+    if state.phase is Phase.COMPLETE:
+        return state.dry_run or stored_text.is_dry_run(state.message)
+    return asks_for_dry_run(obj) and state.started_at is None
+
+
+def _conditions(state: RunState) -> dict[DefragCondition, Condition]:
+    """Return the conditions for a state: Progressing and Ready, and at the end those of the result."""
+    reason = state.reason or state.phase.value or "Accepted"
+    is_finished = state.phase.terminal
+    # Each note gets a line of its own, so that `read_state` can read it back. A final message has them all.
+    message = (
+        state.message
+        if is_finished
+        else "\n".join((_line(state.message), *map(_line, state.notes)))
+    )
+    conditions = {
+        DefragCondition.PROGRESSING: Condition(state.phase is Phase.RUNNING, reason, message),
+        DefragCondition.READY: Condition(
+            state.phase is Phase.COMPLETE, reason, _line(state.message)
+        ),
+    }
+    if is_finished:
+        conditions[DefragCondition(state.phase.value)] = Condition(True, reason, message)
+    if state.phase is Phase.FAILED:
+        conditions[DefragCondition.STALLED] = Condition(True, reason, _line(message))
+    return conditions
+
+
+def _line(sentence: str) -> str:
+    """Return the text on one line."""
+    return " ".join(sentence.split())
+
+
+def _read_row(row: StatusRow, fallback_id: int) -> MemberRow:
+    fields = {name: value for name, value in row if value is not None}
+    return MemberRow(
+        **{"member_id": fallback_id, **fields, "blocked_seconds": row.measured_seconds}
+    )
+
+
+def _write_row(row: MemberRow) -> StatusRow:
+    return StatusRow(**{name: value for name, value in asdict(row).items() if value != ""})

@@ -1,0 +1,52 @@
+"""Runs every check on a survey. To add one, name it in `CheckName` and list its function here."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from etcdmaint.health.check_result import Check
+from etcdmaint.health.checks import availability, configuration, performance, symptoms
+from etcdmaint.health.survey import Survey
+
+# These read only the scrapes and the member list.
+_OF_METRICS = (
+    performance.wal_fsync,
+    performance.backend_commit,
+    performance.peer_latency,
+    performance.leader_changes,
+    performance.proposals,
+    symptoms.slow_requests,
+    symptoms.memory,
+    symptoms.watch_lag,
+    symptoms.open_files,
+)
+_CHECKS = (
+    availability.same_data,
+    availability.same_hashes,
+    availability.quorum,
+    availability.alarms,
+    availability.members,
+    availability.leader,
+    availability.raft_lag,
+    availability.space,
+    *_OF_METRICS,
+    symptoms.read_latency,
+    availability.api_server_cache,
+    configuration.same_quota,
+    configuration.same_release,
+    configuration.known_defects,
+    configuration.compaction,
+    configuration.voters,
+)
+
+
+def run_checks(survey: Survey, *, of_same_metrics: Sequence[Check] = ()) -> tuple[Check, ...]:
+    """Return the result of every check, the gravest first.
+
+    `of_same_metrics` is an earlier result for a survey with the same scrapes and members. The checks that
+    read nothing else are copied from it.
+    """
+    return tuple(
+        of_same_metrics[position] if of_same_metrics and check in _OF_METRICS else check(survey)
+        for position, check in enumerate(_CHECKS)
+    )

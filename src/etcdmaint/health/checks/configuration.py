@@ -1,0 +1,134 @@
+"""Checks how the cluster is set up: quotas, releases, compaction and voters. Pure.
+
+`unless_missing` passes a check, unless some members gave no status (`survey.unmeasured`): it is then "not
+checked". `survey.compacted` is what repeated surveys have shown of the compaction, and is None for a single
+survey.
+"""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+from etcdmaint.health.check_result import Check, CheckName
+from etcdmaint.health.compacted import (
+    before_any_seen,
+    compacted_revision_in,
+    judge_by_metrics,
+    judge_by_reads,
+    judge_history,
+)
+from etcdmaint.health.survey import Survey
+from etcdmaint.health.versions import Action, find_data_defects, find_hazards, parse_version
+from etcdmaint.quantities import format_part, format_size
+
+
+def same_quota(survey: Survey) -> Check:
+    """Check that all members have the same quota: the smallest one stops the writes of all."""
+    check = CheckName.SAME_QUOTA
+    if len(survey.measurable) > 1:
+        # One quota that the user gave for all does not show that they are the same.
+        survey = replace(survey, quota_bytes=None)
+    quotas = {name: survey.quota(member_id) for member_id, name, _ in survey.answers()}
+    known_quotas = {name: max(quota, 0) for name, quota in quotas.items() if quota}
+    listing = ", ".join(
+        f"{name} has {format_size(size) if size else 'none'}" for name, size in known_quotas.items()
+    )
+    if len(set(known_quotas.values())) > 1:
+        return check.failed(f"the quotas differ: {listing}")
+    if unknown := [name for name in quotas if name not in known_quotas]:
+        return check.not_checked(f"the quota of {', '.join(unknown)} is not known")
+    return check.unless_missing(survey.unmeasured, listing)
+
+
+def same_release(survey: Survey) -> Check:
+    """Check that all members run the same release. Different patch releases are not urgent."""
+    check = CheckName.SAME_RELEASE
+    releases = {name: status.version for _, name, status in survey.answers()}
+    listing = ", ".join(f"{name} runs {release}" for name, release in releases.items())
+    if len(set(releases.values())) > 1:
+        minor_releases = {tuple(release.split(".")[:2]) for release in releases.values()}
+        return check.failed(f"the releases differ: {listing}", urgent=len(minor_releases) > 1)
+    if any(status.downgrade_enabled for _, _, status in survey.answers()):
+        return check.failed(f"a downgrade was enabled and has not ended: {listing}", urgent=False)
+    return check.unless_missing(survey.unmeasured, listing)
+
+
+def known_defects(survey: Survey) -> Check:
+    """Check that no member runs a release with a defect that `versions` lists."""
+    check = CheckName.KNOWN_DEFECTS
+    releases = sorted({status.version for _, _, status in survey.answers()})
+    hazards = [hazard for each in releases if parse_version(each) for hazard in find_hazards(each)]
+    voter_count = len(survey.observation.voters)
+    losses = [text for each in releases for text in find_data_defects(each, voters=voter_count)]
+    if hazards or losses:
+        urgent = bool(losses) or any(action is Action.REFUSE for action, _ in hazards)
+        return check.failed(". ".join(losses + [text for _, text in hazards]), urgent=urgent)
+    if not all(map(parse_version, releases)):
+        return check.not_checked("a member's release has no version number")
+    return check.unless_missing(survey.unmeasured, f"none is listed for {', '.join(releases)}")
+
+
+def compaction(survey: Survey) -> Check:
+    """Check that something compacts the history, by /metrics if possible and else by reads."""
+    metrics = [each for each in survey.latest.members.values() if each]
+    compacted = survey.compacted_revision
+    if compacted is None:
+        compacted = compacted_revision_in(metrics)
+    revision = max((status.header.revision for _, _, status in survey.answers()), default=None)
+    if compacted is None and revision is not None and survey.compacted:
+        return judge_by_reads(survey.compacted, revision)
+    if compacted is None or revision is None:
+        return CheckName.COMPACTION.not_checked("no member told how far history is compacted")
+    compacted_at = max((each.last_compaction or 0 for each in metrics), default=0)
+    compacted_at = compacted_at or _compacted_after(survey, compacted)
+    idle_since = compacted_at or _uncompacted_since(survey, compacted)
+    keys = max((each.keys or 0 for each in metrics), default=0)
+    if survey.compacted:
+        gap = survey.compaction_gap
+        check = judge_by_metrics(
+            survey.compacted, revision, survey.latest.at, idle_since, keys, gap
+        )
+    else:
+        idle = survey.latest.at - idle_since if idle_since else None
+        check = judge_history(
+            revision - max(compacted, 0), idle, never_compacted=compacted <= 0, keys=keys
+        )
+    # The result stands if etcd was never compacted, or a compaction's time is known, or one was noticed
+    # (`advanced`). Otherwise a long history does not pass, since nothing shows that a compactor still runs.
+    if compacted <= 0 or compacted_at or (survey.compacted and survey.compacted.advanced):
+        return check
+    return before_any_seen(check, revision - compacted)
+
+
+def _compacted_after(survey: Survey, compacted: int) -> float:
+    """Return the time of the earlier scrape if there was a compaction after it; else 0."""
+    earlier = [each.compacted_revision for each in survey.earlier.members.values() if each]
+    return survey.earlier.at if max(filter(None, earlier), default=compacted) < compacted else 0
+
+
+def _uncompacted_since(survey: Survey, compacted: int) -> float:
+    """Return a time since which nothing was compacted, for members that report no such time; 0 if unknown."""
+    # A restart forgets the time: then there was none since the oldest start. etcd 3.4 never reports it.
+    usable_metrics = (
+        survey.latest.members.get(member_id)
+        for member_id, _, status in survey.answers()
+        if compacted <= 0 or (parse_version(status.version) or ()) >= (3, 5)
+    )
+    return min(
+        (each.process_start for each in usable_metrics if each and each.process_start), default=0
+    )
+
+
+def voters(survey: Survey) -> Check:
+    """Check that every member adds to the failures that the cluster survives: no learner, no even number."""
+    check = CheckName.VOTERS
+    observation = survey.observation
+    voter_count = len(observation.voters)
+    vote = format_part(voter_count, len(observation.members), "member", "votes", "vote")
+    # A majority must remain: of 3 or 4 voters one may fail, and of 5 two.
+    text = f"{vote}, and {(voter_count - 1) // 2 or 'none'} may fail"
+    if learners := sorted(str(member) for member in observation.members if member.is_learner):
+        return check.failed(f"{text}: learner {', '.join(learners)} is not promoted", urgent=False)
+    if voter_count % 2 == 0:
+        return check.failed(f"{text}: no more than with one voter less", urgent=False)
+    return check.passed(text)

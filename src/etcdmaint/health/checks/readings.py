@@ -1,0 +1,69 @@
+"""Pairs each member's latest metrics with earlier ones of the same process, for the checks. Pure."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator
+from dataclasses import dataclass
+
+from etcdmaint.etcd.metrics import MemberMetrics
+from etcdmaint.health.check_result import Check, CheckName
+from etcdmaint.health.survey import Survey
+from etcdmaint.quantities import rough_duration
+
+
+@dataclass(frozen=True, slots=True)
+class Readings:
+    """A member's latest metrics (`now`), and those of the same process `seconds` earlier (`before`).
+
+    Without an earlier reading, `before` is empty and `seconds` is 0.
+    """
+
+    member_id: int
+    name: str
+    now: MemberMetrics
+    before: MemberMetrics
+    seconds: float
+    uptime: float | None
+    version: str = ""
+
+    @property
+    def recently(self) -> str:
+        """The time between the readings, in words."""
+        return f"in the last {rough_duration(max(self.seconds, 1))}"
+
+    @property
+    def since_start(self) -> str:
+        """The life of the process, in words."""
+        return "since its start" + (f" {rough_duration(self.uptime)} ago" if self.uptime else "")
+
+
+def readings(survey: Survey) -> Iterator[Readings]:
+    """Yield the readings of every measurable member, ordered by name."""
+    for member in sorted(survey.measurable, key=str):
+        now = survey.latest.members.get(member.id) or MemberMetrics()
+        before = survey.earlier.members.get(member.id)
+        seconds = survey.latest.at - survey.earlier.at
+        if before is None or before.process_start != now.process_start:
+            before = MemberMetrics()
+            seconds = 0.0
+        uptime = now.process_start and max(survey.latest.at - now.process_start, 1.0)
+        status = survey.observation.status(member.id)
+        version = status.version if status else ""
+        yield Readings(member.id, str(member), now, before, seconds, uptime, version)
+
+
+def of_each(check: CheckName, survey: Survey, judge: Callable[[Readings], Check | None]) -> Check:
+    """Call `judge` for every member, and combine the results. `judge` returns None if a metric is missing."""
+    results = []
+    missing = []
+    for member in readings(survey):
+        if result := judge(member):
+            results.append(result)
+        else:
+            missing.append(member.name)
+    if failed := [each for each in results if each.has_failed]:
+        urgent = any(each.urgent for each in failed)
+        return check.failed("; ".join(each.message for each in failed), urgent=urgent)
+    if missing:
+        return check.not_checked(f"no measurement from the /metrics of {', '.join(missing)}")
+    return check.passed("; ".join(each.message for each in results))

@@ -1,0 +1,1 @@
+"""The package kube.api_servers."""

@@ -1,0 +1,176 @@
+"""Finds out which API servers read a resource through a gateway, etcdmaint's compressing proxy.
+
+Before Kubernetes 1.38, an API server that reads etcd directly cannot read compressed values. So each gets a
+*gateway probe*: a request for an object that does not exist. The API server passes that request to etcd, and a
+gateway on its path counts it.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import secrets
+from collections.abc import Awaitable, Callable
+from contextlib import suppress
+from dataclasses import dataclass, field
+from http import HTTPStatus
+from typing import Final
+
+from etcdmaint.api.names import Resource
+from etcdmaint.compression.gateway_policy import PROBE
+from etcdmaint.compression.resources import named
+from etcdmaint.errors import KubeError
+from etcdmaint.kube.api_servers.known_servers import (
+    KnownServers,
+)
+from etcdmaint.kube.api_servers.refused_probe import refusal_of
+from etcdmaint.kube.client import Forbidden, KubeApi, NotFound
+
+_COUNT_TIMEOUT_SECONDS: Final = 3.0
+_POLL_SECONDS: Final = 0.1
+_PROBES_PER_SERVER: Final = 8
+# From 1.38 on, the watch cache answers a GET (ConsistentGetFromCache). A list of that one name, at a revision
+# that no cache has, still asks etcd for the same key.
+_FIRST_MINOR_WITH_CACHED_GET: Final = 38
+_AT_FIRST_REVISION: Final = (
+    f"fieldSelector=metadata.name%3D{PROBE}&resourceVersion=1&resourceVersionMatch=Exact"
+)
+
+Probes = Callable[[str], Awaitable[int]]
+"""How many requests for a key all gateways have counted."""
+
+
+@dataclass(frozen=True, slots=True)
+class Routes:
+    """How many API servers exist, and how many of them read a resource through a gateway.
+
+    `fault` says why not all of them do, or is "". `bypassed` means that one has answered without a gateway
+    seeing it, as opposed to being absent. `served` is false if the API server does not serve the resource, as
+    after its CRD was deleted.
+    """
+
+    api_servers: int = 0
+    through_gateways: int = 0
+    fault: str = ""
+    bypassed: bool = False
+    served: bool = True
+    direct: tuple[str, ...] = field(default=(), compare=False)
+    """The addresses of those that have bypassed the gateways."""
+    doubt: str = field(default="", compare=False)
+    """What the answers cannot rule out: one that was not asked, or flags that kubeadm would drop."""
+    erring: bool = field(default=False, compare=False)
+    """One is up, and has answered the probe with an error. It may serve others without a gateway."""
+
+
+async def check_routes(
+    api: KubeApi,
+    group: str,
+    plural: str,
+    prefix: bytes,
+    probes: Probes,
+    known: KnownServers,
+) -> Routes:
+    """Send gateway probes for one resource, whose keys begin with `prefix`, to every `known` API server.
+
+    Raises KubeError, and whatever `probes` raises.
+
+    Each API server ends in one of four ways: the gateways have counted all its probes (`passed`), they have
+    counted fewer (`direct`), it has forbidden the probe (`refusing`), or the request has failed otherwise.
+    """
+    # Where none is published, there is the one that this client knows.
+    addresses = known.addresses or ("",)
+    resource = await served_resource(api, group, plural)
+    name = named(group, plural)
+    if resource is None:
+        return Routes(known.count, 0, f"the API server serves no {name}", served=False)
+    passed = 0
+    faults = []
+    direct = []
+    refusing = []
+    erring = False
+    for address in addresses:
+        server = api.at(address)
+        label = f"API server {address}".rstrip()
+        try:
+            if await probes_seen(server, resource, prefix.decode(), probes) >= _PROBES_PER_SERVER:
+                passed += 1
+            else:
+                direct.append(address)
+                faults.append(f"{label} does not read {name} through a gateway each time")
+        except KubeError as error:
+            # Only an error that the API server has answered with has an HTTP status.
+            erring = erring or bool(error.status)
+            if error.status == HTTPStatus.UNAUTHORIZED:
+                faults.append(f"{label} does not accept the credentials")
+            elif isinstance(error, Forbidden):
+                refusing.append(label)
+            else:
+                faults.append(f"{label} does not answer: {error}")
+        finally:
+            await server.close()
+    if passed or direct:
+        # Another API server has allowed the probe, so the right exists. One that has just started has not read
+        # the roles yet.
+        faults += (f"{each} refuses the probe" for each in refusing)
+    elif refusing:
+        faults.append(refusal_of(name))
+    # `known.missing` says why an API server may be down or unknown, and so was not probed.
+    fault = "; ".join(filter(None, [*faults, known.missing]))
+    return Routes(
+        known.count,
+        passed,
+        fault,
+        bool(direct),
+        direct=tuple(direct),
+        doubt=known.missing,
+        erring=erring,
+    )
+
+
+async def probes_seen(server: KubeApi, resource: Resource, prefix: str, probes: Probes) -> int:
+    """Send several gateway probes to one API server, and return how many of them the gateways count.
+
+    One probe is not enough, because an API server alternates between the addresses in --etcd-servers. The
+    namespace is random, so that no other client asks another API server for the same key.
+    """
+    namespace = f"etcdmaint-{secrets.token_hex(16)}"
+    key = f"{prefix}{namespace}/{PROBE}" if resource.namespaced else f"{prefix}{PROBE}"
+    minor = str((await server.server_version()).get("minor")).rstrip("+")
+    by_get = minor.isdecimal() and int(minor) < _FIRST_MINOR_WITH_CACHED_GET
+    before = await probes(key)
+    for _ in range(_PROBES_PER_SERVER):
+        try:
+            if by_get:
+                await server.get(resource, namespace, PROBE)
+            else:
+                await server.document(f"{resource.path(namespace)}?{_AT_FIRST_REVISION}")
+        except KubeError as error:
+            # Both are expected: the object does not exist, and revision 1 may be compacted.
+            if not isinstance(error, NotFound) and error.status != HTTPStatus.GONE:
+                raise
+    counted = 0
+    with suppress(TimeoutError):
+        async with asyncio.timeout(_COUNT_TIMEOUT_SECONDS):
+            while (counted := await probes(key) - before) < _PROBES_PER_SERVER:  # noqa: ASYNC110  # it is asked of etcd
+                await asyncio.sleep(_POLL_SECONDS)
+    return counted
+
+
+async def served_resource(api: KubeApi, group: str, plural: str) -> Resource | None:
+    """Return the resource in the most preferred version that can list it, or None if it is not served."""
+    versions = ["v1"]
+    if group:
+        try:
+            discovery = await api.document(f"/apis/{group}")
+        except NotFound:
+            return None
+        versions = [
+            entry["version"] for entry in (discovery["preferredVersion"], *discovery["versions"])
+        ]
+    for version in dict.fromkeys(versions):
+        path = f"/apis/{group}/{version}" if group else f"/api/{version}"
+        for entry in (await api.document(path))["resources"]:
+            if entry["name"] == plural and "list" in entry["verbs"]:
+                kind = str(entry["kind"])
+                namespaced = bool(entry["namespaced"])
+                return Resource(group, version, plural, kind, namespaced=namespaced)
+    return None

@@ -1,0 +1,63 @@
+"""Describes a Pod as a member's host: the memory that its etcd container may take, and its snapshot count."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping, Sequence
+from datetime import datetime
+
+from etcdmaint.api.objects import part_of
+from etcdmaint.api.vocabulary import SizeSource
+from etcdmaint.etcd.host import Host, Size, parse_snapshot_count, smallest
+from etcdmaint.kube.pods.pod import EtcdPod, etcd_container
+from etcdmaint.kube.pods.volume import is_in_memory
+from etcdmaint.quantities import size_or_none
+
+
+class HostsOfMembers(Mapping[int, Host]):
+    """Gives the hosts of the Pods by member ID. The least of several Pods counts if any may run a member."""
+
+    def __init__(
+        self, by_pod: Mapping[str, Host], pods_of_members: Mapping[int, Sequence[str]]
+    ) -> None:
+        self._by_pod = by_pod
+        self._pods = pods_of_members
+
+    def __getitem__(self, member_id: int) -> Host:
+        hosts = [self._by_pod[name] for name in self._pods[member_id]]
+        return Host(
+            memory=smallest(each.memory for each in hosts),
+            volume=smallest(each.volume for each in hosts),
+            snapshot_count=max(filter(None, (h.snapshot_count for h in hosts)), default=None),
+        )
+
+    def __iter__(self) -> Iterator[int]:
+        return iter(self._pods)
+
+    def __len__(self) -> int:
+        return len(self._pods)
+
+
+def host_of(pod: EtcdPod, volume: int | None, now: datetime) -> Host:
+    """Return what a Pod offers its member, given the bytes of its `volume`."""
+    memory = _memory_limit(pod)
+    if memory and is_in_memory(pod):
+        memory = memory_beside(memory, volume)
+    return Host(
+        memory=Size(memory, SizeSource.POD, now) if memory else None,
+        volume=Size(volume, SizeSource.POD, now) if volume else None,
+        snapshot_count=parse_snapshot_count(pod.settings.get("snapshot-count", "")),
+    )
+
+
+def memory_beside(memory: int, tmpfs: int | None) -> int | None:
+    """Return what a tmpfs leaves of the memory, or None if it has no size. Nothing counts as one byte."""
+    return max(1, memory - tmpfs) if tmpfs else None
+
+
+def _memory_limit(pod: EtcdPod) -> int | None:
+    """Return the etcd container's limit. While it is resized in place, that is the smaller of the two."""
+    container = etcd_container(pod.obj)
+    statuses = part_of(pod.obj, "status").get("containerStatuses") or ()
+    applied = (each for each in statuses if each.get("name") == container.get("name"))
+    limits = (part_of(each, "resources", "limits").get("memory") for each in (container, *applied))
+    return min(filter(None, map(size_or_none, limits)), default=None)

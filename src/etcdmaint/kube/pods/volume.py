@@ -1,0 +1,88 @@
+"""Finds the size of a member's data volume, if its claim stands for a disk of that size."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Collection
+
+from etcdmaint.api.containers import Json
+from etcdmaint.api.names import Resource
+from etcdmaint.api.objects import part_of
+from etcdmaint.kube.client import Forbidden
+from etcdmaint.kube.pods.pod import EtcdPod, etcd_container
+from etcdmaint.kube.pods.reader import NamespaceReader
+from etcdmaint.quantities import size_or_none
+
+CLAIMS = Resource("", "v1", "persistentvolumeclaims", "PersistentVolumeClaim")
+VOLUMES = Resource("", "v1", "persistentvolumes", "PersistentVolume", namespaced=False)
+_DISKS = {"csi", "awsElasticBlockStore", "azureDisk", "gcePersistentDisk"}
+# Kubernetes writes this on a claim that a provisioner is to fill.
+_PROVISIONER = ("volume.kubernetes.io", "volume.beta.kubernetes.io")
+# A CSI driver's name is a domain name. Other provisioners have a slash, such as rancher.io/local-path.
+_DISK_PROVISIONER = re.compile(r"[^/]+\.[^/]+|kubernetes\.io/(aws-ebs|azure-disk|gce-pd)")
+# Such CSI drivers hand out a folder, and repeat the size that was asked for.
+_FOLDER_DRIVER = re.compile(r"\b(host-?path|local-?path|nfs|efs|smb|nasplugin|gcsfuse|juicefs)\b")
+
+
+def data_volume(pod: EtcdPod) -> Json:
+    """Return the volume of etcd's data directory; empty if none is known."""
+    return pod.mounted(pod.settings.get("data-dir", ""))[0]
+
+
+def is_in_memory(pod: EtcdPod) -> bool:
+    """Whether etcd's data is on a tmpfs, whose files count towards the container's memory limit."""
+    return part_of(data_volume(pod), "emptyDir").get("medium") == "Memory"
+
+
+async def volume_size(
+    reader: NamespaceReader, pod: EtcdPod, pods: Collection[EtcdPod]
+) -> tuple[int | None, str]:
+    """Return the bytes of the volume of one of the `pods` and its name, or None and the reason.
+
+    A claim that is being enlarged keeps its capacity until the file system has grown. Raises KubeError.
+    """
+    if is_in_memory(pod):
+        size = size_or_none(data_volume(pod)["emptyDir"].get("sizeLimit"))
+        return size, "an emptyDir in memory" + ("" if size else " without a sizeLimit")
+    if not (name := _data_claim(pod)):
+        if "data-dir" not in pod.settings:
+            return None, "the Pod names no data directory"
+        return None, "the data directory is on no claim"
+    claim = await reader.get(CLAIMS, name)
+    if not (capacity := part_of(claim, "status", "capacity").get("storage")):
+        return None, f"claim {name} is not bound"
+    is_shared = any(_data_claim(each) == name for each in pods if each is not pod)
+    if is_shared or not await _is_disk(reader, claim):
+        return None, f"claim {name} states {capacity}, but may share its disk"
+    return size_or_none(capacity), f"claim {name}"
+
+
+def _data_claim(pod: EtcdPod) -> str:
+    """Return the name of the claim with etcd's data, or "".
+
+    etcd-druid names the data directory only in a configuration file. Without one, it is the only claim that
+    etcd's container can write to.
+    """
+    volumes = [data_volume(pod)]
+    if "data-dir" not in pod.settings:
+        mounts = etcd_container(pod.obj).get("volumeMounts") or ()
+        volumes = [pod.mounted(each["mountPath"])[0] for each in mounts if not each.get("readOnly")]
+    names = {part_of(each, "persistentVolumeClaim").get("claimName") for each in volumes} - {None}
+    return str(names.pop()) if len(names) == 1 else ""
+
+
+async def _is_disk(reader: NamespaceReader, claim: Json) -> bool:
+    """Whether a bound claim has a disk of its own: by its volume, or else by its provisioner."""
+    try:
+        spec = part_of(await reader.get(VOLUMES, claim["spec"]["volumeName"]), "spec")
+        driver = part_of(spec, "csi").get("driver", "")
+        is_disk = not _DISKS.isdisjoint(spec)
+    except Forbidden:
+        annotations = part_of(claim, "metadata", "annotations")
+        names = (annotations.get(f"{each}/storage-provisioner") for each in _PROVISIONER)
+        if not (driver := next(filter(None, names), "")):
+            raise
+        spec = claim["status"]
+        is_disk = bool(_DISK_PROVISIONER.fullmatch(driver))
+    is_share = "ReadWriteMany" in spec.get("accessModes", ())
+    return is_disk and not is_share and not _FOLDER_DRIVER.search(driver)

@@ -1,0 +1,219 @@
+"""Sets, confirms and lifts EtcdBrakes, and reads the admission policy that enforces them.
+
+A *brake* makes the API server deny new objects of one resource for a while. Its *scope* names that resource,
+and perhaps a namespace and a user. An *automatic* brake is set by the operator. A *rescue* makes a full etcd
+writable again, by ending its alarm NOSPACE. Every request here may raise KubeError.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from dataclasses import dataclass
+from datetime import datetime
+from typing import Final
+
+from etcdmaint.api.brake import BRAKE_POLICY, ETCD_BRAKES, Brake, BrakeScope
+from etcdmaint.api.names import Resource
+from etcdmaint.api.objects import part_of
+from etcdmaint.clock import Clock
+from etcdmaint.compression.resources import named
+from etcdmaint.errors import KubeError
+from etcdmaint.kube.client import Conflict, Forbidden, KubeApi, NotFound, Unavailable
+from etcdmaint.kube.resources import ObjectRef
+
+_POLICIES, _BINDINGS = (
+    Resource("admissionregistration.k8s.io", "v1", plural, kind, namespaced=False)
+    for plural, kind in (
+        ("validatingadmissionpolicies", "ValidatingAdmissionPolicy"),
+        ("validatingadmissionpolicybindings", "ValidatingAdmissionPolicyBinding"),
+    )
+)
+_REVIEWS: Final = Resource(
+    "authorization.k8s.io",
+    "v1",
+    "selfsubjectaccessreviews",
+    "SelfSubjectAccessReview",
+    namespaced=False,
+)
+_RESOURCES_ANNOTATION: Final = "etcdmaint.io/automatic-resources"
+_SECONDS_ANNOTATION: Final = "etcdmaint.io/automatic-seconds"
+_POLL_SECONDS: Final = 0.1
+# When NOSPACE goes, all clients retry at once, and the API server may turn a request away.
+_AFTER_RESCUE_SECONDS: Final = 15.0
+
+
+@dataclass(frozen=True, slots=True)
+class BrakePolicy:
+    """What the installed policy says. The operator may brake the `automatic` resources, for `seconds`."""
+
+    exempt_namespaces: frozenset[str] = frozenset()
+    automatic: frozenset[str] = frozenset()
+    seconds: int = 0
+    only: frozenset[str] = frozenset()
+    """The resources to which the policy is limited; empty if it covers all."""
+
+    def covers(self, resource: str) -> bool:
+        """Whether the policy sees the creations of a resource."""
+        return not self.only or resource in self.only
+
+    def exempts(self, scope: BrakeScope) -> bool:
+        """Whether a brake of this scope would deny nothing."""
+        # `is_exempt` marks what is never braked, such as kube-system. The installed policy may exempt more.
+        is_excluded = scope.is_exempt or scope.namespace in self.exempt_namespaces
+        return is_excluded or not self.covers(scope.resource)
+
+
+async def may_read_policy(api: KubeApi) -> bool:
+    """Ask whether we may read the admission policy, so that no refusal appears in the audit log.
+
+    The right is installed together with the policy.
+    """
+    wanted = {"group": _POLICIES.group, "resource": _POLICIES.plural, "name": BRAKE_POLICY}
+    question = {"spec": {"resourceAttributes": {**wanted, "verb": "get"}}}
+    return bool(part_of(await api.create(_REVIEWS, "", question), "status").get("allowed"))
+
+
+async def read_policy(api: KubeApi) -> BrakePolicy | None:
+    """Read the admission policy. None if it is missing, or has no binding that denies."""
+    try:
+        policy = await api.get(_POLICIES, "", BRAKE_POLICY)
+        binding = await api.get(_BINDINGS, "", BRAKE_POLICY)
+    except NotFound:
+        return None
+    if "Deny" not in part_of(binding, "spec").get("validationActions", ()):
+        return None
+    constraints = part_of(policy, "spec", "matchConstraints")
+    covered = frozenset(
+        named(group, plural)
+        for rule in constraints.get("resourceRules", ())
+        for group in rule["apiGroups"]
+        for plural in rule["resources"]
+    )
+    selector = part_of(constraints, "namespaceSelector")
+    exclusions = (
+        each for each in selector.get("matchExpressions", ()) if each["operator"] == "NotIn"
+    )
+    annotations = part_of(policy, "metadata", "annotations")
+    seconds = annotations.get(_SECONDS_ANNOTATION, "")
+    listed = annotations.get(_RESOURCES_ANNOTATION, "") if seconds.isdecimal() else ""
+    return BrakePolicy(
+        frozenset(name for each in exclusions for name in each["values"]),
+        frozenset(filter(None, listed.split(","))),
+        int(seconds) if listed else 0,
+        frozenset() if "*.*" in covered else covered,
+    )
+
+
+async def list_brakes(api: KubeApi) -> list[Brake]:
+    """Return all brakes, also those that have ended."""
+    try:
+        return [Brake.of(obj) for obj in await api.list(ETCD_BRAKES)]
+    except NotFound:
+        return []
+
+
+async def set_brake(api: KubeApi, brake: Brake, *, dry_run: bool = False) -> None:
+    """Create a brake. A person's brake replaces one that a person has set with the same scope."""
+    # The operator's own brake never replaces one that exists.
+    if brake.automatic:
+        await api.create(ETCD_BRAKES, "", brake.to_wire(), dry_run=dry_run)
+        return
+    try:
+        await api.create(ETCD_BRAKES, "", brake.to_wire(), dry_run=dry_run)
+    except KubeError as error:
+        # A brake that is in force denies a dry run of its own creation, so that also means "it exists".
+        if not (isinstance(error, Conflict) or _is_denial_by(brake, error)):
+            raise
+        if not dry_run:
+            stored = await api.get(ETCD_BRAKES, "", brake.name)
+            body = brake.to_wire()
+            for part in ("labels", "annotations"):
+                body["metadata"][part] |= part_of(stored, "metadata", part)
+            body["metadata"]["resourceVersion"] = stored["metadata"]["resourceVersion"]
+            await api.replace(ETCD_BRAKES, "", body)
+
+
+async def set_after_rescue(api: KubeApi, brake: Brake, clock: Clock) -> None:
+    """Set a brake while the API server is recovering, and ask again for some seconds if it does not answer."""
+    deadline = clock.monotonic() + _AFTER_RESCUE_SECONDS
+    while True:
+        try:
+            return await set_brake(api, brake)
+        except Conflict:
+            return None  # the answer to an earlier attempt was lost
+        except Unavailable:
+            if clock.monotonic() > deadline:
+                raise
+        await clock.sleep(_POLL_SECONDS)
+
+
+async def is_in_force(api: KubeApi, brake: Brake, clock: Clock, seconds: float) -> bool:
+    """Whether the API server enforces a brake within so many seconds.
+
+    The policy denies a dry run that creates the brake once more. That needs no right to the braked resource.
+    """
+    deadline = clock.monotonic() + seconds
+    while True:
+        try:
+            await api.create(ETCD_BRAKES, "", brake.to_wire(), dry_run=True)
+        except (Conflict, Forbidden, Unavailable) as error:
+            if _is_denial_by(brake, error):
+                return True
+        if clock.monotonic() >= deadline:
+            return False
+        await clock.sleep(_POLL_SECONDS)
+
+
+def _is_denial_by(brake: Brake, error: KubeError) -> bool:
+    return (
+        isinstance(error, Forbidden)
+        and f"Policy '{BRAKE_POLICY}'" in str(error)
+        and brake.name in str(error)
+    )
+
+
+async def lift_brake(api: KubeApi, name: str) -> bool:
+    """Delete a brake, which also works under NOSPACE. False if it was gone already."""
+    try:
+        await api.delete(ObjectRef(ETCD_BRAKES, "", name))
+    except NotFound:
+        return False
+    return True
+
+
+def leftover_brakes(
+    brakes: Iterable[Brake], policy: BrakePolicy | None, now: datetime
+) -> list[Brake]:
+    """Return the brakes that have ended, and that only a person can delete.
+
+    The operator deletes its own while it has that right. If someone else deleted one, the operator would
+    conclude that the brake was lifted.
+    """
+    operator_deletes = bool(policy and policy.automatic)
+    return [
+        brake
+        for brake in brakes
+        if brake.until <= now and not (brake.automatic and operator_deletes)
+    ]
+
+
+async def delete_if_ended(api: KubeApi, name: str) -> bool:
+    """Delete a brake, unless it is gone or has just been given a new end."""
+    try:
+        stored = await api.get(ETCD_BRAKES, "", name)
+        if api.server_now() < Brake.of(stored).until:
+            return False
+        version = stored["metadata"]["resourceVersion"]
+        await api.delete(ObjectRef(ETCD_BRAKES, "", name), resource_version=version)
+    except (NotFound, Conflict):
+        return False
+    return True
+
+
+def deletion_advice(count: int) -> str:
+    """Return the sentences that ask a person to delete `count` ended brakes."""
+    ended = "1 EtcdBrake has" if count == 1 else f"{count} EtcdBrakes have"
+    return (
+        f"{ended} ended. Each still slows the creation of other objects. "
+        "Run `etcdmaint brake --delete-ended`"
+    )

@@ -1,0 +1,713 @@
+"""Makes a full etcd accept writes again, for `etcdmaint rescue` and for quota protection.
+
+It compacts history, defragments every member and disarms the alarm. Compaction comes first because a
+defragmentation copies all that is in use, and a copy that fills the disk stops the member. It is left out
+only where defragmenting alone is known to fit and to be enough. After an interruption it can begin again,
+and it does so by itself while members come and go.
+
+A *run* (`Sweep`) is one pass over the members, which defragments them and then tries to disarm NOSPACE. A
+rescue may need several. *Tickets* are keys that were written in advance, and serve as the lock while etcd
+refuses writes. A *brake* stops the client that has filled etcd from creating more objects.
+
+A liveness probe can restart the members of a full etcd at any time. `Presence` remembers which have answered,
+gone or come back. Once history is compacted, `RescueCompaction` (`_cut`) remembers to which `revision`, and
+which members are `done`.
+"""
+
+from __future__ import annotations
+
+import math
+import shlex
+from collections.abc import Awaitable, Callable, Sequence
+from contextlib import suppress
+from dataclasses import KW_ONLY, dataclass, field, replace
+from fractions import Fraction
+from functools import partial
+from typing import Any, TypeVar
+
+from etcdmaint.api import stored_text
+from etcdmaint.api.vocabulary import Outcome, Role
+from etcdmaint.clock import wait_for_event
+from etcdmaint.defrag.alarms import NOT_DISARMED
+from etcdmaint.defrag.cluster.view import PAUSED, ClusterConnection, Connect
+from etcdmaint.defrag.locking.lock import age, blocked_by, read_lock, shown
+from etcdmaint.defrag.locking.retry import Retry
+from etcdmaint.defrag.locking.tickets import TicketLock
+from etcdmaint.defrag.presence import Presence
+from etcdmaint.defrag.record import ABOUT_ALARM, Ending, MemberRow, RunOver, RunResult
+from etcdmaint.defrag.rule import Rule
+from etcdmaint.defrag.run import RunDependencies
+from etcdmaint.defrag.runner import Sweep
+from etcdmaint.defrag.steps import only_skipped
+from etcdmaint.errors import (
+    EtcdError,
+    EtcdmaintError,
+    LockHeld,
+    LockLost,
+    NoDiskSpace,
+    RPCTimeout,
+    SpaceExceeded,
+    StopRequested,
+    UnsafeEtcdVersion,
+)
+from etcdmaint.etcd.client import MemberClient
+from etcdmaint.etcd.cluster import ClusterClient
+from etcdmaint.etcd.types import AlarmKind, MemberStatus
+from etcdmaint.health.checks.availability import ArmedAlarm
+from etcdmaint.health.consistency import MembersDiffer
+from etcdmaint.health.defragmenting import DEFRAGMENTING, may_be_blocked
+from etcdmaint.health.observation import Observation
+from etcdmaint.health.room.disk import Disk, disk_of
+from etcdmaint.health.room.fit import disk_need, largest_copy, wal_of_history
+from etcdmaint.health.room.quota import HEADROOM_LIMIT, NEARLY_FULL
+from etcdmaint.health.versions import refused_releases
+from etcdmaint.protection.brakes.late_brake import LateBrake, NotBraked
+from etcdmaint.protection.rescue.history_cut import (
+    HistoryCompactor,
+    ProgressReporter,
+    RescueCompaction,
+)
+from etcdmaint.quantities import format_duration
+
+# A file with a smaller share of free pages is not worth a defragmentation.
+_FREE_SHARE = Fraction(1, 10)
+# More revisions than the ticket deletions of a few rescues add to the history.
+_REVISIONS_OF_TICKETS = 50
+# The endings of an attempt that a member can cause by going or coming back.
+_TRANSIENT_ENDINGS = frozenset({Ending.DEFERRED, Ending.FAILED, Ending.ALARM_LEFT})
+
+_T = TypeVar("_T")
+
+
+@dataclass(frozen=True, slots=True)
+class Findings:
+    """What `Rescue.look` has found, before anything is changed.
+
+    - `rows`: the members, as a dry run sees them. `full`: those whose NOSPACE alarm is armed.
+    - `holder`: who has the cluster's lock, which is to be broken.
+    - `head`: the newest revision. History is compacted to `compacted`.
+    - `live_keys`: the keys, which keep their newest revision; 0 if not counted.
+    - `untold`: the other compactors do not know of `compacted`, the last step of an earlier rescue.
+    - `unsafe_versions`: the members' releases that may not be defragmented.
+    - `lockable`: there are enough tickets. `left_to_a_person`: quota protection leaves etcd full on
+      purpose, because more writes could make a member's raft log exhaust its disk or memory.
+    - `warnings`: what the defragmentations would note, if the rescue `warns`.
+    """
+
+    rows: tuple[MemberRow, ...] = ()
+    full: tuple[str, ...] = ()
+    holder: str = ""
+    head: int = 0
+    compacted: int = 0
+    live_keys: int = 0
+    untold: bool = False
+    unsafe_versions: tuple[str, ...] = ()
+    lockable: bool = False
+    warnings: tuple[str, ...] = ()
+    left_to_a_person: bool = False
+
+    def drops_history(self, limit: Fraction = HEADROOM_LIMIT) -> bool:
+        """Whether the rescue of this full etcd has to compact, if files may take `limit` of their quota."""
+        return not all(
+            row.reason == "WouldDefragment" or _is_small(row, limit) for row in self.rows
+        )
+
+
+@dataclass(frozen=True, slots=True)
+class Rescued:
+    """How a rescue ended. `sweeps` are its runs in order. `compacted` is 0 if no history was dropped."""
+
+    ending: Ending
+    reason: str
+    message: str
+    sweeps: tuple[RunResult, ...] = ()
+    compacted: int = 0
+    unsafe_versions: tuple[str, ...] = ()
+    braked: str = ""
+    """What became of the brake, if one was to be set."""
+
+    @property
+    def disarmed(self) -> bool:
+        """Whether this rescue disarmed the alarm. A fast writer may have raised it again since."""
+        return _disarmed(self.sweeps)
+
+    @property
+    def brake_failed(self) -> bool:
+        """Whether a brake was to be set, and is not in force."""
+        return isinstance(self.braked, NotBraked) or stored_text.is_not_braked(self.braked)
+
+    @property
+    def left_out(self) -> list[str]:
+        """The notes of the last run on members that were down."""
+        return _left_out(self.sweeps)
+
+    @property
+    def cut_off(self) -> bool:
+        """Whether the last run found a member that cannot be reached, and arms NOSPACE again."""
+        return bool(_last_notes(self.sweeps, "MemberCutOff"))
+
+
+@dataclass(slots=True)
+class Rescue:
+    """One rescue: call `look`, ask the person, then call `carry_out`. Quota protection calls only the last.
+
+    `carry_out` repeats *attempts* (`_heal`), each of which may start several runs. `_runs`, `_cut` and
+    `_finished` last across attempts, so that a later one skips what is done. `history` reads, compacts and
+    publishes revisions, and `reporter` prints or logs the progress.
+
+    `look` here is the read-only check. `deps.environment.look` reads the cluster's current settings.
+    """
+
+    deps: RunDependencies
+    """Its request has the rule of the first run."""
+    _: KW_ONLY
+    history: HistoryCompactor
+    reporter: ProgressReporter
+    break_lock: bool = False
+    connect: Connect = ClusterClient.connect
+    tickets: TicketLock | None = None
+    """The first run takes a ticket, which is held until the rescue ends."""
+    warns: bool = False
+    """Whether `look` takes another dry run, for the warnings that a person needs before the question."""
+    brake: LateBrake | None = None
+    """It is set as soon as NOSPACE is disarmed. As it stops the writer, etcd needs less free space then: files
+    may take `brake.limit` of the quota, which can be more than the usual 90 %."""
+    check: Callable[[ClusterClient, MemberClient, int], Awaitable[None]] | None = None
+    """It gets the compacted revision or 0, and raises RunOver if defragmenting the members cannot help."""
+    on_wait: Callable[[], None] = lambda: None
+    """It is called before the rescue waits for members that come and go."""
+    without_alarm: bool = False
+    """Whether to compact and defragment also if NOSPACE is not armed, or could be disarmed without that."""
+    before_compaction: Callable[[ClusterClient], Awaitable[None]] | None = None
+    """It is called right before history is dropped, and raises RunOver if that is not safe."""
+    _braked: str = field(default="", init=False)
+    _runs: list[RunResult] = field(default_factory=list, init=False)
+    _unsafe: dict[str, str] = field(default_factory=dict, init=False)
+    _presence: Presence = field(init=False)
+    _cut: RescueCompaction = field(init=False)
+    _finished: set[int] = field(default_factory=set, init=False)
+    """The members that were defragmented, or did not need it, since history was dropped."""
+
+    def __post_init__(self) -> None:
+        self._cut = RescueCompaction(self.deps, self.history, self.reporter, self._tickets)
+
+    @property
+    def _tickets(self) -> TicketLock:
+        self.tickets = self.tickets or TicketLock(self.deps.clock, self.deps.timing)
+        return self.tickets
+
+    @property
+    def statuses(self) -> tuple[MemberStatus, ...]:
+        """The last status of each member that has answered since `look` or `carry_out` began."""
+        return tuple(self._presence.seen.values())
+
+    @property
+    def blocked_seconds(self) -> float:
+        """For how long its runs were seen to block members, also if `carry_out` has raised."""
+        return sum(run.state.blocked_seconds or 0.0 for run in self._runs)
+
+    async def look(self) -> Findings:
+        """Return the state of the cluster and its alarms, and a dry run's rows. Change nothing.
+
+        Raises RunOver if the rescue may not begin, and EtcdError if no member can be asked.
+        """
+        # Nothing is changed, so it need not wait for a member that it has seen.
+        self._presence = Presence(self.deps.clock, 0.0)
+        async with ClusterConnection(
+            self.deps.timing.dial_timeout, None, self.connect
+        ) as connection:
+            return await self._retry_while_members_change(
+                partial(self._look, connection), connection
+            )
+
+    async def _look(self, connection: ClusterConnection) -> Findings:
+        rows = await self._dry_run(defragment=False)
+        await connection.connect(await self.deps.environment.look())
+        full = await self._members_with_nospace(connection)
+        client = connection.client()
+        tickets = await self._tickets.read(client)
+        is_due = bool(full) or self.without_alarm
+        holder = (await self._holder(client) or self._tickets.holder(tickets)) if is_due else ""
+        if holder and not self.break_lock:
+            raise RunOver(Ending.HELD, LockHeld.reason, f"the cluster is held by {holder}")
+        if self.without_alarm:
+            await self._require_defragmentation(connection, is_full=bool(full))
+        elif full:
+            rows = await self._plan_without_compaction(connection) or rows
+        compacted = await self.history.compacted(client)
+        timeout = self.deps.timing.rpc_timeout
+        keys = await client.range(b"\0", timeout=timeout)
+        # Millions of keys take long to count, and only the plan shows their number.
+        with suppress(RPCTimeout):
+            keys = await client.range(b"\0", b"\0", count_only=True, timeout=timeout)
+        return Findings(
+            rows=rows,
+            full=full,
+            holder=holder,
+            head=keys.header.revision,
+            compacted=compacted,
+            live_keys=keys.count,
+            untold=not await self.history.is_told(client, compacted),
+            unsafe_versions=tuple(self._unsafe),
+            left_to_a_person=bool(full) and tickets.left_to_a_person,
+            lockable=self._tickets.suffice(tickets),
+            warnings=await self._warnings() if is_due and self.warns else (),
+        )
+
+    async def _require_defragmentation(
+        self, connection: ClusterConnection, *, is_full: bool
+    ) -> None:
+        """Raise RunOver if etcd takes writes, and no defragmentation could follow the compaction.
+
+        The compaction may arm NOSPACE, and the rescue would then leave etcd worse than it found it.
+        """
+        await self._read_versions(connection)
+        if is_full:
+            return
+        if self._unsafe:
+            raise RunOver(Ending.UNSAFE, UnsafeEtcdVersion.reason, "; ".join(self._unsafe.values()))
+        planned = await self._run(dry_run=True, patience=0.0, defragment=True, rule=Rule(all=True))
+        if planned.ending is not Ending.DONE:
+            raise planned.as_error()
+        if not all(row.quota_bytes or row.role is Role.LEARNER for row in planned.state.rows):
+            field = (await self.deps.environment.look()).fields.quota
+            message = f"the quota is not known, so NOSPACE might not be disarmed. Give {field}"
+            raise RunOver(Ending.FAILED, "QuotaUnknown", message)
+        for reason, why in planned.state.obstacles.items():
+            # The dry run takes history for part of the copy. `before_compaction` counts the live data instead.
+            if reason != NoDiskSpace.reason:
+                raise RunOver(Ending.FAILED, reason, why)
+
+    async def _warnings(self) -> tuple[str, ...]:
+        """Return the notes of a dry run over all members, except those about the alarm."""
+        dry_run = await self._run(dry_run=True, patience=0.0, defragment=True, rule=Rule(all=True))
+        about_alarm = dry_run.state.noted(*ABOUT_ALARM)
+        # With `without_alarm`, `before_compaction` counts the live data, and refuses if a disk lacks room.
+        counted = self.without_alarm and dry_run.state.obstacles.get(NoDiskSpace.reason)
+        notes = (note for note in dry_run.state.notes if note not in about_alarm)
+        return tuple(note for note in notes if not (counted and counted in note))
+
+    async def carry_out(self, keep: float) -> Rescued:
+        """Run the rescue, and return how it ended. It waits `keep` seconds before it drops history.
+
+        Raises EtcdError where a step failed: what was done before stands, and it can be run again.
+        """
+        limit = self.deps.timing.absence_limit
+        self._presence = self.deps.presence or Presence(self.deps.clock, limit)
+        self._presence.counted_at = -math.inf
+        async with ClusterConnection(
+            self.deps.timing.dial_timeout, None, self.connect
+        ) as connection:
+            try:
+                await connection.connect(await self.deps.environment.look())
+                return await self._heal_and_release(connection, keep)
+            except RunOver as stopped:
+                return self._ended(stopped.ending, stopped.reason, str(stopped))
+            except MembersDiffer as error:
+                return self._ended(Ending.DEFERRED, error.reason, str(error))
+            except LockLost as lost:
+                return self._ended(Ending.HELD, lost.reason, str(lost))
+
+    def interrupted(self, error: EtcdError) -> Rescued:
+        """Return what was done before `carry_out` raised this error."""
+        return self._ended(Ending.FAILED, error.reason, str(error))
+
+    async def _heal_and_release(self, connection: ClusterConnection, keep: float) -> Rescued:
+        """Run the attempts, and then release the ticket. After a cancellation, let it run out instead."""
+        try:
+            return await self._retry_while_members_change(
+                partial(self._heal, connection, keep), connection
+            )
+        except BaseException as error:
+            if not isinstance(error, EtcdmaintError):
+                self._tickets.abandon()  # a member may still be defragmenting
+            raise
+        finally:
+            if self._tickets.held:
+                retry = Retry(self.deps.clock, self.deps.timing)
+                with suppress(EtcdError):
+                    # Each attempt asks another member.
+                    await retry(lambda: self._tickets.release_once(connection.client()))
+
+    async def _retry_while_members_change(
+        self, attempt: Callable[[], Awaitable[_T]], connection: ClusterConnection
+    ) -> _T:
+        """Repeat an attempt that fails while members come and go, even if it has made no progress.
+
+        Raise the failure if it has another cause, or once no further member has been compacted or defragmented
+        for `timing.settle_limit`.
+        """
+        clock = self.deps.clock
+        timing = self.deps.timing
+        presence = self._presence
+        started_at = advanced_at = clock.monotonic()
+        logged_reason = ""
+        # A member that restarts may be away at the start. An automatic rescue is repeated anyway.
+        wait_for_unseen = min(timing.absence_limit, self.deps.request.patience or 0.0)
+        while True:
+            began = clock.monotonic()
+            progress = len(self._cut.done) + len(self._finished)
+            try:
+                return await attempt()
+            except (RunOver, EtcdError) as failure:
+                is_lasting = (
+                    isinstance(failure, RunOver) and failure.ending not in _TRANSIENT_ENDINGS
+                )
+                # `behind_backup`: a member has never answered and streams a backup, which can block it for
+                # ever.
+                is_lasting |= failure.reason == PAUSED or bool(presence.behind_backup)
+                full = any("NOSPACE" in "".join(each.errors) for each in presence.seen.values())
+                # Give up if waiting cannot help, or another attempt would take a member down. Also if there is
+                # no outage to end: no member reports NOSPACE, and this rescue has not disarmed it.
+                if is_lasting or self.harms or not (full or _disarmed(self._runs)):
+                    raise
+                silent: dict[int, EtcdError] = {}
+                with suppress(EtcdError):
+                    await connection.connect(await self.deps.environment.look())
+                    silent = await self._ask_members(connection)
+                now = clock.monotonic()
+                if len(self._cut.done) + len(self._finished) > progress:
+                    advanced_at = now
+                # Retry only if a member has recently gone or come back, or one that never answered may still
+                # come.
+                unsettled = presence.changed_at >= began - timing.absence_limit
+                awaited = presence.has_unseen_member and now - started_at < wait_for_unseen
+                if not (unsettled or awaited) or now - advanced_at > timing.settle_limit:
+                    raise
+                if failure.reason != logged_reason:
+                    logged_reason = failure.reason
+                    limit = "" if unsettled else f" up to {format_duration(wait_for_unseen)}"
+                    why = f", since a member may be restarting: {failure}"
+                    if logged_reason == DEFRAGMENTING:
+                        why = f": {failure}"
+                    self.reporter.say(f"waiting{limit}{why}")
+                    # A member whose call times out may be defragmenting, even if no /metrics show that.
+                    if awaited and silent and not any(map(may_be_blocked, silent.values())):
+                        self._offer_to_go_on(connection)
+            self.on_wait()
+            if await wait_for_event(clock, 2 * timing.queue_interval, self.deps.stop):
+                raise RunOver(
+                    Ending.STOPPED, StopRequested.reason, "stopped while a member is away"
+                )
+
+    def _offer_to_go_on(self, connection: ClusterConnection) -> None:
+        """Say how to go on without the members that have never answered, if the others are a majority."""
+        members = connection.cluster.members
+        seen = self._presence.seen
+        voters = [member for member in members if not member.is_learner]
+        accepted = self.deps.request.accept_down
+        absent = [str(m) for m in members if m.id not in seen and not m.is_among(accepted)]
+        if absent and 2 * sum(member.id in seen for member in voters) > len(voters):
+            flags = " ".join(f"--accept-down {shlex.quote(name)}" for name in sorted(absent))
+            self.reporter.say(
+                f"to go on without {' and '.join(sorted(absent))}, press Ctrl-C and run this again with {flags}"
+            )
+
+    @property
+    def harms(self) -> bool:
+        """Whether a member has failed in a way that another attempt would repeat, and that takes it down.
+
+        That is if its defragmentation (its *turn*) is what restarts it, or has filled its disk.
+        """
+        return any(
+            (row.reason == "MemberRestarted" and self._presence.is_harmed_by_turn(row.member_id))
+            or (row.reason == NoDiskSpace.reason and row.outcome is Outcome.FAILED)
+            for run in self._runs
+            for row in run.state.rows
+        )
+
+    async def _is_full(self, connection: ClusterConnection) -> bool:
+        """Whether NOSPACE is armed, and not anew by writes that this rescue has allowed."""
+        return bool(await self._members_with_nospace(connection)) and not _allowed_writes(
+            self._runs
+        )
+
+    async def _heal(self, connection: ClusterConnection, keep: float) -> Rescued:
+        """Make one attempt, skipping what earlier attempts have done.
+
+        1. Try to disarm NOSPACE without dropping history, by defragmenting alone or at once.
+        2. If etcd is still full, compact and defragment.
+        3. Check that the alarm is gone, and publish the compacted revision to the other compactors.
+
+        A result that is returned is final. After a RunOver or an EtcdError, another attempt may follow.
+        """
+        if self.without_alarm:
+            if not self._cut.revision:
+                is_full = bool(await self._members_with_nospace(connection))
+                await self._require_defragmentation(connection, is_full=is_full)
+        elif not self._cut.revision and await self._is_full(connection):
+            if await self._plan_without_compaction(connection):
+                await self._check(connection)
+                await self._run_and_record("defragmenting the members that have enough free space")
+            else:
+                # Accept a fuller etcd, as a brake allows, only if no compaction could make more room.
+                share = HEADROOM_LIMIT if await self._has_history(connection) else self._max_usage
+                message = "checking whether NOSPACE can be disarmed now"
+                await self._run_and_record(message, defragment=False, disarm_below=share)
+        is_due = await self._is_full(connection) or (
+            self.without_alarm and not _allowed_writes(self._runs)
+        )
+        if is_due and await self._drop_history(connection, keep):
+            # A member runs an etcd release that can lose data in a defragmentation.
+            if self._unsafe:
+                defects = "; ".join(self._unsafe.values())
+                message = f"history is compacted, but no member is defragmented: {defects}"
+                raise RunOver(Ending.UNSAFE, UnsafeEtcdVersion.reason, message)
+            await self._defragment(connection)
+        # A member runs out of this client's reach, and its full file arms NOSPACE again.
+        if cut_off := _last_notes(self._runs, "MemberCutOff"):
+            return self._ended(Ending.ALARM_LEFT, "AlarmArmed", ". ".join(cut_off))
+        if still_full := await self._members_with_nospace(connection):
+            # The last run skipped a member that needed a defragmentation, as for lack of disk space.
+            if self._runs and only_skipped(last := self._runs[-1].state):
+                return self._ended(Ending.FAILED, last.reason, last.message)
+            notes = self._runs[-1].state.alarm_notes if self._runs else ""
+            message = notes or f"NOSPACE is still armed for {', '.join(still_full)}"
+            # etcd accepted writes and has filled again. Return, because a RunOver could be retried.
+            if _allowed_writes(self._runs):
+                return self._ended(Ending.ALARM_LEFT, "AlarmArmed", message)
+            raise RunOver(Ending.ALARM_LEFT, "AlarmArmed", message)
+        client = connection.client()
+        compacted = await self.history.compacted(client)
+        try:
+            if compacted and await self.history.publish(client, compacted):
+                self.reporter.say(
+                    f"told any other compactor that history ends at revision {compacted}"
+                )
+        except SpaceExceeded:
+            again = "NOSPACE was disarmed, but a client has filled etcd again"
+            return self._ended(Ending.ALARM_LEFT, "AlarmArmed", again)
+        healed = "NOSPACE is disarmed, etcd takes writes again"
+        if self.without_alarm and not _disarmed(self._runs):
+            healed = "etcd is compacted and defragmented, and takes writes"
+        return self._ended(Ending.DONE, "Complete", ". ".join((healed, *_left_out(self._runs))))
+
+    async def _defragment(self, connection: ClusterConnection) -> None:
+        """Defragment the members that have compacted and are not finished, and try to disarm NOSPACE."""
+        present = {member.id for member in connection.cluster.members} - connection.down
+        rule = self._rule_after_compaction()
+        due = present & self._cut.done - self._finished
+        # Only absent members are left, and one of them is expected back.
+        if not due and any(map(self._presence.expected, connection.down - self._finished)):
+            return
+        if due and not self._finished:
+            await self._check(connection)
+        target = await self.deps.environment.look()
+        observation = Observation(
+            members=connection.cluster.members, statuses={}, names=target.member_names
+        )
+        names = sorted(map(observation.name, due))
+        whom = "every member" if len(due) == len(observation.voters) else ", ".join(names)
+        message = f"defragmenting {whom}, to give back what history used" if due else ""
+        try:
+            await self._run_and_record(
+                message,
+                rule=replace(rule, members=frozenset(names)),
+                defragment=bool(due),
+                urgent=True,
+                disarm_below=self._max_usage,
+            )
+        finally:
+            for row in self._runs[-1].state.rows if self._runs else ():
+                passed = row.outcome is Outcome.DEFRAGMENTED or row.reason == "BelowThreshold"
+                if passed and row.member_id in due:
+                    self._finished.add(row.member_id)
+
+    async def _check(self, connection: ClusterConnection) -> None:
+        """Call `check`, if there is one, and renew the ticket meanwhile."""
+        if self.check is not None:
+            client = connection.client()
+            work = self.check(connection.cluster, client, self._cut.revision)
+            await (self._cut.keeping_ticket(client, work) if self._tickets.held else work)
+
+    @property
+    def _max_usage(self) -> Fraction:
+        """The share of its quota with which a member may be left, once nothing can make it smaller."""
+        return usage_limit(self.brake, without_alarm=self.without_alarm)
+
+    async def _has_history(self, connection: ClusterConnection) -> bool:
+        """Whether a compaction could still make room.
+
+        The caller chooses by that between the usual limit and the brake's. Without a brake both are the same,
+        so etcd is not asked.
+        """
+        if self.brake is None:
+            return True
+        client = connection.client()
+        head = (await client.range(b"\0", timeout=self.deps.timing.rpc_timeout)).header.revision
+        return head - await self.history.compacted(client) > _REVISIONS_OF_TICKETS
+
+    async def _plan_without_compaction(
+        self, connection: ClusterConnection
+    ) -> tuple[MemberRow, ...]:
+        """Return the members' rows if defragmenting them is known to fit and to be enough, else none."""
+        statuses = await self._read_versions(connection)
+        target = await self.deps.environment.look()
+        disks = {each: disk_of(target, status) for each, status in statuses.items()}
+        if self._unsafe or not any(disks.values()) or all(map(_is_packed, statuses.values())):
+            return ()
+        planned = await self._run(dry_run=True, patience=0.0, defragment=True)
+        rows = planned.state.rows
+        heals = (_heals_without_compaction(row, disks.get(row.member_id)) for row in rows)
+        return rows if all(heals) else ()
+
+    async def _read_versions(self, connection: ClusterConnection) -> dict[int, MemberStatus]:
+        """Note the releases that may not be defragmented, and return the statuses that they are read from."""
+        answers = await connection.cluster.statuses(self.deps.timing.rpc_timeout)
+        statuses = {i: each for i, each in answers.items() if isinstance(each, MemberStatus)}
+        versions = (each.version for each in statuses.values())
+        self._unsafe = refused_releases(versions, self.deps.request.allow_unsafe_version)
+        return statuses
+
+    def _rule_after_compaction(self) -> Rule:
+        """Return a rule for every member, except one that is small and has few free pages already.
+
+        That exception needs each voter's quota, from an earlier run of this rescue.
+        """
+        rows = [row for run in self._runs for row in run.state.rows]
+        if rows and all(row.quota_bytes or row.role is Role.LEARNER for row in rows):
+            return Rule(
+                quota_usage_above=NEARLY_FULL, fragmentation_above=_FREE_SHARE, min_reclaim=0
+            )
+        return Rule(all=True)
+
+    async def _drop_history(self, connection: ClusterConnection, keep: float) -> bool:
+        """Wait, and compact every member to the revision from before; False if that is not needed any more."""
+        await self._cut.announce(connection.client(), keep)
+        may_be_needless = keep and not (self._cut.revision or self.without_alarm)
+        if may_be_needless and not await self._members_with_nospace(connection):
+            self.reporter.say("another client has disarmed NOSPACE: no history is dropped")
+            return False
+        if self.before_compaction and not self._cut.revision:
+            check = self.before_compaction(connection.cluster)
+            await self._cut.keeping_ticket(connection.client(), check)
+        await self._cut.compact(connection, self._presence.counted_at)
+        return True
+
+    async def _dry_run(self, *, defragment: bool) -> tuple[MemberRow, ...]:
+        result = await self._run(dry_run=True, patience=0.0, defragment=defragment)
+        if result.ending is not Ending.DONE:
+            raise result.as_error()
+        return result.state.rows
+
+    async def _run_and_record(self, what: str, **changes: Any) -> None:
+        """Report `what`, start a run, keep its result, and set the brake once NOSPACE is disarmed.
+
+        A member that is skipped does not end the rescue. One that fails raises RunOver.
+        """
+        if what:
+            self.reporter.say(what)
+        number = len(self._runs) + 1
+        # What is broken is the lock that was shown, not that of whoever comes later.
+        break_lock = self.break_lock
+        self.break_lock = False
+        uid = f"{self.deps.request.uid}-{number}"
+        result = await self._run(break_lock=break_lock, uid=uid, **changes)
+        self._runs.append(result)
+        # etcd cannot store a brake until the last of its alarms is disarmed.
+        is_braked = self._braked and not isinstance(self._braked, NotBraked)
+        if self.brake and not is_braked and _disarmed([result]):
+            self._braked = await self.brake.set()
+            self.reporter.say(self._braked)
+        if result.ending not in (Ending.DONE, Ending.ALARM_LEFT) and not only_skipped(result.state):
+            raise result.as_error()
+
+    async def _run(self, *, break_lock: bool = False, **changes: Any) -> RunResult:
+        """Start a run with these changes to the request, and return its result."""
+        request = replace(self.deps.request, **changes)
+        # A plan takes no sample: it would prolong the outage, and describe the file before its compaction.
+        sample_copy = None if request.dry_run else self.deps.sample_copy
+        deps = replace(self.deps, request=request, presence=self._presence, sample_copy=sample_copy)
+        return await Sweep(
+            deps, break_lock=break_lock, connect=self.connect, tickets=self._tickets
+        ).run()
+
+    async def _ask_members(self, connection: ClusterConnection) -> dict[int, EtcdError]:
+        """Return each silent member's error, and set `connection.down` to those that the rescue skips."""
+        await connection.cluster.refresh()
+        # A member whose disk hangs keeps its connection.
+        statuses = await connection.cluster.statuses(self.deps.timing.rpc_timeout)
+        self._presence.note(statuses)
+        accepted = self.deps.request.accept_down | self._presence.left_out(statuses)
+        named = (member.id for member in connection.cluster.members if member.is_among(accepted))
+        silent = {i: answer for i, answer in statuses.items() if isinstance(answer, EtcdError)}
+        connection.down = frozenset(silent.keys() & named)
+        return silent
+
+    async def _members_with_nospace(self, connection: ClusterConnection) -> tuple[str, ...]:
+        """Name the members whose NOSPACE alarm is armed."""
+        cluster = connection.cluster
+        timeout = self.deps.timing.rpc_timeout
+        silent = await self._ask_members(connection)
+        alarms = await connection.client(avoid=silent).alarms(timeout=timeout)
+        names = {member.id: str(member) for member in cluster.members}
+        armed = (alarm.member_id for alarm in alarms if alarm.kind is AlarmKind.NOSPACE)
+        return tuple(sorted(ArmedAlarm(AlarmKind.NOSPACE, i, names.get(i)).owner for i in armed))
+
+    async def _holder(self, client: MemberClient) -> str:
+        """Say which other client holds the cluster's lock and since when, or return ""."""
+        lock = await read_lock(client, timeout=self.deps.timing.rpc_timeout)
+        other = blocked_by(lock, self.deps.leadership.holder, self.deps.request.uid)
+        return f"{shown(other.holder)}{age(other.since, self.deps.clock.now())}" if other else ""
+
+    def _ended(self, ending: Ending, reason: str, message: str) -> Rescued:
+        return Rescued(
+            ending,
+            reason,
+            message,
+            tuple(self._runs),
+            self._cut.revision if self._cut.done else 0,
+            tuple(self._unsafe),
+            self._braked,
+        )
+
+
+def usage_limit(brake: LateBrake | None, *, without_alarm: bool) -> Fraction:
+    """Return the share of its quota that a file may take for a rescue to disarm NOSPACE at its end."""
+    # etcd may have taken writes with a file just below the quota. The rescue must not leave it refusing them.
+    if without_alarm:
+        return Fraction(1)
+    return brake.limit if brake else HEADROOM_LIMIT
+
+
+def _disarmed(sweeps: Sequence[RunResult]) -> bool:
+    return any(run.state.noted("AlarmDisarmed") for run in sweeps)
+
+
+def _allowed_writes(sweeps: Sequence[RunResult]) -> bool:
+    """Whether a run has disarmed every alarm. Each member has its own, and one is enough to refuse writes."""
+    return _disarmed([run for run in sweeps if NOT_DISARMED not in run.state.alarm_notes])
+
+
+def _left_out(sweeps: Sequence[RunResult]) -> list[str]:
+    return _last_notes(sweeps, "MemberDown", "MemberUnreachable")
+
+
+def _last_notes(sweeps: Sequence[RunResult], *reasons: str) -> list[str]:
+    return sweeps[-1].state.noted(*reasons) if sweeps else []
+
+
+def _is_small(row: MemberRow, limit: Fraction = HEADROOM_LIMIT) -> bool:
+    """Whether a member's file does not keep NOSPACE armed."""
+    return row.role is Role.LEARNER or (row.db_size_before or 0) <= limit * (row.quota_bytes or 0)
+
+
+def _is_packed(status: MemberStatus) -> bool:
+    """Whether a file has too few free pages to go from full to less than nearly full, whatever its quota."""
+    return status.db_size_in_use > NEARLY_FULL / HEADROOM_LIMIT * status.db_size
+
+
+def _heals_without_compaction(row: MemberRow, disk: Disk | None) -> bool:
+    """Whether a member of a dry run is small enough already, or will be after a defragmentation that fits."""
+    file = row.db_size_before or 0
+    in_use = row.db_size_in_use_before or 0
+    if row.reason != "WouldDefragment":
+        return _is_small(row)
+    # A copy that does not fit can stop the member. Keeping the history is not worth that risk.
+    if disk is None:
+        return False
+    # Unless the WAL is measured, all the history that filled the member may be in it.
+    wal = disk.wal if disk.measured else wal_of_history(file)
+    fits = disk_need(file, largest_copy(in_use), disk.size, wal).total <= disk.size
+    # Where the quota is not known, the alarm is disarmed at half the size of the full file.
+    return fits and in_use <= (NEARLY_FULL * row.quota_bytes if row.quota_bytes else file / 2)

@@ -1,0 +1,225 @@
+"""Estimates from a sample what share of a group of objects is *disposable*, that is, safe to delete.
+
+`diagnose` uses it to choose its advice. A purge does not: it checks every object. `disposal_in` looks up owners
+and dependents in a member. `disposal_by_references` does without those lookups.
+
+An *objection* says why an object is not disposable. A sampled object's *weight* is the bytes that it
+represents. A *creator* is the client that has created objects without a controller. Only it knows whether it
+would create them again, so a purge takes them only if `--creator` names it.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from collections import Counter
+from collections.abc import Callable, Mapping, Sequence
+from contextlib import aclosing, suppress
+from dataclasses import dataclass, field
+from functools import partial
+from typing import TYPE_CHECKING, Final
+
+from etcdmaint.compression.resources import Keyspace, Location
+from etcdmaint.compression.stored_value import Decrypt
+from etcdmaint.etcd.ranges import RangeReader
+from etcdmaint.etcd.types import prefix_end
+from etcdmaint.purge.candidates.kin import SampledObject
+from etcdmaint.purge.definitions import DEFINITIONS
+from etcdmaint.purge.outline import Outline, Owner
+from etcdmaint.purge.safety.deletable import EVENTS
+from etcdmaint.purge.safety.disposable import (
+    CERTIFICATE,
+    KINDS,
+    Ancestor,
+    MissingOwner,
+    Objection,
+    Reason,
+    why_it_stays,
+)
+from etcdmaint.purge.safety.helm_releases import HelmReleases, release_of, releases_of
+from etcdmaint.purge.safety.relatives import Relatives
+from etcdmaint.storage.attribution import escaped
+
+if TYPE_CHECKING:
+    from etcdmaint.etcd.client import MemberClient
+
+_CERTIFICATES_DEFINITION: Final = Location(*DEFINITIONS, "", "certificates.cert-manager.io")
+_MAX_CERTIFICATES_NAMED: Final = 3
+
+
+@dataclass(frozen=True, slots=True)
+class Disposal:
+    """So many `percent` of a group's bytes are disposable, for a purge that names this `creator`.
+
+    `objection` is the reason for which the largest part of the rest stays. `certificates` names the few
+    Certificates of cert-manager that own nearly all disposable CertificateRequests, if there are such.
+    """
+
+    percent: int
+    creator: str = ""
+    objection: Objection | None = None
+    certificates: tuple[str, ...] = field(default=(), compare=False)
+
+
+def certificates_of(sample: Sequence[SampledObject]) -> set[Location]:
+    """Return the Certificates that `disposal_by_references` needs for these objects, and their definition."""
+    controllers = ((each.at, each.outline.controller) for each in sample if each.outline)
+    certificates = {
+        _certificate(at.namespace, owner)
+        for at, owner in controllers
+        if owner and (owner.group, owner.kind) == CERTIFICATE
+    }
+    return certificates | {_CERTIFICATES_DEFINITION} if certificates else certificates
+
+
+def _certificate(namespace: str, owner: Owner) -> Location:
+    return Location(owner.group, "certificates", namespace, owner.name)
+
+
+def disposal_by_references(
+    sample: Sequence[SampledObject],
+    certificates: Mapping[Location, Outline | None] | None = None,
+    releases: HelmReleases | None = None,
+) -> Disposal:
+    """Estimate the disposable share without lookups. Each owner is assumed to exist, and to have finished.
+
+    Of the owners, only Certificates can be given: `certificates` has those of `certificates_of` that may exist,
+    with None for one that cannot be read. Without `releases`, each Helm release is assumed to be deployed.
+    """
+
+    def find(namespace: str, owner: Owner) -> Ancestor | MissingOwner:
+        # Certificates matter because a CertificateRequest is disposable once its Certificate has a later
+        # revision.
+        if certificates is None or (owner.group, owner.kind) != CERTIFICATE:
+            return Ancestor(has_finished=True)
+        if certificates.get(_CERTIFICATES_DEFINITION) is None:
+            return MissingOwner.UNKNOWN  # As for a purge: another etcd may have them.
+        if (at := _certificate(namespace, owner)) not in certificates:
+            return MissingOwner.GONE
+        outline = certificates[at]
+        return Ancestor(False, revision=outline.revision) if outline else MissingOwner.UNKNOWN
+
+    creator = _creator_of_most(sample)
+    objections = [
+        why_it_stays(each.at, each.outline, find, creator=creator, in_etcd=False)
+        or (releases.objection(each.at) if releases else None)
+        for each in sample
+    ]
+    return _summarize(sample, objections, creator)
+
+
+async def disposal_in(
+    member: MemberClient,
+    keyspace: Keyspace,
+    decrypt_for: Callable[[str, str], Decrypt | None],
+    sample: Sequence[SampledObject],
+    seconds: float,
+) -> Disposal:
+    """Estimate the disposable share by lookups in a member. Raises EtcdError and KmsUnavailable.
+
+    It reads the sample's owners, and searches for Helm's deployed revisions and for dependents for at most
+    `seconds`. A release that is not read by then is assumed to be deployed.
+    """
+    first = sample[0].at
+    resource = (first.group, first.resource)
+    has_one_namespace = all(each.at.namespace == first.namespace for each in sample)
+    namespace = first.namespace if has_one_namespace else ""
+    relatives = Relatives(
+        KINDS[resource],
+        namespace,
+        keyspace,
+        decrypt_for,
+        partial(member.range, serializable=True),
+        namespaced=bool(first.namespace),
+        creator=_creator_of_most(sample),
+    )
+    objects = [(each.at, each.outline) for each in sample]
+    objections = await relatives.objections(objects, in_etcd=False)
+    read_releases = set[Location]()
+    # Events own nothing. If every object stays anyway, its dependents do not matter.
+    if resource != EVENTS and not all(objections):
+        reader = RangeReader(member, low_memory=True)
+        with suppress(TimeoutError):
+            async with asyncio.timeout(seconds):
+                for release in releases_of(each.at for each in sample):
+                    prefix = keyspace.key(release)
+                    await _read_range(reader, relatives, prefix, prefix_end(prefix))
+                    read_releases.add(release)
+                await _read_dependents(reader, relatives, keyspace, resource, namespace)
+        relatives.link_others()
+    objections = [
+        objection
+        or (
+            relatives.helm_releases.objection(each.at)
+            if release_of(each.at) in read_releases
+            else None
+        )
+        or relatives.objection_of_dependents(each.at)
+        for each, objection in zip(sample, objections, strict=True)
+    ]
+    return _summarize(sample, objections, relatives.creator)
+
+
+async def _read_dependents(
+    reader: RangeReader,
+    relatives: Relatives,
+    keyspace: Keyspace,
+    resource: tuple[str, str],
+    namespace: str,
+) -> None:
+    """Pass all possible dependents to `relatives`.
+
+    The caller's time may not suffice. So PersistentVolumeClaims come first, because many workflow runs own one.
+    """
+    namespace_folder = f"{namespace}/".encode("utf-8", "surrogateescape") if namespace else b""
+    claims = keyspace.prefix("", "persistentvolumeclaims") + namespace_folder
+    await _read_range(reader, relatives, claims, prefix_end(claims))
+    own_prefix = keyspace.prefix(*resource)
+    for span in await relatives.others((own_prefix, prefix_end(own_prefix))):
+        await _read_range(reader, relatives, *span)
+
+
+async def _read_range(reader: RangeReader, relatives: Relatives, start: bytes, end: bytes) -> None:
+    async with aclosing(reader.read(start, end, 0)) as chunks:
+        async for chunk in chunks:
+            relatives.take(chunk.entries)
+
+
+def _creator_of_most(sample: Sequence[SampledObject]) -> str:
+    """Return the client that `--creator` would have to name to free over half of the bytes, or ""."""
+    weights = Counter[str]()
+    for each in sample:
+        objection = why_it_stays(
+            each.at, each.outline, lambda *_: MissingOwner.GONE, creator="", in_etcd=False
+        )
+        if objection and objection.reason is Reason.OTHER_CREATOR:
+            weights[objection.about] += round(each.weight)
+    half = sum(each.weight for each in sample) / 2
+    return next((name for name, weight in weights.items() if weight > half), "")
+
+
+def _summarize(
+    sample: Sequence[SampledObject], objections: Sequence[Objection | None], creator: str
+) -> Disposal:
+    """Add up the weights by objection. With a `creator`, only its objects count as disposable."""
+    disposable_weight = 0.0
+    staying = Counter[Objection]()
+    certificates = Counter[str]()
+    for each, objection in zip(sample, objections, strict=True):
+        if objection:
+            staying[objection] += round(each.weight)
+        elif each.outline and creator in ("", each.outline.creator):
+            disposable_weight += each.weight
+            if (owner := each.outline.controller) and (owner.group, owner.kind) == CERTIFICATE:
+                certificates[escaped(f"{each.at.namespace}/{owner.name}")] += round(each.weight)
+    percent = int(100 * disposable_weight / sum(each.weight for each in sample))
+    objection = max(staying, key=staying.__getitem__, default=None)
+    return Disposal(percent, creator, objection, _dominant_names(certificates))
+
+
+def _dominant_names(weights: Counter[str]) -> tuple[str, ...]:
+    """Return the fewest names that have over nine tenths of the weight, or none if that takes too many."""
+    for number in range(1, _MAX_CERTIFICATES_NAMED + 1):
+        first = dict(weights.most_common(number))
+        if 10 * sum(first.values()) > 9 * weights.total():
+            return tuple(sorted(first))
+    return ()

@@ -1,0 +1,148 @@
+"""Estimates how many compactions a purge needs, by simulating it with the purge's own rules. Pure.
+
+To delete a Pod, or an object with finalizers, the API server writes it once more. If etcd has no room for all
+of that, the purge deletes in *batches*, and compacts between them. `storage purge` and `diagnose` print the
+estimate. They give no time for the compactions, because nothing has measured their pace yet.
+
+All objects count as alike. Batches are largest if no other value lies between the objects in etcd's file. They
+are smallest if all other values do, and the file has no usable free page. Only the purge finds out which it is,
+so the estimate is a range.
+
+`usage.spare` is by how many bytes the file is below the quota. The *reserve* is the part of that which is left
+to other clients. A compaction needs room too: it copies the values that share a page with a deleted one.
+"""
+
+from __future__ import annotations
+
+import math
+from bisect import bisect_left
+from dataclasses import dataclass, replace
+from functools import partial
+
+from etcdmaint.health.room.fit import (
+    PurgeRound,
+    QuotaUsage,
+    ValueSizes,
+    has_room,
+    purge_reserve,
+    smaller_purge_reserve,
+)
+from etcdmaint.quantities import format_count, format_duration
+
+
+@dataclass(frozen=True, slots=True)
+class DeletionsNeedingRoom:
+    """The objects whose deletion needs room: their `number`, and the bytes of the file for all of them.
+
+    Deleting them adds the `written` bytes. A compaction then frees those, and the `freed` bytes that the
+    objects took before. With `are_owners`, what is written are their dependents.
+    """
+
+    number: int
+    written: int
+    freed: int
+    are_owners: bool = False
+
+
+@dataclass(frozen=True, slots=True)
+class CompactionCount:
+    """The `least` and `most` compactions of a purge. Infinite if it runs out of room.
+
+    Each of them first waits for `history` seconds.
+    """
+
+    least: float = 0
+    most: float = 0
+    history: float = 0.0
+
+    def in_words(self, deleting: float) -> str:
+        """Return the words after "it takes", if the rate limit allows the deletions in so many seconds."""
+        seconds = 60 * (deleting // 60) if deleting >= 300 else max(1, int(deleting))
+        text = f"at least {format_duration(seconds)}"
+        if not self.most or math.isinf(self.least):
+            return text
+        least = int(self.least)
+        number = f"about {format_count(least, 'compaction')}"
+        if math.isinf(self.most):
+            number = f"{least} or more compactions"
+        elif self.most > least:
+            number = f"about {least} to {int(self.most)} compactions"
+        each = "" if self.most == 1 else "each "
+        return f"{text}, plus {number}, {each}after a wait of {format_duration(self.history)}"
+
+
+def count_compactions(
+    usage: QuotaUsage, objects: DeletionsNeedingRoom, history: float
+) -> CompactionCount:
+    """Estimate a purge's compactions, of which each waits for `history` seconds.
+
+    `usage` must have its `values`.
+    """
+    if not objects.number or has_room(usage, objects.written, objects.number):
+        return CompactionCount()
+    # The first compaction frees all earlier history.
+    usage = replace(usage, in_use=max(min(usage.in_use, usage.values.bytes), objects.freed, 1))
+    if objects.are_owners:
+        # Their dependents may lie beside any value, so a batch is sized for a compaction in one step.
+        number = _simulate(usage, objects, math.inf)
+        return CompactionCount(number, number, history)
+    # The best case: no other value lies between the objects.
+    least = _simulate(usage, objects, 0.0)
+    # The worst case: all other values lie between them. A few large values, which a sample can miss, make all
+    # copies count.
+    usage = replace(usage, values=ValueSizes.of([(usage.in_use, 1)]))
+    other_bytes_per_object = (usage.in_use - objects.freed) / objects.number
+    most = _simulate(usage, objects, other_bytes_per_object, is_scattered=True)
+    return CompactionCount(least, max(least, most), history)
+
+
+def _simulate(
+    usage: QuotaUsage, objects: DeletionsNeedingRoom, beside: float, *, is_scattered: bool = False
+) -> float:
+    """Play the purge batch by batch, and return the number of its compactions.
+
+    `beside` is the bytes of other values that a compaction copies for each object. If the free space
+    `is_scattered`, the first batch and its compaction grow the file up to the reserve for other clients.
+    """
+    reserve = purge_reserve(usage)
+    spare = reserve if is_scattered else usage.spare
+    compactions = 1
+    remaining = objects.number
+    previous_batch = 0
+    while True:
+        overflows = partial(_overflows, PurgeRound(usage, reserve), objects, beside)
+        # The largest batch that does not overflow.
+        deleted = bisect_left(range(1, remaining + 1), True, key=overflows)
+        remaining -= deleted
+        if not remaining:
+            return compactions
+        usage = _after_writing(usage, objects, deleted)
+        freed_bytes = (objects.written + objects.freed) * deleted // objects.number
+        usage = replace(
+            usage, in_use=max(0, usage.in_use - freed_bytes), spare=min(usage.spare, spare)
+        )
+        # Batches have stopped growing, so the purge takes a part of the reserve, if it still can.
+        if deleted <= previous_batch:
+            smaller = smaller_purge_reserve(usage, reserve)
+            if smaller == reserve:
+                # All further batches are alike.
+                return compactions + (math.ceil(remaining / deleted) if deleted else math.inf)
+            reserve = smaller
+        if deleted:
+            compactions += 1
+        previous_batch = deleted
+
+
+def _after_writing(usage: QuotaUsage, objects: DeletionsNeedingRoom, deleted: int) -> QuotaUsage:
+    """Return etcd's usage after so many of the objects were written once more."""
+    in_use = usage.in_use + objects.written * deleted // objects.number
+    return replace(usage, in_use=in_use, spare=min(usage.spare, usage.quota - in_use))
+
+
+def _overflows(
+    purging: PurgeRound, objects: DeletionsNeedingRoom, beside: float, deleted: int
+) -> bool:
+    """Return whether a batch of so many deletions is too large for the file."""
+    usage = _after_writing(purging.start, objects, deleted)
+    room = purging.room_after(usage, 0, deleted, beside * deleted)
+    return room < 0 or not purging.leaves_room(usage, 0)

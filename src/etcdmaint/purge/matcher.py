@@ -1,0 +1,48 @@
+"""Applies a purge's selection to a running etcd, where the controllers of finished objects can be looked up."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Callable, Iterable
+
+from etcdmaint.compression.resources import Keyspace
+from etcdmaint.compression.stored_value import Decrypt
+from etcdmaint.etcd.cluster import ClusterClient
+from etcdmaint.etcd.types import KeyValue
+from etcdmaint.purge.definitions import CustomResources, read_from_any
+from etcdmaint.purge.selection import PurgeFilter, PurgeMatch, Selection
+
+
+class Matcher:
+    """Selects objects by `filter`, and leaves out the finished ones that something running may need.
+
+    That applies to `--finished` without `--disposable`. `spared` counts those objects: their controller or one
+    of their dependents may still be running. The caller sets `owners_of_unfinished` to the namespaces and names
+    of the objects with such a dependent.
+    """
+
+    def __init__(
+        self,
+        cluster: ClusterClient,
+        timeout: float,
+        keyspace: Keyspace,
+        decrypt_for: Callable[[str, str], Decrypt | None],
+        selection: Selection,
+    ) -> None:
+        self.filter = PurgeFilter(selection, keyspace, decrypt_for)
+        self.spared = 0
+        self.owners_of_unfinished = set[tuple[str, str]]()
+        self._custom = CustomResources(read_from_any(cluster, timeout), keyspace, decrypt_for)
+
+    async def matches(self, entries: Iterable[KeyValue]) -> list[PurgeMatch]:
+        """Return the selected objects. Raises EtcdError and KmsUnavailable."""
+        selected = await asyncio.to_thread(list, self.filter.matches(entries))
+        # `--disposable` has stricter checks of its own.
+        if self.filter.selection.disposable or not self.filter.selection.finished:
+            return selected
+        needed = await self._custom.at_work((m.at, m.outline) for m in selected if m.outline)
+        needed |= {
+            m.at for m in selected if (m.at.namespace, m.at.name) in self.owners_of_unfinished
+        }
+        self.spared += len(needed)
+        return [each for each in selected if each.at not in needed]

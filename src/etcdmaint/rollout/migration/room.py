@@ -1,0 +1,37 @@
+"""Decides whether etcd has room for the values that a policy stores uncompressed again."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import Final
+
+from etcdmaint.api.conditions import Condition
+from etcdmaint.health.room.fit import QuotaUsage, can_hold, file_room, headroom
+from etcdmaint.quantities import format_list
+from etcdmaint.rollout.plan import ResourcePlan
+
+FITS: Final = Condition(True, "Fits", "etcd has room for the current objects under this policy")
+
+
+def fits(rows: Sequence[ResourcePlan], usage: QuotaUsage) -> Condition:
+    """Return whether etcd has room for the resources that grow under a policy. The message names no size."""
+    growing = [row for row in rows if row.growth]
+    if growing and file_room(usage) < 0 and headroom(usage) > 0:
+        message = (
+            "etcd's file has almost reached the quota, and values will grow: defragment it first, with "
+            "`etcdmaint defrag --all`"
+        )
+        return Condition(False, "NoRoom", message)
+    if not growing or can_hold(usage, sum(row.growth for row in growing)):
+        return FITS
+    # If the resources whose growth is known do not fit by themselves, the answer is certain.
+    known = [row for row in growing if not row.growth_unknown]
+    if known and not can_hold(usage, sum(row.growth for row in known)):
+        message = (
+            f"etcd has no room to store {format_list(row.name for row in known)} uncompressed: raise "
+            "--quota-backend-bytes, or delete objects"
+        )
+        return Condition(False, "NoRoom", message)
+    names = format_list(row.name for row in growing if row.growth_unknown)
+    message = f"the uncompressed size of {names} is not known without the encryption keys, and may not fit"
+    return Condition(None, "SizeUnknown", message)

@@ -1,0 +1,316 @@
+"""Writes stored values again directly in etcd, compressed or as API servers wrote them.
+
+`storage rewrite` and the `gateway` commands use it. A compressed value is a *frame*, and any other is *bare*.
+`RewritePass.scan` finds the values that miss a `Goal`, and `Rewriter.write` writes them in batches.
+
+A value is written only if no client has changed it since it was read. So a rewrite can run while API servers
+do, and be interrupted at any time. For compressed values, etcd also checks that the policy has not changed.
+That *policy* is the key in etcd that names the resources which *gateways*, proxies in front of etcd, compress.
+
+A *batch* is the writes between two compactions, and a *portion* those between two measurements of etcd.
+`progress` has the ranges of keys that are still to be read, and what the command shows meanwhile.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
+from contextlib import suppress
+from dataclasses import dataclass, field
+from functools import partial
+from typing import TYPE_CHECKING, Final
+
+from etcdmaint.clock import Clock
+from etcdmaint.compaction.steps.stepped import read_voter_history
+from etcdmaint.compression.gateway_policy import framed
+from etcdmaint.compression.resources import Keyspace, shown
+from etcdmaint.compression.stored_value import ENCRYPTED_MAGIC
+from etcdmaint.compression.transformer import Transformers
+from etcdmaint.compression.unframing import unframe, unframe_encrypted
+from etcdmaint.errors import (
+    ClusterNotHealthy,
+    DecryptionFailed,
+    EncryptionKeyMissing,
+    FrameError,
+    LeaseNotFound,
+    UnsupportedAlgorithm,
+)
+from etcdmaint.etcd.client import MemberClient
+from etcdmaint.etcd.cluster import ClusterClient, voters_of
+from etcdmaint.etcd.types import Compare, KeyValue, PutOp, RangeOp, RangeResult
+from etcdmaint.health.room.disk import Volumes
+from etcdmaint.health.room.fit import QuotaUsage
+from etcdmaint.rollout.plan import PendingValue
+from etcdmaint.rollout.rewrite.batches import Batches, RoomMaker, UnwrittenValues
+from etcdmaint.rollout.rewrite.worklist import Worklist
+from etcdmaint.storage.room.portions import COMMIT_SECONDS
+from etcdmaint.storage.room.value_sizes import ValueSizeSampler
+from etcdmaint.storage.scan import MOST_FAILURES, PASSING, Scanner, ScanProgress
+from etcdmaint.task_group import TaskGroup
+
+if TYPE_CHECKING:
+    from etcdmaint.compression.encryption.chain import ResourceChain
+
+AT_ONCE: Final = 16
+"""Concurrent writes."""
+
+_RESTART_SECONDS: Final = 120.0
+_MAX_NAMED: Final = 20
+_GROUP_BYTES: Final = 1 << 20
+
+
+@dataclass(frozen=True, slots=True)
+class UnopenedKey:
+    """The key of an encrypted value, and why it was left as it is."""
+
+    key: str
+    reason: str
+
+
+@dataclass(slots=True)
+class RewriteReport:
+    """How many values were `written`, were `changed` by other clients meanwhile, and are `damaged`.
+
+    `unreadable` has the first keys of the damaged ones. `unopened` counts encrypted values that could not be
+    decrypted, or not encrypted again, and `unopened_keys` has the first of them with the reason. `newer` counts
+    intact frames that only a newer release can read.
+    """
+
+    written: int = 0
+    changed: int = 0
+    damaged: int = 0
+    unreadable: list[str] = field(default_factory=list)
+    unopened: int = 0
+    unopened_keys: list[UnopenedKey] = field(default_factory=list)
+    newer: int = 0
+
+
+@dataclass(frozen=True, slots=True)
+class Goal:
+    """The form to bring values into: bare without `transformers`, else framed for the resources in `compress`.
+
+    `condition` is a comparison that each write also requires: that the gateways' policy is unchanged.
+    `chain_for` returns the encryption of an etcd key. Without it, encrypted values are skipped, as gateways
+    skip them.
+    """
+
+    transformers: Transformers | None = None
+    compress: Collection[str] = ()
+    condition: Compare | None = None
+    chain_for: Callable[[bytes], ResourceChain] | None = None
+
+    def form_of(self, kv: KeyValue) -> bytes | None:
+        """Return the value to store instead, or None if it can stay. Raises FrameError and EncryptionError."""
+        if self.transformers is None:
+            if self.chain_for and kv.value.startswith(ENCRYPTED_MAGIC):
+                return unframe_encrypted(kv.value, kv.key, self.chain_for(kv.key))
+            # A frame begins with a zero byte.
+            return unframe(kv.value) if kv.value[:1] == b"\0" else None
+        transformer = self.transformers.for_key(kv.key)
+        if transformer is None or transformer.resource not in self.compress:
+            return None
+        return framed(transformer, kv.value, kv.key)
+
+
+@dataclass(frozen=True, slots=True)
+class RewritePass:
+    """What one scan has found to write for a goal, and what has become of it so far."""
+
+    progress: ScanProgress
+    goal: Goal
+    work: Worklist
+    report: RewriteReport = field(default_factory=RewriteReport)
+
+    @classmethod
+    async def scan(cls, scanner: Scanner, progress: ScanProgress, goal: Goal) -> RewritePass:
+        """Read all that is left of `progress`, and keep keys and sizes. Raises as `Rewriter.write`."""
+        rewrite_pass = cls(progress, goal, Worklist(progress.left))
+        await scanner.feed(progress, rewrite_pass._take)
+        return rewrite_pass
+
+    def _take(self, entries: Iterable[KeyValue]) -> None:
+        entries = list(entries)
+        changes = _convert(entries, self)
+        self.work.take(entries)
+        self.work.add(PendingValue(kv.mod_revision, kv.key, len(new)) for kv, new in changes)
+
+
+class _PolicyChanged(Exception):
+    """The goal's condition fails, so etcd refuses every further write of this pass."""
+
+
+class Rewriter:
+    """Rewrites the values that a scanner reads. Reads and writes share the scanner's rate limit.
+
+    `quota`, in bytes, is for members that do not report theirs.
+    """
+
+    most_in_portion = 1000
+
+    def __init__(
+        self,
+        cluster: ClusterClient,
+        scanner: Scanner,
+        clock: Clock,
+        quota: int | None,
+        keyspace: Keyspace,
+        volumes: Volumes | None,
+    ) -> None:
+        self._cluster = cluster
+        self._volumes = volumes
+        self._scanner = scanner
+        self._clock = clock
+        self._quota = quota
+        self._keyspace = keyspace
+        self._sampler = ValueSizeSampler(clock)
+        # Each failure moves the writes on to the next member.
+        self._failures = 0
+
+    async def write(self, found: RewritePass, maker: RoomMaker) -> None:
+        """Read and write each value of a pass. Raises EtcdError, ClusterNotHealthy and KmsUnavailable.
+
+        `Batches` chooses the portions, calls `_measure` and `_send`, and makes room through `maker`. If the
+        policy changes, this returns early without an error.
+        """
+        if not found.work.values:
+            return
+        history = (await read_voter_history(self._cluster)).kept
+        measure = partial(self._measure, found.progress)
+        send = partial(self._send, found)
+        with suppress(_PolicyChanged):
+            await Batches(found.work, measure, send, maker, history, self.most_in_portion).run()
+
+    async def _measure(self, progress: ScanProgress) -> QuotaUsage:
+        """Measure every member, and wait for one that restarts: it will have to store the same."""
+        await self._clock.sleep(COMMIT_SECONDS)
+        with suppress(*PASSING):
+            # Wait while etcd is slow, or the lock for maintenance is held, as a scan does.
+            await self._scanner.give_way(progress)
+        deadline = self._clock.monotonic() + _RESTART_SECONDS
+        while True:
+            try:
+                usage = await self._sampler.usage(
+                    self._cluster, self._quota, self._keyspace, self._volumes
+                )
+            except ClusterNotHealthy as error:
+                if error.reason != "MemberUnreachable":
+                    raise
+                if self._clock.monotonic() >= deadline:
+                    fault = f"{error}, so its free space is not known: start it, or remove it from the cluster"
+                    raise ClusterNotHealthy(error.reason, fault) from None
+                progress.waiting = f"all members: {error}"
+            else:
+                progress.waiting = ""
+                return usage
+            await self._clock.sleep(1.0)
+            with suppress(*PASSING):
+                await self._cluster.refresh()
+
+    async def _send(self, found: RewritePass, portion: Sequence[PendingValue]) -> UnwrittenValues:
+        """Write one portion, and return the values that cannot be converted any more."""
+        unwritten = set[bytes]()
+        for values in _groups(portion):
+            unwritten |= await self._send_until_answered(found, values)
+        return UnwrittenValues(unwritten)
+
+    async def _send_until_answered(
+        self, found: RewritePass, values: Sequence[PendingValue]
+    ) -> set[bytes]:
+        """Write these values, and try other members after a transient error, such as a change of leader.
+
+        A value whose write got no answer may have a new revision at the next attempt. It then counts as
+        changed.
+        """
+        failures = 0
+        while True:
+            try:
+                if failures:
+                    await self._cluster.refresh()
+                voters = list(voters_of(self._cluster).values())
+                return await self._read_and_write(
+                    voters[self._failures % len(voters)], found, values
+                )
+            # These are the transient errors.
+            except* PASSING:
+                failures += 1
+                self._failures += 1
+                if failures > MOST_FAILURES:
+                    raise
+            await self._clock.sleep(1.0)
+
+    async def _read_and_write(
+        self, member: MemberClient, found: RewritePass, values: Sequence[PendingValue]
+    ) -> set[bytes]:
+        """Read these values again, and convert and write the unchanged ones.
+
+        Return the keys of the unchanged ones that were not converted. Raises _PolicyChanged.
+        """
+        conditions = [found.goal.condition] if found.goal.condition else []
+        revisions = {value.key: value.revision for value in values}
+        answer = await member.txn(conditions, [RangeOp(key) for key in revisions])
+        stored = [
+            kv for read in answer.responses if isinstance(read, RangeResult) for kv in read.kvs
+        ]
+        unchanged = [kv for kv in stored if kv.mod_revision == revisions[kv.key]]
+        found.report.changed += len(values) - len(unchanged)
+        if not answer.succeeded:
+            raise _PolicyChanged
+        changes = await asyncio.to_thread(list, _convert(unchanged, found))
+        await self._scanner.spend(sum(len(kv.value) + len(value) for kv, value in changes))
+        async with TaskGroup() as group:
+            for kv, value in changes:
+                group.create_task(self._write(member, found, kv, value))
+        return {kv.key for kv in unchanged} - {kv.key for kv, _ in changes}
+
+    async def _write(
+        self, member: MemberClient, found: RewritePass, kv: KeyValue, value: bytes
+    ) -> None:
+        """Write one value with its lease, unless it or the policy has changed, and count the outcome."""
+        compare = [Compare.mod_revision(kv.key, kv.mod_revision)]
+        if found.goal.condition is not None:
+            compare.append(found.goal.condition)
+        try:
+            answer = await member.txn(compare, [PutOp(kv.key, value, lease=kv.lease)])
+            succeeded = answer.succeeded
+        except LeaseNotFound:
+            # etcd has deleted the key with its lease.
+            succeeded = False
+        if succeeded:
+            found.report.written += 1
+        else:
+            found.report.changed += 1
+
+
+def _groups(values: Iterable[PendingValue]) -> Iterator[list[PendingValue]]:
+    """Yield the values that are read in one request, and written side by side."""
+    group: list[PendingValue] = []
+    for value in values:
+        group.append(value)
+        if len(group) == AT_ONCE or sum(each.size for each in group) >= _GROUP_BYTES:
+            yield group
+            group = []
+    if group:
+        yield group
+
+
+def _convert(entries: Iterable[KeyValue], found: RewritePass) -> Iterator[tuple[KeyValue, bytes]]:
+    """Yield the values that change, each with its new form, and report those that cannot be read."""
+    report = found.report
+    for kv in entries:
+        try:
+            value = found.goal.form_of(kv)
+        except UnsupportedAlgorithm:
+            report.newer += 1
+            continue
+        except FrameError:
+            report.damaged += 1
+            if len(report.unreadable) < _MAX_NAMED:
+                report.unreadable.append(shown(kv.key))
+            continue
+        except (EncryptionKeyMissing, DecryptionFailed) as error:
+            report.unopened += 1
+            if len(report.unopened_keys) < _MAX_NAMED:
+                report.unopened_keys.append(UnopenedKey(shown(kv.key), str(error)))
+            continue
+        if value is not None:
+            yield kv, value

@@ -1,0 +1,296 @@
+"""Estimates what compression would save, and whether turning it on fits into the quota.
+
+`Estimator` compresses the values of a scan, and `forecast_file` predicts etcd's file from its counts. A *frame*
+is a compressed value, and a *bare* value is one that is stored as it is.
+
+Every value is framed once, which serves every `minSize`, since a value's frame does not depend on it. The
+result shows how well stored objects compress, which is a side channel for Secrets: they are left out
+unless the caller asks for them.
+
+Rewriting a value writes it once more before the old one can go: etcd grows first. It refuses writes
+when its *file* reaches the quota, and a file never shrinks by itself. So what counts is how large the
+file gets before the old revisions are compacted away.
+"""
+
+from __future__ import annotations
+
+import math
+from array import array
+from bisect import bisect_left
+from collections import Counter
+from collections.abc import Callable, Iterable
+from dataclasses import dataclass, field, replace
+from typing import Final
+
+from etcdmaint.compression.frame import MAX_PLAINTEXT_BYTES
+from etcdmaint.compression.frame_size import api_server_frame_size
+from etcdmaint.compression.resources import INTERNAL, Keyspace, ResourceTable
+from etcdmaint.compression.stored_value import FRAMED, Decrypt, examine
+from etcdmaint.etcd.types import KeyValue
+from etcdmaint.health.room.fit import PAGE, QuotaUsage, ValueSizes, has_room
+from etcdmaint.health.room.pages import Packer
+from etcdmaint.storage.statistics import none_for
+
+MIN_SIZES: Final = (256, 512, 1024, 2048, 4096, 8192, 16384)
+SECRETS: Final = "secrets"
+
+
+# Sizes are counted in steps of 256 bytes, rounded up.
+_SIZE_STEP = 255
+
+
+@dataclass(slots=True)
+class Saving:
+    """The bare values that one `minSize` would frame: their bytes as they are stored and as frames."""
+
+    values: int = 0
+    bare: int = 0
+    framed: int = 0
+
+
+@dataclass(slots=True)
+class ResourceEstimate:
+    """The counts of one resource, and in `savings` what each `minSize` would frame of it.
+
+    - `values`, `bytes`: the number and total size of the plaintexts. `sizes` has each one's size.
+    - `above`: the values that are too large for a frame. `framed`: those that are frames already.
+    - `unread`: the values whose plaintext could not be read.
+
+    If the resource is not `included`, only its `values` are counted.
+    """
+
+    name: str
+    included: bool
+    savings: dict[int, Saving]
+    decrypt: Decrypt | None = None
+    sizes: array[int] = field(default_factory=lambda: array("I"))
+    values: int = 0
+    bytes: int = 0
+    above: int = 0
+    framed: int = 0
+    unread: int = 0
+
+    def quantile(self, share: float) -> int:
+        """Return the size that this share of the plaintexts does not exceed, or 0 if there are none."""
+        return sorted(self.sizes)[math.ceil(share * len(self.sizes)) - 1] if self.sizes else 0
+
+
+class Estimator:
+    """Compresses every value that a compression policy could select, and counts the savings.
+
+    Savings are counted for each of `MIN_SIZES` and for `min_size`, the one that is planned for. The pages of
+    etcd's file are counted for that one alone:
+
+    - `live`: all live revisions as they are. `then`: all of them once they are compressed.
+    - `written`: what enabling compression would write, in `rewritten` values.
+
+    `on_frame` gets each value that would be written, and its new size. One thread at a time may add.
+    """
+
+    def __init__(
+        self,
+        keyspace: Keyspace,
+        *,
+        decrypt_for: Callable[[str, str], Decrypt | None] = none_for,
+        min_size: int = 1024,
+        include_secrets: bool = False,
+        frame_size: Callable[[bytes], int] = api_server_frame_size,
+        on_frame: Callable[[KeyValue, int], object] | None = None,
+    ) -> None:
+        def make(name: str, resource: tuple[str, str] | None) -> ResourceEstimate:
+            secret = resource == ("", SECRETS) and not include_secrets
+            # INTERNAL has the API server's own records, which no policy can select.
+            if resource is None or resource in INTERNAL or secret:
+                return ResourceEstimate(name, False, {})
+            return ResourceEstimate(name, True, self._no_savings(), decrypt_for(*resource))
+
+        self.live = Packer()
+        self.written = Packer()
+        self.then = Packer()
+        self.rewritten = 0
+        self._sizes = Counter[int]()
+        self._min_size = min_size
+        self._frame_size = frame_size
+        self._on_frame = on_frame
+        self._min_sizes = sorted({*MIN_SIZES, min_size})
+        # `_table.row(key)` returns the counts of the key's resource, which `make` creates at its first key.
+        self._table = ResourceTable(keyspace, make)
+
+    def _no_savings(self) -> dict[int, Saving]:
+        return {min_size: Saving() for min_size in self._min_sizes}
+
+    @property
+    def rows(self) -> dict[str, ResourceEstimate]:
+        """The resources that a policy could select, by name."""
+        return {name: row for name, row in self._table.rows.items() if row.included}
+
+    @property
+    def savings(self) -> dict[int, Saving]:
+        """The savings of all resources together, by `minSize`."""
+        totals = self._no_savings()
+        for row in self.rows.values():
+            for min_size, saving in row.savings.items():
+                totals[min_size].values += saving.values
+                totals[min_size].bare += saving.bare
+                totals[min_size].framed += saving.framed
+        return totals
+
+    @property
+    def sizes(self) -> ValueSizes:
+        """The sizes of all live values."""
+        return ValueSizes.of((Packer.bytes_of(size, n) // n, n) for size, n in self._sizes.items())
+
+    @property
+    def secrets_left_out(self) -> int:
+        """How many Secrets were not compressed."""
+        row = self._table.rows.get(SECRETS)
+        return 0 if row is None or row.included else row.values
+
+    def add(self, entries: Iterable[KeyValue]) -> None:
+        """Compress and count these entries. Raises KmsUnavailable."""
+        for entry in entries:
+            key, value, *_ = entry
+            row = self._table.row(key)
+            bare = len(value)
+            new_size = bare
+            if not row.included:
+                row.values += 1
+            elif (plaintext := self._plaintext(row, key, value)) is not None:
+                size = len(plaintext)
+                # Encryption adds the same to either.
+                framed = bare - size + self._frame_size(plaintext)
+                for min_size, saving in row.savings.items():
+                    if size >= min_size:
+                        saving.values += 1
+                        saving.bare += bare
+                        saving.framed += framed
+                if size >= self._min_size:
+                    new_size = framed
+                    self.written.add(len(key) + framed)
+                    self.rewritten += 1
+                    if self._on_frame:
+                        self._on_frame(entry, framed)
+            self.live.add(len(key) + bare)
+            self._sizes[(len(key) + bare) | _SIZE_STEP] += 1
+            self.then.add(len(key) + new_size)
+
+    def _plaintext(self, row: ResourceEstimate, key: bytes, value: bytes) -> bytes | None:
+        """Count a value in its row. Return its plaintext if it could be framed, else None."""
+        form, plaintext, _ = examine(value, key, row.decrypt)
+        if plaintext is None:
+            row.unread += 1
+            return None
+        size = len(plaintext)
+        row.values += 1
+        row.bytes += size
+        row.sizes.append(size)
+        if form.content in FRAMED:
+            row.framed += 1
+        elif size > MAX_PLAINTEXT_BYTES:
+            row.above += 1
+        elif size >= self._min_sizes[0]:
+            return plaintext
+        return None
+
+
+@dataclass(frozen=True, slots=True)
+class Fill:
+    """The sizes of the fullest member, in bytes: `used` is its file, and `in_use` the part that is not free.
+
+    `quota` is None if it has none, or if that is not known (`quota_known` is False).
+    """
+
+    used: int
+    in_use: int
+    quota: int | None
+    quota_known: bool = True
+
+
+@dataclass(frozen=True, slots=True)
+class FileForecast:
+    """What becomes of etcd's file, in bytes, when the frames are `written`.
+
+    - `live`: the file now, if it were compacted and defragmented.
+    - `peak`: the file after the rewrite, before anything is compacted.
+    - `then`: the file once it is compacted and defragmented. At least that much is in use before, since pages
+      that are half empty count in full.
+    - `batches`: how many the rewrite needs. 0 if it fits as it is, and None if it cannot fit.
+    """
+
+    fill: Fill
+    live: int
+    written: int
+    peak: int
+    then: int
+    batches: int | None
+    effort: str = field(default="", metadata={"shown": False})
+    """The batches in words, where the order of the file is known."""
+
+    @property
+    def fits(self) -> bool | None:
+        """Whether it fits as it is; None where the quota is not known."""
+        known = self.fill.quota is not None or self.fill.quota_known
+        return self.batches == 0 if known else None
+
+    @property
+    def conclusion(self) -> str:
+        """The forecast in words: whether the rewrite fits, and what to do if not."""
+        if self.fits is None:
+            return "the quota is not known: give it with --quota-backend-bytes"
+        if self.batches == 0:
+            return "fits"
+        if self.batches is None:
+            return (
+                "does not fit: compacted and defragmented it is still nearly full; "
+                "raise the quota first"
+            )
+        if self.effort and self.batches == 1:
+            return "needs a compaction first, and perhaps a defragmentation"
+        if self.effort:
+            return (
+                f"does not fit at once, with the copies and the reserve. It takes {self.effort}. "
+                "It may need defragmentations"
+            )
+        more = "batch" if self.batches == 1 else "batches, compacting after each"
+        return f"does not fit: compact and defragment first, then {self.batches} {more}"
+
+
+def forecast_file(
+    fill: Fill,
+    *,
+    live: int,
+    written: int,
+    then: int,
+    values: int,
+    sizes: ValueSizes,
+) -> FileForecast:
+    """Predict how large the file gets during a rewrite, and how many batches that needs.
+
+    `live`, `written` and `then` are the bytes of the live revisions now, of the frames, and of the live
+    revisions afterwards. `values` is the number of frames, and `sizes` describes the stored values.
+
+    If the rewrite has no room as the file is now, the batches are counted for a compacted and defragmented
+    file. `has_room` also allows for the pages that the compaction after the writes copies.
+    """
+    # New values fill the file's free pages first. It grows only if they need more.
+    peak = max(fill.used, fill.in_use + written)
+    batches: int | None = 0
+    if fill.quota is not None and written > 0:
+        now = QuotaUsage(fill.in_use, fill.quota, fill.quota - fill.used, sizes)
+        if not has_room(now, written, values):
+            defragmented = replace(now, in_use=live, spare=fill.quota - live)
+            batches = _batches(defragmented, written, values)
+    return FileForecast(
+        fill=fill, live=live, written=written, peak=peak, then=then, batches=batches
+    )
+
+
+def _batches(usage: QuotaUsage, written: int, values: int) -> int | None:
+    """Return the fewest equal batches of which one has room; None if not even one value has."""
+    max_batches = values or math.ceil(written / PAGE)
+
+    def fits(batches: int) -> bool:
+        return has_room(usage, math.ceil(written / batches), math.ceil(values / batches))
+
+    fewest = bisect_left(range(max_batches + 1), True, lo=1, key=fits)
+    return fewest if fewest <= max_batches else None

@@ -1,0 +1,206 @@
+"""Counts what is stored, by resource and form, and remembers the damaged, largest and busiest values.
+
+A value's *form* is what it contains, and how it is encrypted. A *frame* is a compressed value. Entries may come
+in any order. Memory grows with the resources and not with the values, whatever those contain.
+"""
+
+from __future__ import annotations
+
+import heapq
+from collections.abc import Callable, Iterable, Iterator
+from dataclasses import dataclass, field
+from typing import Final, NamedTuple
+
+from etcdmaint.compression.other_keys import only_looks_framed
+from etcdmaint.compression.resources import Keyspace, ResourceTable
+from etcdmaint.compression.rule import CompressionRule
+from etcdmaint.compression.stored_value import DAMAGED, FRAMED, Content, Decrypt, Form, examine
+from etcdmaint.etcd.types import KeyValue
+from etcdmaint.storage.groups import ValueCount
+
+# More than any cluster has; hostile values could make up any number.
+_MOST_FORMS: Final = 200
+_NO_OBJECT: Final = frozenset({Content.OPAQUE, Content.EMPTY})
+# Neither a frame of any release nor damage.
+_ORDINARY: Final = frozenset(Content) - FRAMED - DAMAGED - _NO_OBJECT - {Content.NEWER}
+NEAR_LIMIT: Final = 1 << 20
+"""Bytes. etcd takes 1.5 MiB in a request: an object at that limit can be neither changed nor deleted."""
+
+
+def uncompressed_size(value: bytes, plaintext: bytes | None) -> int:
+    """Return the size that counts against a limit, given a stored value and what `examine` has made of it.
+
+    Compression lifts no limit. A value that outgrows a frame is sent to etcd uncompressed, and the API server
+    checks the data of a Secret or ConfigMap before it compresses them.
+    """
+    return max(len(value), len(plaintext or b""))
+
+
+class KeyRecord(NamedTuple):
+    """Describes one remembered value, without its bytes. `size` is as it is stored."""
+
+    key: bytes
+    size: int
+    version: int
+    mod_revision: int
+    lease: int
+    form: Form
+    uncompressed_size: int = 0
+
+
+@dataclass(slots=True)
+class ResourceStatistics:
+    """The counts of one resource (`deployments.apps`), or of other keys with one beginning (not `located`).
+
+    - `writes`: how often its keys were written since they were created.
+    - `near_limit`: the values above NEAR_LIMIT without compression.
+    - `stale`: the values that the compression policy or the encryption configuration would write otherwise.
+    - `undecided`: those of which that is not known, since they were not decrypted or cannot be read.
+    - `compressed_away`: the bytes that its frames save.
+    """
+
+    name: str
+    located: bool
+    rule: CompressionRule | None = None
+    decrypt: Decrypt | None = None
+    forms: dict[Form, ValueCount] = field(default_factory=dict)
+    key_bytes: int = 0
+    writes: int = 0
+    near_limit: int = 0
+    stale: ValueCount = field(default_factory=ValueCount)
+    undecided: int = 0
+    compressed_away: int = 0
+
+    @property
+    def total(self) -> ValueCount:
+        """The values and bytes of all forms together."""
+        return sum(self.forms.values(), ValueCount())
+
+    def of(self, *contents: Content) -> int:
+        """Count the values that have these contents, whatever they are encrypted with."""
+        return sum(each.values for form, each in self.forms.items() if form.content in contents)
+
+    @property
+    def damaged(self) -> int:
+        """The number of damaged values. Under an object's key, an opaque or empty value is one too."""
+        return self.of(*DAMAGED, *(_NO_OBJECT if self.located else ()))
+
+    @property
+    def newer(self) -> int:
+        """The number of intact frames that only a newer release can read."""
+        return self.of(Content.NEWER)
+
+
+def none_for(_group: str, _resource: str) -> None:
+    """Return None: the `rule_for` or `decrypt_for` of a caller without a policy or encryption keys."""
+
+
+class StorageStatistics:
+    """Counts values by resource. One thread at a time may add.
+
+    `rule_for` and `decrypt_for` take an API group and a resource, and return its compression rule and its
+    decryption, or None. `keep` is how many values each of `damaged`, `newer` and `near_limit` remembers.
+    `top` is how many of the `largest` and of the `busiest`, which were written most often since their creation.
+    """
+
+    def __init__(
+        self,
+        keyspace: Keyspace,
+        *,
+        rule_for: Callable[[str, str], CompressionRule | None] = none_for,
+        decrypt_for: Callable[[str, str], Decrypt | None] = none_for,
+        keep: int = 20,
+        top: int = 0,
+    ) -> None:
+        def make(name: str, resource: tuple[str, str] | None) -> ResourceStatistics:
+            if resource is None:
+                return ResourceStatistics(name, located=False)
+            return ResourceStatistics(name, True, rule_for(*resource), decrypt_for(*resource))
+
+        self.damaged: list[KeyRecord] = []
+        self.newer: list[KeyRecord] = []
+        self.near_limit: list[KeyRecord] = []
+        self.largest: list[KeyRecord] = []
+        self.busiest: list[KeyRecord] = []
+        self.compressed_away = 0
+        """Bytes that etcd would hold more if every frame were stored uncompressed."""
+        self._table = ResourceTable(keyspace, make)
+        self._keyspace = keyspace
+        self._keep = keep
+        self._top = top
+
+    @property
+    def rows(self) -> dict[str, ResourceStatistics]:
+        """The statistics of each resource, by name."""
+        return self._table.rows
+
+    def __iter__(self) -> Iterator[ResourceStatistics]:
+        """The rows, the one with the most bytes first."""
+        return iter(sorted(self.rows.values(), key=lambda row: (-row.total.bytes, row.name)))
+
+    @property
+    def total(self) -> ValueCount:
+        """The values and bytes of all resources together."""
+        return sum((row.total for row in self.rows.values()), ValueCount())
+
+    def add(self, entries: Iterable[KeyValue], times: int = 1) -> None:
+        """Count these entries. In forms, key bytes and writes, each counts so many `times`.
+
+        Raises KmsUnavailable; what came before is then counted.
+        """
+        records = []
+        row_of = self._table.row
+        top = self._top
+        for key, value, version, _, mod_revision, lease in entries:
+            row = row_of(key)
+            size = len(value)
+            # Here `stale` says only that the encryption is outdated. `rule.stale` says the same of the
+            # compression.
+            form, plaintext, stale = examine(value, key, row.decrypt)
+            # A frame begins with a zero byte, but so may any value of another application.
+            if not row.located and only_looks_framed(self._keyspace, key, value):
+                form = Form(Content.OPAQUE)
+            count = row.forms.get(form)
+            if count is None:
+                counted_form = form if len(row.forms) < _MOST_FORMS else Form(form.content)
+                count = row.forms.setdefault(counted_form, ValueCount())
+            count.values += times
+            count.bytes += size * times
+            row.key_bytes += len(key) * times
+            row.writes += version * times
+            content = form[0]
+            # An ordinary value needs nothing further, unless a compression rule applies, it is stale or near
+            # the size limit, or the top values are wanted.
+            if (
+                content in _ORDINARY
+                and row.rule is None
+                and not (stale or top or size > NEAR_LIMIT)
+            ):
+                continue
+            if content in FRAMED and plaintext is not None:
+                self.compressed_away += len(plaintext) - size
+                row.compressed_away += len(plaintext) - size
+            if row.rule is not None or stale:
+                if plaintext is None:
+                    row.undecided += 1
+                elif stale or (row.rule and row.rule.stale(content in FRAMED, plaintext)):
+                    row.stale += ValueCount(1, size)
+            damaged = content in DAMAGED or (row.located and content in _NO_OBJECT)
+            is_newer = content is Content.NEWER
+            full_size = uncompressed_size(value, plaintext)
+            if self._top or damaged or is_newer or full_size > NEAR_LIMIT:
+                record = KeyRecord(key, size, version, mod_revision, lease, form, full_size)
+                records.append(record)
+                if damaged and len(self.damaged) < self._keep:
+                    self.damaged.append(record)
+                if is_newer and len(self.newer) < self._keep:
+                    self.newer.append(record)
+                if full_size > NEAR_LIMIT:
+                    row.near_limit += 1
+                    if len(self.near_limit) < self._keep:
+                        self.near_limit.append(record)
+        if self._top:
+            largest = [*self.largest, *records]
+            busiest = [*self.busiest, *records]
+            self.largest = heapq.nlargest(self._top, largest, key=lambda each: each.size)
+            self.busiest = heapq.nlargest(self._top, busiest, key=lambda each: each.version)
