@@ -18,7 +18,7 @@ PYTEST = $(TEST_PYTHON) -m pytest
 # A worker that dies ends the run and names its test: xdist may wait for ever for one that replaces it.
 IN_PARALLEL = -n $(WORKERS) --max-worker-restart=0 --dist loadfile --no-loadscope-reorder --costs=$(COSTS)
 COSTS = 40
-MODELS = tests/unit/defrag/test_sweep_model.py tests/unit/protection/test_healer_model.py
+MODELS = tests/unit/defrag/test_runner_model.py tests/unit/protection/rescue/test_healer_model.py
 BUILD = $(NEEDS_PYTHON) -m tests.controlplane.build
 NO_PYTHON = etcdmaint needs Python 3.11 or newer: install python3.11 (Debian 12: apt-get install python3 python3-venv) or name it with PYTHON=…
 NEEDS_PYTHON = $(or $(PYTHON),$(error $(NO_PYTHON)))

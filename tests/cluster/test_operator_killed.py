@@ -21,7 +21,7 @@ pytestmark = pytest.mark.cluster
 # The stamps Pending and Running, two a member, and the end.
 STATUS_WRITES = 2 + 2 * 3 + 1
 # Dying before a write is what dying after the last one is, but for an RPC in between: so not all.
-# The sample: an RPC without its outcome. tests/unit/defrag/test_sweep_model.py dies at every await.
+# The sample: an RPC without its outcome. tests/unit/defrag/test_runner_model.py dies at every await.
 SOME_DEATHS = [(4, False)]
 OTHER_DEATHS = [(2, False), (8, False), (9, False), (1, True), (2, True), (3, True), (4, True)]
 POD = "etcdmaint-0"

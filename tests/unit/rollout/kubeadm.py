@@ -6,7 +6,7 @@ from pathlib import Path
 from etcdmaint.kube.resources import CONFIG_MAPS
 from etcdmaint.rollout.servers.fleet import Fleet, FleetServer, LoadedPolicy
 from etcdmaint.rollout.servers.kubeadm import survives_upgrade
-from tests.unit.kube.api_servers import put_pod
+from tests.unit.kube.api_servers.fakes import put_pod
 from tests.unit.kube.fakes import FakeApi
 from tests.unit.rollout.policies import policy
 

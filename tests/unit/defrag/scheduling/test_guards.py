@@ -11,7 +11,7 @@ from etcdmaint.api.fields import format_time
 from etcdmaint.api.vocabulary import Cause, Phase, PolicyResult, Role
 from etcdmaint.defrag.scheduling.decision import decide
 from etcdmaint.defrag.scheduling.policy_record import Attempt, NewRun, OwnRun, Situation
-from tests.unit.defrag.policies import MIB, START, World, measured
+from tests.unit.defrag.scheduling.policies import MIB, START, World, measured
 
 NOW = START + timedelta(hours=1)
 ONE, TWO = (f"{number:016x}" for number in (1, 2))

@@ -12,7 +12,7 @@ from hypothesis import strategies as st
 
 from etcdmaint.api.conditions import Condition
 from etcdmaint.api.vocabulary import Cause, PolicyResult
-from tests.unit.defrag.policies import NIGHTLY, START, World
+from tests.unit.defrag.scheduling.policies import NIGHTLY, START, World
 
 DAY = 86400
 

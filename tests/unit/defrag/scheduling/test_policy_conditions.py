@@ -15,7 +15,7 @@ from etcdmaint.api.fields import format_time
 from etcdmaint.api.vocabulary import Cause, PolicyResult, Role
 from etcdmaint.defrag.rule import MemberSizes
 from etcdmaint.defrag.scheduling.policy_record import exceeds_share
-from tests.unit.defrag.policies import MIB, World, measured
+from tests.unit.defrag.scheduling.policies import MIB, World, measured
 
 FRAGMENTED = {"noSpace": False, "fragmentationAbove": "45%"}
 FULL = {"quotaUsageAbove": "80%"}

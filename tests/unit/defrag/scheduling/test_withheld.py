@@ -8,7 +8,7 @@ import pytest
 
 from etcdmaint.api.fields import format_time
 from etcdmaint.api.vocabulary import PolicyResult
-from tests.unit.defrag.policies import MIB, NIGHTLY, START, World, measured
+from tests.unit.defrag.scheduling.policies import MIB, NIGHTLY, START, World, measured
 
 FRAGMENTED = {"fragmentationAbove": "45%"}
 SPARSE = {"db": 1000, "used": 300}

@@ -12,7 +12,7 @@ from etcdmaint.kube.resources import CONFIG_MAPS
 from etcdmaint.rollout.servers import readers, routes
 from tests.unit.clock import FakeClock
 from tests.unit.handlers.compression.world import Api, World
-from tests.unit.kube.api_servers import ApiServers, One
+from tests.unit.kube.api_servers.fakes import ApiServers, One
 
 LIST_IT = "Add ns/policy-storage-compression to the chart's value compression.configMaps"
 

@@ -1,0 +1,55 @@
+"""For how long leases are watched before leadership moves. The run and its leases are fakes."""
+
+import math
+from dataclasses import replace
+from unittest.mock import AsyncMock, Mock
+
+import pytest
+
+from etcdmaint.api.vocabulary import Outcome, Role
+from etcdmaint.defrag.checks.checklist import READY
+from etcdmaint.defrag.checks.context import Candidate, run_checks
+from etcdmaint.defrag.cluster.inputs import MemberInputs, TransferInputs
+from etcdmaint.health.leadership.leases import LeaseSample
+from tests.unit.defrag.interference import Scene
+from tests.unit.defrag.pretended import now, timeless
+from tests.unit.defrag.steps import POINT, YOUNG, action_of, sizes
+from tests.unit.health.observations import with_status
+
+
+async def watch(lease=YOUNG, renewed_after=math.inf, stopped=False, **moment):
+    async def observe(*_):
+        assert now() < 60, "the leases are watched without end"
+        await scene.sleep(0.01)
+        seen = replace(lease, renewed_at=20) if now() >= renewed_after else lease
+        return TransferInputs(leases=LeaseSample((seen,)), blocked=20, watched=now())
+
+    scene = Scene()
+    scene.world.stopping = stopped
+    lock = Mock(deps=scene.dependencies())
+    lock.view.first = None
+    lock.view.load.inputs.return_value = MemberInputs(
+        name="m1", expected=20, **sizes(83, 55), **moment
+    )
+    it = Candidate(lock, turns=None)
+    it.leadership.observe = observe
+    it.compactions.wait_left = AsyncMock(return_value=None)
+    it.seen, it.row = with_status(1), Mock(outcome=Outcome.PENDING, role=Role.LEADER)
+    result = await run_checks(READY, it)
+    return action_of(result), result.reason, round(now())
+
+
+# The action, its reason, and the seconds on the virtual clock.
+TABLE = {
+    "never renewed": ({}, ("MOVE_LEADER", "ExpiringKeys", 5)),
+    "kept alive": ({"renewed_after": 1.5}, ("MOVE_LEADER", "", 2)),
+    "keys that fit": ({"lease": replace(YOUNG, size=POINT / 100)}, ("MOVE_LEADER", "", 0)),
+    "stopped": ({"stopped": True}, ("MOVE_LEADER", "ExpiringKeys", 0)),
+    "NOSPACE": ({"full": True}, ("MOVE_LEADER", "ExpiringKeys", 0)),
+    "the plan of a rescue": ({"full": True, "dry_run": True}, ("BEGIN", "", 0)),
+}
+
+
+@pytest.mark.parametrize(("changes", "expected"), TABLE.values(), ids=TABLE)
+def test_leases_are_watched_only_while_that_can_help(changes, expected):
+    assert timeless(watch(**changes)) == expected

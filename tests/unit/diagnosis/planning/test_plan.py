@@ -1,0 +1,611 @@
+"""The plan, and whole outputs as a person sees them. `ETCDMAINT_REWRITE=1` rewrites screens/."""
+
+import json
+import os
+import re
+from dataclasses import replace
+from datetime import UTC, datetime
+from pathlib import Path
+
+import pytest
+
+from etcdmaint.cli import console
+from etcdmaint.cli.diagnosis.html_report import render
+from etcdmaint.cli.diagnosis.report import conclude
+from etcdmaint.clock import SystemClock
+from etcdmaint.compression.resources import Keyspace
+from etcdmaint.diagnosis.analysis.step_groups import without_steps
+from etcdmaint.diagnosis.facts import Evidence, Facts, Finding, Role, State, Step
+from etcdmaint.diagnosis.measuring import counts as evidence
+from etcdmaint.diagnosis.model.calls import AdvisedCall, Verb
+from etcdmaint.diagnosis.model.growth import MemberGrowth
+from etcdmaint.diagnosis.model.pace import Pace, RetentionEstimate, TurnoverActivity
+from etcdmaint.diagnosis.planning.plan import plan_of
+from etcdmaint.diagnosis.remedies.writers import next_fill_warning
+from etcdmaint.etcd import offline_commands
+from etcdmaint.etcd.raft_log import RaftLog
+from etcdmaint.etcd.reachability import Unreachable
+from etcdmaint.etcd.snapshot.data_directory import MemberFiles
+from etcdmaint.etcd.target import Target
+from etcdmaint.etcd.types import AlarmKind, KeyValue, Member
+from etcdmaint.health.check_result import CheckName
+from etcdmaint.health.checks.availability import ArmedAlarm
+from etcdmaint.health.checks.load import Load, LoadKind
+from etcdmaint.health.consistency import Difference
+from etcdmaint.health.identity import ClusterIdentity
+from etcdmaint.health.versions import find_hazards
+from etcdmaint.host.installers import INSTALLER_BY_PROFILE
+from etcdmaint.purge.candidates.disposal import Disposal
+from etcdmaint.purge.candidates.kin import Kin
+from etcdmaint.purge.candidates.submitters import ARGO, TEKTON, Submitter, WorkflowRuns
+from etcdmaint.purge.candidates.undeletable import Undeletable
+from tests.unit.diagnosis.diagnosing import FULL, MIB, down, member
+from tests.unit.diagnosis.volumes import on
+from tests.unit.health.surveys import survey
+from tests.unit.health.volumes import volume
+
+ROOT = Path(__file__).parents[4]
+SCREENS = Path(__file__).with_name("screens")
+PRICES = Evidence("configmaps", "default", "prices", "price-syncer", 1, 1300 * MIB, 100)
+REPORTS = Evidence("reports.example.com", "shop", "", "scanner", 90_000, 1700 * MIB, 94)
+USUAL = RetentionEstimate(300, 600, "it is compacted about every 5m", regular=True)
+SLOW_DISK = CheckName.WAL_FSYNC.failed("etcd-1 takes 40 ms to sync its log", urgent=False)
+
+
+def three(size, in_use):
+    return tuple(replace(member(f"etcd-{n}", size, in_use), member_id=n + 1) for n in range(3))
+
+
+def stopped(name):
+    error = f"{name} gives no status: member {name} cannot be reached: https://{name}:2379: connection refused"
+    return replace(down(name), member_id=3, error=error, unreachable=Unreachable.REFUSED)
+
+
+def kubeadm(members, live, old=0, **facts):
+    known = {
+        "flags": "--profile=kubeadm",
+        "profile": "kubeadm",
+        "installer": INSTALLER_BY_PROFILE.get(facts.get("profile", "kubeadm")),
+        "kubernetes": True,
+        "majority": True,
+        "identity": ClusterIdentity.OWN,
+    }
+    return Facts(members=members, live=live * MIB, old=old * MIB, **known | facts)
+
+
+def files(**how):
+    return MemberFiles(has_checksum=False, revision=9, members=(Member(1, "etcd-0"),), **how)
+
+
+def writes(rate, *, new):
+    """So many MiB a second, of new keys or of history."""
+    pace = Pace(1500 * MIB, rate * MIB * new, rate * MIB * (not new), 0, USUAL)
+    facts = {"pace": pace, "bytes_per_second": rate * MIB, "rewriting": not new}
+    if new:
+        facts |= {
+            "full_in": pace.full_in(0),
+            "full_by": "if as much is written as in these 5 seconds",
+        }
+    return facts | {"growing": (replace(REPORTS if new else PRICES, bytes=None),)}
+
+
+HISTORY = kubeadm(three(2048, 1800), 500, 1300, alarms=FULL, rewritten=(PRICES,))
+LIVE = kubeadm(three(2048, 2000), 1990, alarms=FULL, largest=(REPORTS,))
+NEARLY = kubeadm(three(1800, 1790), 1780, largest=(REPORTS,), pace=Pace(258 * MIB, 0, 0, 0, USUAL))
+ABSORBED = kubeadm(
+    three(1500, 900), 500, 400, protected=True, compacted_early_ago=40, **writes(8, new=False)
+)
+HELD = replace(NEARLY, undeletable=Undeletable(98, ("example.com/seal",)))
+RELEASES = Evidence("secrets", "shop", "", "helm", 4000, 1700 * MIB, 94)
+EVENTS = Evidence(
+    "events", "batch", "", "node-maker", 2_000_000, 1900 * MIB, 95, may_have_finalizers=False
+)
+_EVICTED = Kin(99, "Deployment/web", ("Failed",), "web-6b8d7-", "shop")
+EVICTED = Evidence(
+    "pods",
+    "shop",
+    "",
+    "kubelet",
+    128_000,
+    1700 * MIB,
+    95,
+    kin=_EVICTED,
+    disposal=Disposal(100),
+    may_have_finalizers=False,
+)
+WORKFLOWS = replace(
+    EVICTED,
+    resource="workflows.argoproj.io",
+    writer="workflow-controller",
+    objects=20_000,
+    kin=Kin(99, "", ("Succeeded",), "import-", "shop"),
+    disposal=Disposal(100, "OpenAPI-Generator"),
+    runs=WorkflowRuns(ARGO, (Submitter("workflows.argoproj.io", manager="OpenAPI-Generator"),)),
+)
+_TRIGGERED = Submitter(
+    "pipelineruns.tekton.dev", "EventListener", "github", "", "eventlistenersink"
+)
+TASK_RUNS = Evidence(
+    "taskruns.tekton.dev",
+    "ci",
+    "",
+    "controller",
+    900,
+    None,
+    94,
+    runs=WorkflowRuns(TEKTON, (_TRIGGERED,)),
+)
+SCENES = {
+    "full-of-workflows": replace(
+        LIVE, largest=(WORKFLOWS,), deletable_in_etcd={WORKFLOWS.resource: "/registry"}
+    ),
+    "little-room-beside-finished-runs": kubeadm(
+        three(1760, 1560), 1540, largest=(replace(WORKFLOWS, bytes=1400 * MIB),),
+        pace=Pace(288 * MIB, 0, 0, 0, USUAL),
+    ),
+    "flood-of-task-runs": kubeadm(
+        three(560, 548), 540, brake_policy=True, **writes(3, new=True) | {"growing": (TASK_RUNS,)}
+    ),
+    "healthy": kubeadm(
+        three(300, 260), 200, 60, writes_per_second=1.2, largest=(replace(REPORTS, bytes=188 * MIB),)
+    ),
+    "free-pages-in-an-old-release": kubeadm(
+        tuple(replace(each, version="3.5.21") for each in three(900, 260)), 200, 60,
+        checks=(CheckName.KNOWN_DEFECTS.failed(find_hazards("3.5.21")[0][1], urgent=False),),
+    ),
+    "full-of-live-data-and-a-member-is-down": replace(LIVE, members=(*LIVE.members[:2], stopped("etcd-2"))),
+    "full-of-events": replace(LIVE, largest=(EVENTS,), deletable_in_etcd={"events": "/registry"}),
+    "full-of-evicted-pods": replace(LIVE, largest=(EVICTED,), deletable_in_etcd={"pods": "/registry"}),
+    "evicted-pods-and-no-api-server": replace(
+        NEARLY, largest=(EVICTED,), deletable_in_etcd={"pods": "/registry"}, api_servers_down=True
+    ),
+    "helm-history": replace(NEARLY, largest=(RELEASES,)),
+    "free-pages": kubeadm(three(900, 260), 200, 60),
+    "history-of-a-calm-etcd": kubeadm(
+        three(100, 90), 20, 70, rewritten=(replace(PRICES, bytes=70 * MIB),),
+        largest=(replace(REPORTS, bytes=19 * MIB),),
+    ),
+    "history-that-has-room": kubeadm(
+        three(1780, 1170), 10, 1160, kubernetes=False, profile="", flags="--endpoints=etcd-0:2379"
+    ),
+    "full-and-never-compacted": kubeadm(
+        three(2048, 2048), 2, 90, kubernetes=False, profile="", flags="--endpoints=etcd-0:2379",
+        alarms=FULL, never_compacted=900_000,
+    ),
+    "full-of-history": replace(HISTORY, checks=(SLOW_DISK,), strays=("https://10.0.0.9:2379",)),
+    "full-and-a-member-is-down": replace(HISTORY, members=(*HISTORY.members[:2], stopped("etcd-2"))),
+    "full-during-a-rescue": replace(HISTORY, ticket_held=True, protected=True),
+    "full-behind-a-backup": replace(
+        HISTORY,
+        growth={"etcd-0": MemberGrowth(5, 0, 0, snapshot=True)},
+        obstacles={
+            AdvisedCall(Verb.RESCUE): "The next command cannot begin now: etcd-0 is streaming a snapshot."
+        },
+    ),
+    "full-with-a-long-log": replace(
+        HISTORY, next_fill="member etcd-0 could fill its volume of 8Gi with its write-ahead log"
+    ),
+    "full-and-left-to-a-person": replace(HISTORY, held=True, protected=True),
+    "runaway-writer": kubeadm(three(900, 890), 500, 390, has_operator=True, **writes(3, new=False)),
+    "flood-into-free-pages": kubeadm(three(1700, 548), 540, brake_policy=True, **writes(3, new=True)),
+    "nothing-was-counted": replace(NEARLY, live=None, old=None, largest=()),
+    "full-of-live-data": LIVE,
+    "full-and-stopped": replace(
+        LIVE, members=(replace(LIVE.members[0], alarms=tuple(FULL)),), file=files(), flags="", profile="",
+        installer=None, run_flags=("--quota-backend-bytes=2147483648",),
+    ),
+    "no-majority": replace(
+        HISTORY, members=(HISTORY.members[0], stopped("etcd-1"), stopped("etcd-2")), majority=False,
+        unknown=("Who writes: no leader.",),
+    ),
+    "damaged": replace(
+        HISTORY, alarms=frozenset(AlarmKind), armed_alarms=(ArmedAlarm(AlarmKind.CORRUPT, 3, "etcd-2"),)
+    ),
+    "flood": kubeadm(three(560, 548), 540, brake_policy=True, **writes(3, new=True)),
+    "first-sync": kubeadm(three(22, 21), 20, brake_policy=True, **writes(0.4, new=True)),
+    "absorbed-writer": ABSORBED,
+    "held-by-a-finalizer": HELD,
+    "definition-is-gone": replace(
+        NEARLY, undeletable=Undeletable(orphaned=True, prefix="/registry/example.com/reports/")
+    ),
+    "other-files": kubeadm((on(volume(free=12), 48, 16),), 15, other_files={"m0": 9000 * MIB}),
+    "log-elsewhere": Facts(members=(member("db"),), live=15 * MIB, old=0, file=files(in_directory=True)),
+}  # fmt: skip
+# What the first numbered step says, and the command that must be on the first screen.
+FIRST = {
+    "free-pages": ("Give them back", "etcdmaint defrag"),
+    "full-of-history": ("Make etcd accept", "etcdmaint rescue"),
+    "full-and-a-member-is-down": ("Make etcd accept", "etcdmaint rescue --accept-down=etcd-2"),
+    "full-during-a-rescue": ("Look again in a minute", "etcdmaint rescue"),
+    "full-behind-a-backup": ("stop the backup", "etcdmaint rescue"),
+    "full-with-a-long-log": ("Stop price-syncer first", "etcdmaint rescue"),
+    "full-of-live-data": ("raise --quota-backend-bytes", "etcdmaint rescue"),
+    "full-and-stopped": (
+        "to 4294967296",
+        offline_commands.start("--quota-backend-bytes=4294967296"),
+    ),
+    "full-of-live-data-and-a-member-is-down": ("Start the member", "etcdmaint storage purge"),
+    "full-of-events": ("Delete the events", "etcdmaint storage purge events"),
+    "full-of-evicted-pods": ("Delete the finished pods", "etcdmaint rescue"),
+    "evicted-pods-and-no-api-server": ("No API server renews", "etcdmaint storage purge pods"),
+    "helm-history": ("raise --quota-backend-bytes", "etcdmaint storage purge secrets"),
+    "full-and-left-to-a-person": ("Stop price-syncer first", "etcdmaint rescue"),
+    "runaway-writer": ("Stop price-syncer", "etcdmaint compact"),
+    "flood-into-free-pages": ("Stop scanner", "etcdmaint brake"),
+    "nothing-was-counted": ("Count what etcd holds", "etcdmaint storage scan"),
+    "no-majority": ("Start the member", ""),
+    "damaged": ("Save a snapshot", ""),
+    "flood": ("Stop scanner", "etcdmaint brake"),
+    "first-sync": ("short burst", ""),
+    "absorbed-writer": ("Stop price-syncer", ""),
+    "held-by-a-finalizer": ("example.com/seal", ""),
+    "definition-is-gone": ("Install the CustomResourceDefinition", ""),
+    "other-files": ("Remove other programs' files", ""),
+    "log-elsewhere": ("Look for --wal-dir", ""),
+}
+
+
+@pytest.fixture
+def screen(capsys, monkeypatch):
+    monkeypatch.setattr(console, "terminal_width", lambda _: 100)
+
+    def screen(facts, wide=False):
+        conclude(facts, 1.0).tell(wide=wide)
+        return capsys.readouterr().out
+
+    return screen
+
+
+@pytest.mark.parametrize("name", [*SCENES, "full-of-history.wide"])
+def test_the_output_is_the_one_that_was_reviewed(screen, name):
+    scene, _, wide = name.partition(".")
+    text, file = screen(SCENES[scene], bool(wide)), SCREENS / f"{name}.txt"
+    if os.environ.get("ETCDMAINT_REWRITE"):
+        file.write_text(text)
+    assert text == file.read_text()
+
+
+def test_each_screen_in_the_manual_is_a_tested_one():
+    """A line with only an ellipsis stands for any lines."""
+    states = "|".join(State)
+    pages = (ROOT / "README.md", *(ROOT / "docs").rglob("*.md"))
+    blocks = (block for page in pages for block in page.read_text().split("```")[1::2])
+    shown = [found[0] for each in blocks if (found := re.search(f"(?ms)^({states}): .*", each))]
+    assert shown
+    screens = [each.read_text() for each in SCREENS.iterdir()]
+    for text in shown:
+        pattern = r"(.*\n)*".join(map(re.escape, re.split(r"(?m)^…\n", text)))
+        assert any(re.fullmatch(pattern, each) for each in screens), text
+
+
+@pytest.mark.parametrize("name", FIRST)
+def test_the_first_screen_has_the_right_step(screen, name):
+    words, command = FIRST[name]
+    rows = screen(SCENES[name]).splitlines()[:24]
+    assert words in conclude(SCENES[name], 1.0).plan.steps[0].text
+    assert any(row.startswith("1. ") for row in rows)
+    assert any(row.startswith(f"   {command}") for row in rows)
+
+
+@pytest.mark.parametrize("name", SCENES)
+def test_the_plan_has_each_step_once_and_as_it_was_written(name):
+    found = conclude(SCENES[name], 1.0)
+    plan = found.plan
+    told = [text for each in plan.steps for text in (each.text, *each.warnings, *each.notes)]
+    told += [text for part in (*plan.parts, *plan.details) for text in part.do_not]
+    assert sorted(told) == sorted({step.text for each in found.findings for step in each.steps})
+    assert [each["number"] for each in found.document()["plan"]] == [*range(1, len(plan.steps) + 1)]
+
+
+@pytest.mark.parametrize("name", [name for name in SCENES if not SCENES[name].file])
+def test_no_command_for_pods_is_refused_or_reaches_the_hosting_cluster(name):
+    flag, guest = "--statefulset=a/b", "--kubeconfig=GUEST_KUBECONFIG"
+    facts = replace(SCENES[name], statefulset="a/b", flags=flag, connection="")
+    facts = replace(facts, identity=ClusterIdentity.UNKNOWN)
+    steps = conclude(facts, 1.0).plan.steps
+    for step in steps:
+        for command in (step.command, *re.findall("`(.*?)`", step.text)):
+            assert not (
+                flag in command and re.search("purge(?!.*--in-etcd)|protect|brake", command)
+            )
+        if "--auto-compaction-retention" in step.text and not facts.kubernetes:
+            assert any("needs old revisions" in text for each in steps for text in each.warnings)
+        if re.match("kubectl|helm|etcdmaint (brake|storage purge(?!.*--in-etcd))", step.command):
+            assert guest in step.command
+            assert any("GUEST_KUBECONFIG is" in text for each in steps for text in each.warnings)
+
+
+def test_nothing_says_works_of_an_etcd_that_takes_no_writes(screen):
+    facts = SCENES["full-of-history"]
+    found = conclude(facts, 1.0)
+    assert State.WORKS in {each.state for each in found.findings}
+    page = render(found, facts, datetime.now(UTC), of_file=False).partition("<body>")[2]
+    assert "WORKS" not in screen(facts, wide=True) + page
+    assert page.index("etcdmaint rescue") < page.index('class="bar"') < page.index("slow disk")
+
+
+def test_another_findings_run_of_a_command_is_no_second_step():
+    def finding(state, text):
+        return Finding(
+            state, text, steps=(Step(text, "etcdmaint defrag", AdvisedCall(Verb.DEFRAG)),)
+        )
+
+    plan = plan_of([finding(State.AT_RISK, "Shrink it:"), finding(State.WORKS, "Give them back:")])
+    assert [each.text for each in plan.steps] == ["Shrink it:"]
+
+
+def test_free_pages_get_no_second_defragmentation_after_that_of_a_nearly_full_file(screen):
+    text = screen(kubeadm(three(2040, 1734), 1400, 330), wide=True)
+    assert "306Mi of etcd-0's" in text
+    assert re.findall("etcdmaint defrag.*", text) == ["etcdmaint defrag --profile=kubeadm"]
+
+
+def test_no_member_is_restarted_before_a_missing_one_is_back():
+    facts = replace(SCENES["full-and-a-member-is-down"], kubernetes=False)
+    texts = " ".join(each.text for each in conclude(facts, 1.0).plan.steps)
+    assert texts.index("Start the member") < texts.index("restart the members one at a time")
+
+
+def test_under_damaged_there_is_no_other_plan():
+    damaged, full = conclude(SCENES["damaged"], 1.0).plan.parts
+    assert (bool(damaged.sections), full.label, full.sections) == (True, State.READ_ONLY, ())
+
+
+@pytest.mark.parametrize("file", [None, files()], ids=["running", "stopped"])
+def test_a_rescue_follows_a_larger_quota_also_where_the_quota_is_not_known(screen, file):
+    text = screen(replace(LIVE, members=(replace(LIVE.members[0], quota=None),), file=file))
+    assert re.search(
+        "double their.*(etcdmaint rescue|run the rescue again)", " ".join(text.split())
+    )
+
+
+@pytest.mark.parametrize(("rate", "mebibytes"), [(2, 4096), (80, 5225)])
+def test_one_larger_quota_holds_both_the_live_data_and_its_history(screen, rate, mebibytes):
+    """It is twice the present one, or such that 1780Mi and 30 s of history take 80 % of it."""
+    pace = Pace(258 * MIB, 0, rate * MIB, 0, USUAL)
+    text = screen(replace(NEARLY, **writes(rate, new=False) | {"pace": pace}), wide=True)
+    assert re.findall(r"quota-backend-bytes\s+to\s+(\d+)", text) == [str(mebibytes * MIB)]
+
+
+def test_later_steps_use_the_raised_quota(screen):
+    assert "=2147483648" not in screen(SCENES["full-and-stopped"], wide=True)
+
+
+@pytest.mark.parametrize(
+    ("profile", "caveat"), [("", ["--config-file"]), ("kubeadm", []), ("k3s", ["etcd-arg"])]
+)
+def test_where_flags_are_set_is_said_once_and_only_where_it_applies(screen, profile, caveat):
+    checks = (CheckName.PEER_LATENCY.failed("a round trip takes 1s"),)
+    text = screen(
+        replace(LIVE, installer=INSTALLER_BY_PROFILE.get(profile), checks=checks), wide=True
+    )
+    assert re.findall("--config-file|etcd-arg(?= in config)", " ".join(text.split())) == caveat
+
+
+@pytest.mark.parametrize(
+    ("size", "rate", "state"),
+    [
+        (21, 0.4, State.BUSY),
+        (150, 0.4, State.BUSY),
+        (21, 3, State.AT_RISK),
+        (400, 0.4, State.AT_RISK),
+    ],
+)
+def test_a_few_seconds_are_a_risk_only_in_a_flood_or_with_much_stored(size, rate, state):
+    assert conclude(kubeadm(three(size, size), size, **writes(rate, new=True)), 1.0).state is state
+
+
+@pytest.mark.parametrize(
+    "change",
+    [{"compacted_early_ago": None}, {"compacted_early_ago": 7200}, {"protected": False}, {"alarms": FULL}],
+)  # fmt: skip
+def test_protection_is_said_to_absorb_only_while_it_does(screen, change):
+    assert "absorbs" not in screen(replace(ABSORBED, **change))
+
+
+@pytest.mark.parametrize("source", ["old revisions", "a watch or a file"])
+@pytest.mark.parametrize(("second", "others"), [(1, ("blue",)), (2, ())])
+def test_of_two_writers_within_one_second_neither_is_known_to_be_the_last(source, second, others):
+    def revision(second):
+        times = {"blue": "2026-01-01T00:00:01Z", "red": f"2026-01-01T00:00:0{second}Z"}
+        managers = [{"manager": name, "time": time} for name, time in times.items()]
+        value = json.dumps({"metadata": {"managedFields": managers}}).encode()
+        return KeyValue(b"/registry/example.com/mills/shop/a", value, 2, 1, 2)
+
+    old = [(revision(1), 10), (revision(second), 990)]
+    found = evidence.of_old(old, MIB, Keyspace(), lambda *_: None, is_of_deletion=lambda _: False)
+    if source != "old revisions":
+        now = TurnoverActivity(SystemClock(), Keyspace(), lambda *_: None)
+        for entry, number in old:
+            now.add([entry] * number)
+        found = evidence.top_by_writes(now)
+    assert (found[0].writer, found[0].other_writers) == ("red", others)
+
+
+def test_both_writers_of_one_second_are_named_and_json_has_real_names(screen):
+    facts = replace(HISTORY, rewritten=(replace(PRICES, writer="red", other_writers=("blue",)),))
+    assert re.findall("(by|Stop) blue or red", screen(facts)) == ["by", "Stop"]
+    told = conclude(facts, 1.0).document()["findings"][0]["evidence"][0]
+    assert (told["writer"], told["otherWriters"]) == ("red", ["blue"])
+
+
+@pytest.mark.parametrize("rewriting", [True, False])
+def test_the_history_of_other_writers_does_not_displace_the_cure_for_live_data(rewriting):
+    pace = Pace(258 * MIB, 0, MIB, 0, RetentionEstimate(0, 600, "nothing has compacted it yet"))
+    steps = conclude(
+        replace(HELD, pace=pace, growing=(PRICES,), rewriting=rewriting), 1.0
+    ).plan.steps
+    assert "example.com/seal" in steps[0].text
+    assert "Skip" not in str(steps)
+    assert steps[3].text == "Stop price-syncer, or etcd may fill up."
+
+
+@pytest.mark.parametrize("new", [True, False])
+def test_beside_much_live_data_only_a_present_writer_is_stopped(new):
+    pace = Pace(258 * MIB, MIB * new, MIB * (not new), 0, USUAL)
+    facts = replace(HELD, pace=pace, full_in=258.0, growing=(PRICES,), rewriting=not new)
+    steps = conclude(facts, 1.0).plan.steps
+    assert [each.text for each in steps if "Stop" in each.text] == [steps[0].text]
+    assert steps[0].text == "Stop price-syncer, or etcd fills up."
+
+
+@pytest.mark.parametrize(("rate", "shown"), [(3, False), (0.4, True)])
+def test_a_larger_quota_is_a_main_step_only_if_it_gains_an_hour(screen, rate, shown):
+    facts = kubeadm(three(560, 548), 540, **writes(rate, new=True))
+    assert ("--quota-backend-bytes" in screen(facts)) is shown
+    assert "--quota-backend-bytes" in screen(facts, wide=True)
+
+
+@pytest.mark.parametrize(("live", "told"), [(None, True), (MIB, False)])
+def test_api_servers_are_restarted_only_where_there_may_be_some(screen, live, told):
+    facts = replace(SCENES["no-majority"], kubernetes=False, live=live)
+    assert ("restart the API servers" in screen(facts)) is told
+
+
+@pytest.mark.parametrize("size", [900, 1900])
+def test_a_defect_of_the_release_is_told_once_and_before_the_command(screen, size):
+    members = tuple(replace(each, version="3.5.21") for each in three(size, 260))
+    text = screen(replace(SCENES["free-pages-in-an-old-release"], members=members))
+    assert re.findall("etcd#20271|etcdmaint defrag", text) == ["etcd#20271", "etcdmaint defrag"]
+
+
+def test_a_comparison_says_better_than_the_alarm_which_member_differs(screen):
+    facts = replace(SCENES["damaged"], differences=(Difference("MembersDiffer", "so", (1,)),))
+    assert "confirms that etcd-0 differs" in " ".join(screen(facts).split())
+
+
+@pytest.mark.parametrize(
+    ("length", "memory", "history", "first"),
+    [
+        pytest.param(1, None, 1 << 30, False, id="a short log"),
+        pytest.param(9, None, 1 << 30, True, id="a long log"),
+        pytest.param(1, 4 << 30, 1 << 30, True, id="little memory"),
+        pytest.param(1, 4 << 30, 1 << 10, False, id="small entries"),
+    ],
+)
+def test_a_writer_is_stopped_before_the_rescue_only_if_its_log_may_not_fit(
+    length, memory, history, first
+):
+    log = RaftLog(9 << 30, length << 30, length << 30)
+    surveyed = survey({"version": "3.5.21"}, log=log, quota=2 << 30)
+    target = Target(seeds=(), memory_size=memory)
+    facts = replace(HISTORY, next_fill=next_fill_warning(surveyed, target, history))
+    step = conclude(facts, 1.0).plan.steps[0]
+    assert ("Stop price-syncer first" in step.text, "rescue" in step.command) == (first, not first)
+
+
+def test_nobody_restarts_a_member_while_a_rescue_may_be_running():
+    steps = conclude(replace(LIVE, ticket_held=True), 1.0).plan.steps
+    assert ("Look again" in steps[0].text, "restart the members" in steps[1].text) == (True, True)
+
+
+@pytest.mark.parametrize(("others", "needed"), [(2, True), (4, False)])
+@pytest.mark.parametrize("live", [1990, 1750], ids=["the cure", "a follow-up"])
+def test_a_member_is_started_before_a_restart_that_would_end_the_majority(others, needed, live):
+    members = [replace(LIVE.members[0], name=f"m{n}", member_id=10 + n) for n in range(others)]
+    facts = replace(LIVE, members=(*members, stopped("etcd-2")), live=live * MIB, old=0)
+    steps = conclude(facts, 1.0).plan.steps
+    start, restart = (
+        next(each for each in steps if words in each.text)
+        for words in ("Start the member", "restart the members")
+    )
+    assert (start.number < restart.number, "etcd-2" in str(restart.warnings)) == (needed, needed)
+
+
+def test_a_full_member_is_not_started_without_its_log():
+    facts = replace(SCENES["full-and-stopped"], file=files(in_directory=True))
+    steps = conclude(facts, 1.0).plan.steps
+    assert ("Look for --wal-dir" in steps[0].text, "Do not start" in steps[1].text) == (True, True)
+    assert ["--wal-dir=" in each.command for each in steps if "etcd --data" in each.command] == [
+        True
+    ]
+
+
+def test_a_member_that_is_being_defragmented_keeps_its_do_not_beside_an_urgent_finding(screen):
+    blocked = replace(down("etcd-2"), defragmenting="it is being defragmented")
+    checks = (CheckName.SAME_QUOTA.failed("the quotas differ"),)
+    facts = kubeadm((*three(300, 260)[:2], blocked), 200, 60, checks=checks)
+    assert "Wait for etcd-2, and do not restart it" in screen(facts)
+
+
+def test_a_defragmentation_is_waited_for_before_a_slow_disk_is_replaced():
+    blocked = replace(down("etcd-2"), defragmenting="it is being defragmented")
+    checks = (CheckName.WAL_FSYNC.failed("etcd-2 is slow"),)
+    facts = kubeadm((*three(300, 260)[:2], blocked), 200, 60, checks=checks)
+    wait, move, *_ = conclude(facts, 1.0).plan.steps
+    assert ("Wait for etcd-2" in wait.text, "to a fast disk" in move.text) == (True, True)
+
+
+@pytest.mark.parametrize("name", ["held-by-a-finalizer", "definition-is-gone"])
+def test_the_alternative_that_loses_nothing_comes_first(name):
+    steps = conclude(SCENES[name], 1.0).plan.steps
+    assert "raise --quota-backend-bytes" in steps[1].text
+    assert re.search("kubectl patch|etcdctl del", steps[2].text)
+
+
+@pytest.mark.parametrize("why", ["", "member etcd-0 could fill its volume"])
+def test_nobody_is_told_to_stop_kubernetes_because_it_wrote_in_the_same_second(screen, why):
+    tied = replace(PRICES, writer="argo", other_writers=("kube-controller-manager",))
+    assert "Stop argo or" not in screen(replace(HISTORY, rewritten=(tied,), next_fill=why))
+
+
+@pytest.mark.parametrize(("version", "helps"), [("3.5.21", True), ("3.6.4", False)])
+def test_a_lower_snapshot_count_is_advised_only_where_it_frees_memory(screen, version, helps):
+    facts = kubeadm(
+        tuple(replace(each, version=version) for each in three(300, 260)),
+        200,
+        checks=(CheckName.MEMORY.failed("etcd-0 uses 9Gi of memory"),),
+        loads=((CheckName.MEMORY, "etcd-0", Load(LoadKind.RAFT_LOG, "writes of 1Mi")),),
+    )
+    text = screen(facts)
+    assert ("Write smaller values" in text, "--snapshot-count" in text) == (True, helps)
+
+
+def test_a_dropped_step_takes_its_own_sentences_along_and_leaves_its_place_to_its_alternative():
+    roles = Role.WARNING, Role.FOLLOW_UP, Role.NOTE, Role.SEQUEL, Role.ALTERNATIVE, Role.NOTE
+    steps = [Step(str(number), role=role) for number, role in enumerate(roles)]
+    left = without_steps(steps, lambda each: each is steps[1])
+    assert left == (Step("4", role=Role.FOLLOW_UP), steps[5])
+
+
+def test_a_flood_that_only_the_operator_has_seen_is_stopped(screen):
+    told = ("The operator reports: reports.example.com in namespace shop, written by scanner.",)
+    text = screen(replace(NEARLY, flood_reported=True, reported=told, flood=REPORTS))
+    assert ("1. Stop scanner" in text, "do not fill" in text) == (True, False)
+
+
+def test_no_history_is_dropped_for_new_keys_that_leave_a_day():
+    found = conclude(kubeadm(three(400, 400), 200, 200, **writes(0.02, new=True)), 1.0)
+    assert (found.state, "etcdmaint compact" in str(found)) == (State.BUSY, False)
+
+
+@pytest.mark.parametrize(("percent", "purges"), [(100, True), (2, False)])
+def test_where_a_defragmentation_suffices_only_disposable_runs_are_deleted_after_it(
+    percent, purges
+):
+    facts = SCENES["little-room-beside-finished-runs"]
+    runs = replace(facts.largest[0], disposal=Disposal(percent, "OpenAPI-Generator"))
+    first, *later = conclude(replace(facts, largest=(runs,)), 1.0).plan.steps
+    assert first.command.startswith("etcdmaint defrag")
+    assert any("storage purge" in each.command for each in later) is purges
+
+
+def test_finished_runs_are_not_deleted_if_that_spares_no_larger_quota():
+    few = replace(WORKFLOWS, bytes=60 * MIB)
+    facts = replace(SCENES["little-room-beside-finished-runs"], largest=(few,))
+    assert not any("storage purge" in each.command for each in conclude(facts, 1.0).plan.steps)
+
+
+@pytest.mark.parametrize(("in_use", "compacts"), [(1530, False), (1630, True)])
+def test_a_little_history_is_dropped_only_if_it_is_most_of_the_gain(screen, in_use, compacts):
+    text = screen(kubeadm(three(1660, in_use), 1500, in_use - 1500))
+    assert ("etcdmaint compact" in text, "etcdmaint defrag" in text) == (compacts, True)
+
+
+def test_a_burst_is_called_short_only_in_its_first_minute(screen):
+    def told(seconds):
+        pace = Pace(900 * MIB, 0, 9 * MIB, 9 * MIB * seconds, USUAL, burst=True)
+        seen = writes(9, new=False) | {"pace": pace, "full_in": 100.0}
+        return "short burst" in screen(kubeadm(three(1148, 1148), 300, 9 * seconds, **seen))
+
+    assert (told(20), told(90)) == (True, False)

@@ -1,0 +1,69 @@
+"""An owner counts as gone only if etcd shows that. The etcd here is a dictionary."""
+
+import json
+
+import pytest
+
+from etcdmaint.compression.resources import Keyspace
+from etcdmaint.etcd.types import KeyValue, RangeResult
+from etcdmaint.purge.definitions import CustomResources
+from etcdmaint.purge.safety.disposable import Reason
+from etcdmaint.purge.safety.relatives import Relatives
+from tests.unit.purge.safety.objects import stored
+
+DEFINITION = b"/registry/apiextensions.k8s.io/customresourcedefinitions/charts.a.io"
+CHART = b"/registry/a.io/charts/shop/o"
+JOB = b"/registry/jobs/shop/o"
+DEFINED = {DEFINITION: json.dumps({"spec": {"names": {"kind": "Chart"}}}).encode()}
+READABLE = json.dumps({"metadata": {"name": "o"}}).encode()
+ENCRYPTED = b"k8s:enc:aescbc:v1:key1:" + bytes(32)
+
+CUSTOM_OWNERS = [
+    pytest.param(DEFINED, None, id="gone"),
+    pytest.param(DEFINED | {CHART: READABLE}, Reason.CONTROLLED, id="there"),
+    pytest.param(DEFINED | {CHART: ENCRYPTED}, Reason.OWNER_UNREADABLE, id="encrypted"),
+    pytest.param(DEFINED | {CHART: b"{"}, Reason.OWNER_UNREADABLE, id="damaged"),
+    pytest.param({DEFINITION: ENCRYPTED}, Reason.OWNER_UNREADABLE, id="encrypted definition"),
+    pytest.param({}, Reason.OWNER_UNREADABLE, id="defined elsewhere"),
+]
+
+
+def reading(values):
+    async def read(key, range_end=b"", **_):
+        keys = [each for each in sorted(values) if each == key or key <= each < range_end]
+        return RangeResult(None, tuple(KeyValue(each, values[each], 1, 1, 1) for each in keys))
+
+    return read
+
+
+def no_keys(_group, _resource):
+    return None
+
+
+async def why_a_finished_pod_stays(owner, values):
+    relatives = Relatives(
+        "Pod", "shop", Keyspace(), no_keys, reading(values), namespaced=True, creator=""
+    )
+    (found,) = await relatives.objections([stored("pods", owner=owner)], in_etcd=False)
+    return found and found.reason
+
+
+@pytest.mark.parametrize(("values", "why"), CUSTOM_OWNERS)
+async def test_a_pod_is_disposable_only_if_its_custom_owner_is_known_to_be_gone(values, why):
+    assert await why_a_finished_pod_stays("a.io/Chart", values) is why
+
+
+@pytest.mark.parametrize(
+    ("values", "why"),
+    [({}, None), ({JOB: READABLE}, None), ({JOB: ENCRYPTED}, Reason.OWNER_UNREADABLE)],
+)
+async def test_a_job_that_cannot_be_read_keeps_its_pod(values, why):
+    """A custom resource may own that Job."""
+    assert await why_a_finished_pod_stays("batch/Job", values) is why
+
+
+@pytest.mark.parametrize(("values", "why"), CUSTOM_OWNERS)
+async def test_a_custom_owner_that_may_exist_counts_as_at_work(values, why):
+    at, outline = stored("pods", owner="a.io/Chart")
+    at_work = await CustomResources(reading(values), Keyspace(), no_keys).at_work([(at, outline)])
+    assert at_work == ({at} if why else set())

@@ -1,0 +1,31 @@
+"""What is decided in a state of a rollout, on the way in and back."""
+
+from dataclasses import replace
+
+from etcdmaint.api.compression import ResourceCount, StorageCompressionStatus
+from etcdmaint.rollout.reconcile.actions import Action
+from etcdmaint.rollout.reconcile.decision import decide
+from tests.unit.rollout.reconcile.audits import SETTLED, audit
+from tests.unit.rollout.states import APPLIED, at, then, with_spec
+
+BACK = with_spec(resources=[])
+
+
+def decided(facts):
+    return decide(replace(APPLIED, **then(facts, Action.PUBLISH_FILE)))
+
+
+def back_at(phase, reason="", **fields):
+    status = at(phase, reason, **fields)["stored"].migration
+    return BACK | stored(status.model_copy(update={"hash": BACK["file"].policy.hash}))
+
+
+def stored(migration):
+    return {"stored": StorageCompressionStatus(migration=migration)}
+
+
+def with_frame(name, revision=30):
+    return audit(revision, resources=(ResourceCount(resource=name, forms={"deflate": 1}),))
+
+
+COMPLETE = SETTLED | back_at("Complete", "Complete", pending=(), migrated_revision=20)
