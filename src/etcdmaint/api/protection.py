@@ -1,6 +1,7 @@
 """Models quota protection: its settings in a spec or an annotation, and the incidents that it records.
 
-Protection compacts early when etcd is about to fill, and *rescues* an etcd that is full.
+Protection compacts early when etcd is about to fill, and *rescues* an etcd that is full. A *flood* is a
+stream of new objects that is filling etcd, and `status.flood` names its source.
 """
 
 from __future__ import annotations

@@ -1,8 +1,8 @@
 """Chooses the advice after a failure by the command's *source flag*, the flag that names its etcd.
 
-The default advice, in `exits` and `reports.refusals`, names etcdctl's flags. The source flags --connection,
---statefulset and --profile each refuse some of those, so this module has replacements. Its tables are keyed by
-the source flag or the command, and then by the reason of the failure.
+The default advice, in `exits` and `cli/defrag/refusals.py`, names etcdctl's flags. The source flags
+--connection, --statefulset and --profile each refuse some of those, so this module has replacements. Its tables
+are keyed by the source flag or the command, and then by the reason of the failure.
 """
 
 from __future__ import annotations

@@ -1,4 +1,8 @@
-"""Names what to use instead of a flag of etcdctl, of kubectl or of etcd-defrag (ahrtr/etcd-defrag, v0.42)."""
+"""Says what a person may have meant by an unknown command or flag.
+
+It finds similar commands. It also names what to use instead of a flag of etcdctl, of kubectl or of etcd-defrag
+(ahrtr/etcd-defrag, v0.42).
+"""
 
 from __future__ import annotations
 

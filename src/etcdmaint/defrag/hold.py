@@ -3,7 +3,7 @@
 On *hold*, protection leaves etcd full until a person acts, because another fill would make a member's raft log
 too large for its disk or memory. A run would undo that: a defragmented member logs even the writes that it
 refuses, and a disarmed alarm lets the writer go on. A full etcd takes no put, so a hold is recorded by deleting
-most *tickets*, the keys that replace the lock under NOSPACE (`_locking/tickets.py`).
+most *tickets*, the keys that replace the lock under NOSPACE (`defrag/locking/tickets.py`).
 
 `tickets.left_to_a_person` says that a hold is recorded, and `tickets.are_spent` that some were used since the
 last refill. A *fill* is all that clients can write until NOSPACE. An *overload* says which member lacks the

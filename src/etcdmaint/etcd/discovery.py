@@ -1,7 +1,10 @@
 """Finds out who is at some addresses: asks them all at once, and compares their member lists.
 
-`cluster` calls it, and remembers the results. Nothing here has state. The *seeds* are the endpoints that the
-user gave. A *learner* is a member without a vote.
+`cluster` calls it, and remembers the results. The *seeds* are the endpoints that the user gave. A *learner*
+is a member without a vote.
+
+A *vacant* endpoint is a seed at which no member is any more. `VacantClient` keeps `ClusterClient` from waiting
+there: a deleted machine in a cloud drops packets, so each request would take a whole timeout.
 """
 
 from __future__ import annotations

@@ -6,7 +6,7 @@ from enum import StrEnum
 
 
 class ClusterIdentity(StrEnum):
-    """Whether a kubeconfig's cluster is the etcd's own. `kube/cluster_identity.py` finds that out."""
+    """Whether a kubeconfig's cluster is the etcd's own. `cluster_identity.py` in `kube/` finds that out."""
 
     OWN = "own"
     ANOTHER = "another"
@@ -18,6 +18,6 @@ ANOTHER_UID = "Namespace kube-system has another UID there: it is another API se
 
 
 def identity_of(unproven_reason: str) -> ClusterIdentity:
-    """Turn the answer of `kube.cluster_identity.unproven_reason` into a value."""
+    """Turn the answer of `cluster_identity.unproven_reason` in `kube/` into a value."""
     by_reason = {"": ClusterIdentity.OWN, ANOTHER_UID: ClusterIdentity.ANOTHER}
     return by_reason.get(unproven_reason, ClusterIdentity.UNKNOWN)

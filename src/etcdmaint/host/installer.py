@@ -1,4 +1,4 @@
-"""What a plan needs to know of the installer that runs etcd. The values are in `host/_installers.py`. Pure."""
+"""What a plan needs to know of the installer that runs etcd. The values are in `host/installers.py`. Pure."""
 
 from __future__ import annotations
 

@@ -1,6 +1,6 @@
 """Reads the command line and the variables with which systemd or OpenRC starts a server.
 
-`_server_files` uses this to find the flags of a k3s or RKE2 server. Nothing is run: the unit files and
+`server_files` uses this to find the flags of a k3s or RKE2 server. Nothing is run: the unit files and
 scripts are only parsed. Each word remembers its file, so that advice can name the file to edit.
 
 Sources: systemd.service(5), systemd.exec(5), systemd.unit(5), and src/basic/env-file.c of systemd.

@@ -1,6 +1,7 @@
-"""Parses label selectors as kubectl's --selector takes them.
+"""Parses label selectors as kubectl's --selector takes them, and checks the syntax of labels.
 
-Text that is not a condition is refused: it must not become one that many objects fulfil.
+Text that is not a condition is refused: it must not become one that many objects fulfil. A stored label may be
+invalid, because any other client of etcd can write anything at an object's key.
 """
 
 from __future__ import annotations

@@ -2,6 +2,9 @@
 
 It must be started before kopf, which cancels every task that began after it. This module does not
 know what is checked or counted.
+
+`listening_socket` opens a socket as Go programs do, because users copy their addresses from etcd and
+Kubernetes.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""Turns what other packages report into metrics: calls to etcd and Kubernetes, runs and compactions.
+"""Turns what other packages report into metrics: calls to etcd and Kubernetes, runs, rescues, compactions.
 
 Those packages own the Protocols that are implemented here, so that none of them knows Prometheus.
 """
@@ -27,7 +27,7 @@ class RescueCounter(Instrumentation):
 
 
 def count_rpc(method: str, code: str, seconds: float) -> None:
-    """Implements `etcd.calls.RpcObserver`."""
+    """Implements `etcd.transport.calls.RpcObserver`."""
     metrics.ETCD_RPC_DURATION.labels(method, code).observe(seconds)
 
 

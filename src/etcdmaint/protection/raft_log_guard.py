@@ -5,9 +5,9 @@ compaction* drops history before etcd is full, and a *rescue* compacts, defragme
 afterwards. So both ask this guard first. It asks whether every member can take one more *fill*: all that
 clients can write until NOSPACE. If one cannot, protection is *on hold*, and lets etcd fill.
 
-This file collects the members' /metrics and what is known of the writes, and `health/_next_fill.py` decides.
-A hold under NOSPACE is stored in etcd, for other replicas and for this one's successor. One that rests only on
-an unknown size is never stored, so it ends as soon as that size is stated.
+This file collects the members' /metrics and what is known of the writes, and `health/room/next_fill.py`
+decides. A hold under NOSPACE is stored in etcd, for other replicas and for this one's successor. One that rests
+only on an unknown size is never stored, so it ends as soon as that size is stated.
 
 Under NOSPACE no put is possible, so a hold is recorded by deleting most *tickets*, the keys that serve as the
 lock then. `tickets.left_to_a_person` says that this was done. `ANY_OVERLOAD` stands for the unknown reason of a

@@ -1,4 +1,4 @@
-"""Works out what the writes that fill etcd cost its raft log, for the rules of `health/_next_fill.py`.
+"""Works out what the writes that fill etcd cost its raft log, for the rules of `health/room/next_fill.py`.
 
 A process that has watched those writes knows that from its samples. Any other reads the history.
 """

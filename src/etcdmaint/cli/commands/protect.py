@@ -1,6 +1,6 @@
 """`etcdmaint protect`: runs the operator's quota protection as a service, without Kubernetes.
 
-This module only checks the flags. The service is `runs.protecting.serve`.
+This module only checks the flags. The service is `serve` in `cli/protection/protecting.py`.
 
 *Quota protection* compacts early when history would fill etcd, and rescues an etcd that is full anyway. A
 *rescue* makes a full etcd accept writes again: it drops history, defragments, and disarms NOSPACE.

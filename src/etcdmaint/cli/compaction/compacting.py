@@ -2,7 +2,7 @@
 
 `hold_round` is `etcdmaint compact`. It runs one *round* of the election by which kube-apiservers decide who
 compacts. `compact_until_now` is for purges and rewrites that need room. A compaction can make etcd's file grow,
-so both may compact in several smaller *steps*; see `_stepping`.
+so both may compact in several smaller *steps*; see `stepping.py`.
 """
 
 from __future__ import annotations

@@ -2,7 +2,7 @@
 
 A rewrite leaves the old revision of each value in etcd's file. If not all values fit at once, they are written
 in *batches*, with a compaction and perhaps a defragmentation between them. `rewriting`, `migration`, `plan` and
-`_consent` call this file.
+`consent` call this file.
 """
 
 from __future__ import annotations

@@ -1,5 +1,7 @@
 """Shows how a defragmentation run has ended: its members, what to do next, and the exit code.
 
+It also says what helps if a member's certificate does not name its address.
+
 A *run* is one pass over the members, and its *rule* has the thresholds above which a member is defragmented. Of
 its endings, DEFERRED means that the cluster was not ready, HELD that another client has the lock or is
 defragmenting, UNSAFE that this release of etcd may lose data, and ALARM_LEFT that NOSPACE is still armed.

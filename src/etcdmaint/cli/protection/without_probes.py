@@ -1,6 +1,6 @@
 """Prints the kubectl commands that remove the probes of etcd's StatefulSet, so that a rescue can finish.
 
-`_crash_loop` calls it. Without probes the Pods are replaced, which can lose data or remove members. Where that
+`crash_loop` calls it. Without probes the Pods are replaced, which can lose data or remove members. Where that
 may happen, the risk is printed instead of the commands.
 
 A *rescue* makes a full etcd accept writes again: it drops history, defragments, and disarms NOSPACE.

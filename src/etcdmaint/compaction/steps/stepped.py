@@ -2,7 +2,7 @@
 
 A compaction copies each page from which it deletes a revision, and the file can grow by those *copies*. A
 *step* compacts only as many revisions as have room. Before each step, the members are measured again. The
-commands that compact, purge or rewrite values use `SteppedCompaction`, through `cli/runs/_stepping.py`.
+commands that compact, purge or rewrite values use `SteppedCompaction`, through `cli/compaction/stepping.py`.
 
 Compactors hold an *election* by writing compact_rev_key, and only the last step takes part in it. Each write of
 compact_rev_key costs the regular compactor a round, and every step walks all keys. So where steps are slow,

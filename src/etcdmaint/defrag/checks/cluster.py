@@ -107,7 +107,7 @@ def _unsafe_release_advice(versions: list[str], *, of_policy: bool) -> str:
 
 
 async def not_left_to_a_person(context: CheckContext) -> RunCheckResult:
-    """Wait while quota protection deliberately leaves etcd full (`_hold.py`).
+    """Wait while quota protection deliberately leaves etcd full (`defrag/hold.py`).
 
     A dry run passes here, and reports that later with its other obstacles.
     """

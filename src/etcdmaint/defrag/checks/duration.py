@@ -2,7 +2,7 @@
 
 A member answers no request during its *turn*, that is, its defragmentation. The turn's *budget* is the time
 that liveness probes or `maxTurn` allow. An unknown budget stops nothing: the run's result then names the
-setting. `checklist.py` calls `within_time_limit`, and `_duration/turn_limit.py` has the arithmetic.
+setting. `checklist.py` calls `within_time_limit`, and `defrag/duration/turn_limit.py` has the arithmetic.
 
 `turns.own` are the turns of this run, and `turns.full` says that NOSPACE is armed. `target.controllers` is what
 the user has stated of the Kubernetes controllers' leader election. `probes.api_server` says that an API server

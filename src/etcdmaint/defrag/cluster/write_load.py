@@ -1,6 +1,6 @@
 """Estimates the write rate, and the growth of the members' files, from the health checks of one run.
 
-`ClusterView` adds each passed check. The rules in `_checks/quota.py` decide by the results.
+`ClusterView` adds each passed check. The rules in `defrag/checks/quota.py` decide by the results.
 """
 
 from __future__ import annotations

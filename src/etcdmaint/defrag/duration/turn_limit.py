@@ -7,8 +7,8 @@ So a turn is not begun if it is predicted to exceed its *budget*, the time that 
 Earlier restarts count too. A restart is *explained* if the member was seen working until a time limit was near.
 Otherwise it is *unexplained* (`doubtful` in the code), and may have had nothing to do with the turn.
 
-The functions are pure. `_member/turns.py` stores the history that they take, and `_checks/duration.py` asks
-them.
+The functions are pure. `defrag/member/turns.py` stores the history that they take, and
+`defrag/checks/duration.py` asks them.
 
 `probes.found` is None if the member's liveness probes are unknown, and empty if it has none.
 `probes.api_server` says that an API server runs on its node. `controllers` is what the user has stated of the

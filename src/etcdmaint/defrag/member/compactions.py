@@ -4,7 +4,7 @@ A defragmentation copies the revisions that a compaction has not reached yet, an
 /metrics shows a compaction at no cost, but only once it has cleared etcd's index in memory. Without /metrics,
 the run sends a compaction that the member refuses. That delays all writes behind any long read, so it is sent
 only until the member has once been found idle.
-`_checks/member.py` calls this.
+`defrag/checks/member.py` calls this.
 
 A *rescue* makes a full etcd accept writes again: it compacts, defragments and disarms NOSPACE.
 """

@@ -3,7 +3,7 @@
 A *turn* is the defragmentation of one member. The member answers no liveness probe meanwhile, so the kubelet
 can restart a member whose turn takes too long. A turn's *budget* is the time that it may take. A run asks
 `Turns` for the history and the budget before each member, and reports the outcome afterwards. The rules are
-in `_duration/turn_limit.py`.
+in `defrag/duration/turn_limit.py`.
 
 The history is one JSON value in the etcd itself, the only place that both the operator and the command line
 reach. Other releases read that value too: docs/decisions/0102 has its format.

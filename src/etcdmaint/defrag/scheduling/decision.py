@@ -1,9 +1,10 @@
 """Decides what an EtcdDefragPolicy does next, from its status, its runs, its cluster and the time.
 
 A policy creates *runs* (EtcdDefrag objects), as a CronJob creates Jobs: at a *tick* of its schedule, or when a
-condition in `spec.when` is met. `handlers/policy.py` calls the pure function `decide` whenever an input has
-changed, and carries the decision out. A decision asks for at most one run, under a name that follows from its
-time. So a run that was just created, and one that a killed process created, are the same case.
+condition in `spec.when` is met. `handlers/defrag/policy_controller.py` calls the pure function `decide`
+whenever an input has changed, and carries the decision out. A decision asks for at most one run, under a name
+that follows from its time. So a run that was just created, and one that a killed process created, are the same
+case.
 
 The inputs are a `Situation`. Its `refusal` says why this operator must not act on the policy, `room` that
 --max-concurrent-runs lets a run begin now, and `busy` that the cluster has an unfinished run. Its `attempt` is

@@ -1,7 +1,7 @@
 """Chooses the message of an EtcdDefragPolicy's condition Active: why no run is created now.
 
-Several reasons can apply at once (`_withheld.py` words them), and each change of the message is a write to
-etcd. So a reason that the stored message names is kept while it still applies. `policy.decide` calls this.
+Several reasons can apply at once (`withheld.py` words them), and each change of the message is a write to
+etcd. So a reason that the stored message names is kept while it still applies. `decision.decide` calls this.
 
 Three reasons are special. `NO_SLOT`: the operator is at --max-concurrent-runs. `LITTLE_TO_RECLAIM`: a member is
 above a threshold, but a run would skip it for `minReclaim`. `UNDECIDED`: the next measurement decides, which is

@@ -1,4 +1,4 @@
-"""Records in the status of an EtcdDefragPolicy what became of its runs. `policy.decide` calls this first.
+"""Records in the status of an EtcdDefragPolicy what became of its runs. `decision.decide` calls this first.
 
 The *cause* of a run is a tick of the schedule, the NOSPACE alarm, or a threshold in `spec.when`.
 `status.failures` sets the back-off before the next run. It counts one of two streaks, never both:
@@ -247,7 +247,7 @@ def _was_futile(situation: Situation, cause: Cause, run: OwnRun) -> bool:
     """Return whether the run defragmented nothing, or left a voter above the threshold `cause`.
 
     This goes by the sizes that the run recorded, because an idle etcd does not update its size in use.
-    A leader that was skipped for its expiring keys does not count: `_skipped_leader.py` times its retry.
+    A leader that was skipped for its expiring keys does not count: `skipped_leader.py` times its retry.
     """
     when = situation.policy.spec.when
     if when is None:

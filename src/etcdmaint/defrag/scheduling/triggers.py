@@ -1,7 +1,7 @@
 """Decides whether a condition in an EtcdDefragPolicy's `spec.when` triggers a run.
 
 NOSPACE triggers at once. A *threshold*, for quota usage or for fragmentation, triggers when the same member
-exceeds it in two measurements in a row. That threshold is then added to the run's rule. `policy.decide` calls
+exceeds it in two measurements in a row. That threshold is then added to the run's rule. `decision.decide` calls
 `trigger`. A `Withheld` is a reason why no run is created.
 
 A *sample* is one measurement of the cluster, and `situation.samples` has the last two. `UNDECIDED` means that

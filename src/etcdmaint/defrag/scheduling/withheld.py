@@ -1,6 +1,6 @@
 """Words the reasons why an EtcdDefragPolicy creates no run, for the message of its condition Active.
 
-A rule that prevents a run returns a `Withheld`, and `_explanation.py` chooses one for the message. Each change
+A rule that prevents a run returns a `Withheld`, and `explanation.py` chooses one for the message. Each change
 of the message is a write to etcd, so a text has absolute times, and no figure that a measurement changes.
 """
 

@@ -2,7 +2,7 @@
 
 A *group* is an `Evidence`: objects of one resource. Its `kin` is the *subgroup* that has most of its bytes, and
 shares an owner, a finished phase or a name prefix. Objects are *disposable* if deleting them is known to set
-nothing off. The examinations use this file to judge the groups, and `_remedies` to advise their deletion.
+nothing off. The examinations use this file to judge the groups, and `remedies/` to advise their deletion.
 
 `facts.largest` are the largest groups. A `table_row` describes a kind that can be disposable: it `runs` if
 creating an object starts work, as with a Job, and its `parts` are the resources that are deleted with it. In a

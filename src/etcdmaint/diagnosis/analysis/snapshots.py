@@ -1,8 +1,8 @@
 """Builds the finding that a snapshot pins a member's pages, as a slow backup does (etcd-io/etcd#18509). Pure.
 
 No page is used again while a snapshot is read. So every write takes new pages, a compaction takes more, and a
-defragmentation blocks the member until the snapshot ends. `space.py` reports that, and the modules that advise
-a compaction ask `members_with_snapshot` first.
+defragmentation blocks the member until the snapshot ends. `planning/space.py` reports that, and the modules
+that advise a compaction ask `members_with_snapshot` first.
 
 `facts.growth_of` gives the bytes that a member's `file` and its pages `in_use` have gained during the
 diagnosis, and the seconds until it is full at that rate. Its `snapshot` is None if /metrics cannot show one.

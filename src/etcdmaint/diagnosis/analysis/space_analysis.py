@@ -1,7 +1,7 @@
 """Works out how full a member is, with what, and for how long it has room. Pure.
 
-`space.py` builds a `SpaceAnalysis` of the fullest member. The summary, the cause and the steps of the finding
-on space all read its answers, so they cannot disagree.
+`planning/space.py` builds a `SpaceAnalysis` of the fullest member. The summary, the cause and the steps of the
+finding on space all read its answers, so they cannot disagree.
 
 The file is divided into *parts*: live data, old revisions (*history*), free pages, leases, and so on. Three
 shares of the quota matter. Above 80 % a file is *nearly full*, a remedy aims at 70 % (`TARGET_USAGE`), and

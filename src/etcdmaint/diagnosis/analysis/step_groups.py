@@ -2,7 +2,7 @@
 
 `Finding.steps` is a flat list, as in the JSON output. There a warning stands before its step. Its notes,
 *sequels* (steps that continue it) and *alternatives* (steps that replace it) stand after it. The modules of
-`_planning` turn that list into `Advice` with `group_steps`, change it, and flatten it again.
+`planning/` turn that list into `Advice` with `group_steps`, change it, and flatten it again.
 """
 
 from __future__ import annotations

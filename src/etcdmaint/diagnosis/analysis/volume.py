@@ -1,8 +1,8 @@
 """Reports a data volume that is full before the quota is, or has no room for an advised command. Pure.
 
 A member whose volume is full exits. A compaction and a defragmentation both need room on the volume before they
-free any, so the steps that make room have to come first. `conclusions.py` and `space.py` pass their findings
-through here for that. *Leftovers* are the files of a defragmentation that has not finished.
+free any, so the steps that make room have to come first. `conclusions.py` and `planning/space.py` pass their
+findings through here for that. *Leftovers* are the files of a defragmentation that has not finished.
 
 A *rescue* compacts and defragments a full etcd, and disarms its alarm NOSPACE.
 

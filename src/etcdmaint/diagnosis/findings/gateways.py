@@ -2,7 +2,7 @@
 
 A *gateway* is etcdmaint's proxy between an API server and etcd. It compresses values on their way in, and
 decompresses them on their way out. An API server before Kubernetes 1.38 cannot read such a value (a *frame*)
-without one. `examination.py` calls `with_gateways`, and `conclusions.py` the other functions.
+without one. `measuring/examination.py` calls `with_gateways`, and `conclusions.py` the other functions.
 
 `facts.compressed` has the resources with compressed values, each with whether gateways still compress it.
 `facts.gateways` counts the gateways that report to this etcd. `facts.unreadable` says in words which API server

@@ -1,7 +1,7 @@
 """Builds the finding that etcd is slow or large in memory, with the load that may cause it. Pure.
 
 A *symptom* is a failed check of latency or memory. A *load* is something that stands out in a member's metrics,
-such as many watches or large reads. `examination.py` collects the loads with `loads_behind`, and
+such as many watches or large reads. `measuring/examination.py` collects the loads with `loads_behind`, and
 `conclusions.py` calls `overloaded`.
 """
 

@@ -2,7 +2,7 @@
 
 An advised `storage purge` gets --in-etcd only under NOSPACE, or if the API servers are down. It then only
 removes keys, so it does not suit objects whose deletion does more, such as calling a webhook. `contents.py`
-adds the result to the facts, and `_remedies/purge_steps.py` uses it.
+adds the result to the facts, and `remedies/purge_steps.py` uses it.
 """
 
 from __future__ import annotations

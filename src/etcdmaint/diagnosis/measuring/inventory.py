@@ -1,7 +1,7 @@
 """Measures what takes the space in a running member's file, within seconds.
 
 etcd reports only the total. *Live* data, the current values, is read here: whole if the file is small, and
-otherwise as a sample. `_old_revisions` then samples the history. `_measuring/contents.py` calls the steps of an
+otherwise as a sample. `old_revisions/` then samples the history. `contents.py` calls the steps of an
 `Inventory`, each with a deadline, and turns the results into facts.
 """
 

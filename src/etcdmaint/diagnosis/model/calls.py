@@ -1,6 +1,7 @@
 """Describes an advised command as fields, from which both its flags and its checks follow.
 
-`diagnose` runs a command's checks in advance (`cli/_advice_checks.py`), to warn if it would refuse to begin.
+`diagnose` runs a command's checks in advance (`cli/diagnosis/advice_checks.py`), to warn if it would refuse to
+begin.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""Lists what an advised step can do. The rules in `_planning` go by this, and never by a step's words."""
+"""Lists what an advised step can do. The rules in `planning/` go by this, and never by a step's words."""
 
 from __future__ import annotations
 

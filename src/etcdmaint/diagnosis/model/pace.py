@@ -1,8 +1,8 @@
 """Estimates how fast live data and history grow, and how much history etcd's compactor keeps. Pure.
 
 *Live data* are the current values, and *history* is the old revisions, which a compaction drops. From a few
-seconds of watched writes, `pace_of` builds a `Pace`, which predicts when etcd is full. `examination.py` and
-`time_left.py` call it.
+seconds of watched writes, `pace_of` builds a `Pace`, which predicts when etcd is full.
+`measuring/examination.py` and `analysis/time_left.py` call it.
 
 etcd does not report its *retention*, the seconds of history that are kept. Its /metrics show how often it was
 compacted, and when last, but not by whom. So the retention is estimated as a range, and only what fills etcd at

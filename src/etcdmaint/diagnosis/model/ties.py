@@ -2,7 +2,7 @@
 
 The writer of an object is the field manager with the latest time, but that time has only whole seconds.
 Managers that wrote in the same second are *tied*: the write may be of either. A *group* is one writer's writes
-to one resource in one namespace. `_top_writers.py` adds the results to each group that it reports.
+to one resource in one namespace. `analysis/top_writers.py` adds the results to each group that it reports.
 
 `kin` is a subgroup of objects that share something, and an `outline` the few fields of an object that a
 diagnosis needs.

@@ -14,7 +14,7 @@ A key that lived for 1 % of the history is met by about 1 % of the visits. If on
 stands for 100 / 20 = 5 such keys. A key's *life* is counted in revisions.
 
 Each folder with deleted keys is a range of its own, so that a few large values are not lost among many small
-ones. `_link.each` maps a function over items, several at once if the member is far away.
+ones. `link.each` maps a function over items, several at once if the member is far away.
 """
 
 from __future__ import annotations

@@ -1,7 +1,7 @@
 """Builds the finding that etcd is full, or soon will be. Pure.
 
 `conclusions.py` calls `full`. This file chooses the state and the summary. What takes the space decides what
-helps: `_planning/causes.py` finds the cause, and `_planning/space_steps.py` the steps.
+helps: `planning/causes.py` finds the cause, and `planning/space_steps.py` the steps.
 
 A *rescue* compacts, defragments, and disarms the alarm NOSPACE. *Quota protection* compacts early, and rescues
 by itself. A *flood* is a stream of new objects that fills etcd.

@@ -1,8 +1,8 @@
 """Advises a brake where new objects of one resource fill etcd.
 
 A *brake* makes the API server deny new objects for a while, by resource, namespace and writer (its *scope*). It
-needs etcdmaint's admission policy in the cluster. `examination.py` looks for that policy, and the modules of
-`_planning` add the steps. The `cause` is the group of objects that grows.
+needs etcdmaint's admission policy in the cluster. `measuring/examination.py` looks for that policy, and the
+modules of `planning/` add the steps. The `cause` is the group of objects that grows.
 
 `facts.brake_policy` says whether that policy is installed, and is None where no brake could be set. A scope
 that `lacks_user` would be too wide without the writer's user name, so its command has the placeholder USER.

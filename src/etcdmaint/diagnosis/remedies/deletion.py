@@ -1,6 +1,6 @@
 """Advises how to make room for too much live data: by a deletion, or by a larger quota. Pure.
 
-`_planning/causes.py` calls `room_for_live_data`. A *group* is an `Evidence`: objects of one resource that take
+`planning/causes.py` calls `room_for_live_data`. A *group* is an `Evidence`: objects of one resource that take
 much space. Objects are *disposable* if deleting them is known to set nothing off. This file decides what comes
 first, and what a full etcd refuses. `purge_steps.py` words the deletion itself.
 

@@ -1,6 +1,6 @@
 """Advises `storage purge`: a deletion of what is disposable, or else a dry run for a person to choose. Pure.
 
-`deletion.py` and `_planning/host_steps.py` call `deletion_steps`. A *group* is an `Evidence`: objects of one
+`deletion.py` and `planning/host_steps.py` call `deletion_steps`. A *group* is an `Evidence`: objects of one
 resource that take much space. Objects are *disposable* if deleting them is known to set nothing off. A step's
 words and its command both follow from one `Selection`, so they cannot disagree.
 

@@ -4,7 +4,7 @@ A *writer* is the name under which a client wrote, usually its field manager. A 
 writer's objects of one resource. `evidence` is a tuple of groups, the largest first.
 
 Some writers have to keep running, such as the kubelet or a workflow controller. For those, the step names the
-workload that makes them write. The modules of `_planning` decide when to stop a writer.
+workload that makes them write. The modules of `planning/` decide when to stop a writer.
 
 A *rescue* compacts and defragments a full etcd, and disarms its alarm NOSPACE, so the writer can write again.
 *Quota protection* is etcdmaint's service that compacts early, and rescues by itself.

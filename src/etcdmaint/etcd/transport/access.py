@@ -1,4 +1,7 @@
-"""The settings for connections to an etcd: TLS from PEM bytes, a login, and a map of addresses.
+"""The settings for connections to an etcd: TLS from PEM bytes, a login, a map of addresses, and tunnels.
+
+A client that has tunnels, such as port-forwards to the Pods of a StatefulSet, dials no other address. `Access`
+also remembers whose /metrics could be read, and `certificate_expiry` reads when a client certificate expires.
 
 Key material stays in memory: gRPC takes it as bytes, Python's ssl wants a file and is
 given one that exists only in memory. No repr here shows a secret.

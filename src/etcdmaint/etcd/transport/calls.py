@@ -1,6 +1,10 @@
 """Makes gRPC calls to one address: sets the deadline, logs in, translates errors, and verifies who answered.
 
 Every gRPC call of the client is sent here. This module does not know what the calls are for: `client` does.
+
+Each call declares its `LogEffect`: whether it writes to the raft log, by etcd's v3_server.go and its applier.
+Every member applies an entry, whichever member was asked. One that does not know the entry panics, also at
+each later start. So no error of the asked member shows that a call is safe during an upgrade.
 """
 
 from __future__ import annotations

@@ -1,6 +1,6 @@
 """Has the common base of the controllers that have an etcd compacted.
 
-Those of the leader are in `cluster_object.py`, and those of every replica in `_contenders.py`.
+Those of the leader are in `cluster_object.py`, and those of every replica in `contenders.py`.
 """
 
 from __future__ import annotations

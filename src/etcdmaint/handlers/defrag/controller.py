@@ -4,7 +4,8 @@ A *run* defragments the members of one etcd cluster, one at a time. An EtcdDefra
 
 1. kopf's event reaches `DefragController.on_update`, through `watch_kind` in `runtime/controller.py`.
 2. The loop in that file calls `DefragController.reconcile`, which adds the finalizer and calls `_execute`.
-3. `_execute` has `_build_sweep` build a `Sweep`, and calls `Sweep.run` in `defrag/sweep.py`. That does the work
+3. `_execute` has `_build_sweep` build a `Sweep`, and calls `Sweep.run` in `defrag/runner.py`. That does the
+   work
    in etcd. It finds the cluster and writes the status through `DefragEnvironment`.
 
 If its object is deleted or the operator shuts down, a run is not cancelled but asked to stop. It first waits

@@ -4,8 +4,8 @@ A policy asks for a run at each *tick*, a time of its cron schedule, or when a c
 Conditions are judged by *samples*, the measurements that the controllers in `clusters/` pass to `on_measured`.
 
 `reconcile` calls `_decide_and_act`. That collects the facts (`_situation`), lets `decide` in
-`defrag/scheduling/policy.py` choose, and carries the decision out. This happens whenever a run, the cluster or
-the policy changes, and at least once a minute. While nothing is due, the API server gets no request.
+`defrag/scheduling/decision.py` choose, and carries the decision out. This happens whenever a run, the cluster
+or the policy changes, and at least once a minute. While nothing is due, the API server gets no request.
 
 A *slot* is one of --max-concurrent-runs. A run is `fresh` until it has a phase, and counts against the slots
 meanwhile. Another operator may serve these kinds too. A *deferral* says why an object is left to it: for at

@@ -1,7 +1,7 @@
 """Keeps a connection to the etcd of one EtcdConnection or EtcdCluster, and has that etcd's health measured.
 
 The controllers for the status, for compaction and for quota protection each use an `EtcdMonitor` per object.
-The monitors of one object share their connection through a pool. The measuring is in `_surveyor.py`.
+The monitors of one object share their connection through a pool. The measuring is in `surveyor.py`.
 
 Members come and go, Secrets are replaced, and a cluster can be restored under another ID. So the object and
 its Secrets are read again every ten minutes, and at once after a failure.

@@ -3,7 +3,8 @@
 A *survey* asks all members for their status, and a `Measurement` is the verdict on a survey. A *scrape* is a
 read of the members' /metrics. It costs more, so most surveys reuse the last one.
 
-`EtcdMonitor` in `etcd_monitor.py` owns the connection, and calls `Surveyor.measure` with it.
+`EtcdMonitor` in `etcd_monitor.py` owns the connection, and calls `Surveyor.measure` with it. Both ask
+`ShiftedPeriods` when their periodic work is due.
 """
 
 from __future__ import annotations

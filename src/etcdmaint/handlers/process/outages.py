@@ -1,6 +1,6 @@
 """Says whether a full etcd is being rescued, and which clusters' work must not be delayed for that.
 
-While the process lacks CPU time, routine work waits for a rescue. `runtime/_precedence.py` asks here.
+While the process lacks CPU time, routine work waits for a rescue. `handlers/runtime/precedence.py` asks here.
 """
 
 from __future__ import annotations

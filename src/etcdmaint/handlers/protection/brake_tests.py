@@ -7,7 +7,7 @@ watches how the flood behaves under a brake on that user. Each test goes through
     RUNNING -> STOPPED     The flood has stopped under the brake, perhaps by chance.
     STOPPED -> CAME_BACK   The flood is back after the brake has ended. The user may get a full-length brake.
 
-`BrakeTest` computes the state of one test. `BrakingStep` in `_braking_step.py` begins, updates and ends the
+`BrakeTest` computes the state of one test. `BrakingStep` in `braking_step.py` begins, updates and ends the
 tests.
 
 A *brake* (an EtcdBrake) denies new objects in its *scope*: a resource, perhaps narrowed to a namespace or user.

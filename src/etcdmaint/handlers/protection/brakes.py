@@ -5,7 +5,7 @@ namespace, field manager or user. The chart's admission *policy* enforces brakes
 the operator may brake. `status.brakes` has a *record* of each automatic brake, so that all replicas remember,
 also after a restart, which ones a person has lifted.
 
-`BrakingStep` and `LateBraking` call this to carry out what `protection/_floods/decision.py` has decided.
+`BrakingStep` and `LateBraking` call this to carry out what `protection/brakes/decision.py` has decided.
 
 A *flood* is a stream of new objects that is filling etcd. A brake is *lifted* if a person deletes it, and
 *withdrawn* if the operator gives it up. `policy.automatic` has the resources that the operator may brake.

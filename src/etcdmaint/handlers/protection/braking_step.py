@@ -3,10 +3,10 @@
 A *flood* is a stream of new objects of one resource that is filling etcd. A *brake* (an EtcdBrake) denies
 new objects in its *scope* for a while: a resource, perhaps narrowed to a namespace, field manager or user.
 Stored objects do not name their user, so the operator guesses the user, and tests the guess with a *test
-brake* of 20 seconds (see `_brake_tests.py`).
+brake* of 20 seconds (see `brake_tests.py`).
 
 `FloodController` in `floods.py` looks for floods, and then runs one `BrakingStep`. The step collects the
-facts, lets `decide` in `protection/_floods/decision.py` choose an action, and carries the action out.
+facts, lets `decide` in `protection/brakes/decision.py` choose an action, and carries the action out.
 
 `store` is what is remembered between passes. Its `watch` finds the floods, `brakes` reads and writes
 EtcdBrakes, and `tests` follows the brake tests. `braked` has the automatic brakes in force, each with its

@@ -2,7 +2,7 @@
 
 An *incident* is an entry of `status.incidents`, such as an early compaction or a rescue. The replica that saw
 it writes it, with or without the leader Lease. It changes only that field, by compare-and-swap, and merges its
-entries with those of other replicas. An EtcdCluster gets only the Events. `protection.py` calls the writer.
+entries with those of other replicas. An EtcdCluster gets only the Events. `protectors.py` calls the writer.
 """
 
 from __future__ import annotations

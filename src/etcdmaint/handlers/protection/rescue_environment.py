@@ -1,7 +1,7 @@
 """Gives the defragmentation run of a rescue its cluster, even while the Kubernetes API does not answer.
 
 A *rescue* frees space in a full etcd, which may be the API server's own. So each request here has a short
-timeout, and falls back to the last known answer. `protection.py` builds one environment for each object.
+timeout, and falls back to the last known answer. `protectors.py` builds one environment for each object.
 """
 
 from __future__ import annotations

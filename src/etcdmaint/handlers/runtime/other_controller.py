@@ -1,7 +1,8 @@
 """Recognizes from managedFields that another controller works on an EtcdDefrag or an EtcdDefragPolicy.
 
 Cozystack's etcd-operator serves the same kinds. It knows neither the fields that etcdmaint adds nor the lock in
-etcd, and it replaces the whole status. `authority.py` and `shared_object.py` use these functions.
+etcd, and it replaces the whole status. `authority.py` and `handlers/defrag/shared_object.py` use these
+functions.
 """
 
 from __future__ import annotations

@@ -1,8 +1,8 @@
 """Converts between the status of an EtcdDefrag and `RunState`, the state that a defragmentation run works with.
 
-`read_state` lets a new process resume a run, and `write_state` builds the status that `environment.py` writes.
-Nothing here sends a request. The older CRD of Cozystack's etcd-operator prunes some of our fields, so a run
-must be resumable from the fields that both CRDs have.
+`read_state` lets a new process resume a run, and `write_state` builds the status that
+`handlers/defrag/environment.py` writes. Nothing here sends a request. The older CRD of Cozystack's
+etcd-operator prunes some of our fields, so a run must be resumable from the fields that both CRDs have.
 """
 
 from __future__ import annotations

@@ -1,6 +1,6 @@
 """Checks whether the cluster serves reads and writes, with the same data on every member. Pure.
 
-`checks.run_checks` calls each function that takes a `Survey`.
+`checklist.run_checks` calls each function that takes a `Survey`.
 
 `survey.silent` are the members that gave no status, and `survey.unmeasured` the same without learners that have
 never started. `unless_missing` passes a check, unless there are such members: it is then "not checked".

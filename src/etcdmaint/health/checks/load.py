@@ -1,7 +1,7 @@
 """Describes what clients ask of a member, by the member's own metrics. Pure.
 
 A load is no fault: a large cluster has much of each kind. It is named only as the likely cause of a symptom
-that `health.symptoms` has found. Each kind has a threshold from which it stands out, and some have an estimate
+that `symptoms.py` has found. Each kind has a threshold from which it stands out, and some have an estimate
 of their memory.
 
 `Readings` has a member's latest metrics (`now`), and those from `seconds` earlier (`before`). With only one

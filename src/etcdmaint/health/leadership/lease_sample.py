@@ -1,6 +1,6 @@
 """Reads a bounded sample of a cluster's leases, and reads it again to see which are kept alive.
 
-`_leases` estimates from the sample what a change of leader costs. Only the leader knows when a lease
+`leases.py` estimates from the sample what a change of leader costs. Only the leader knows when a lease
 ends, and it lists its leases in that order. A sample has up to about 120 leases and 200 values.
 """
 

@@ -6,7 +6,7 @@
 - For quota protection, the smallest size of another member stands in for one that is not measured.
   If none is measured, the former members do: a restore, or a rollout of new nodes, can change every ID.
 
-`_disk.disk_of` applies the first three to a volume.
+`disk.disk_of` applies the first three to a volume.
 """
 
 from __future__ import annotations

@@ -1,7 +1,7 @@
 """Turns Secrets into what etcd's client needs, or says exactly which Secret and key is at fault.
 
 Secrets are read when a connection is made, and not kept. What a Secret holds never gets into
-a message: only its name, its key and what is wrong there. handlers/clusters/etcd_monitor.py reads them
+a message: only its name, its key and what is wrong there. handlers/monitor/etcd_monitor.py reads them
 again, so that a rotated one is used.
 """
 

@@ -1,8 +1,11 @@
-"""Sets, confirms and lifts EtcdBrakes, and reads the admission policy that enforces them.
+"""Sets, confirms, lifts and deletes EtcdBrakes, and reads the admission policy that enforces them.
 
 A *brake* makes the API server deny new objects of one resource for a while. Its *scope* names that resource,
 and perhaps a namespace and a user. An *automatic* brake is set by the operator. A *rescue* makes a full etcd
 writable again, by ending its alarm NOSPACE. Every request here may raise KubeError.
+
+A brake that has ended is deleted. It denies nothing, but still slows the API server, which converts each new
+object once for each brake.
 """
 
 from __future__ import annotations

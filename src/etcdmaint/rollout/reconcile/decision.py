@@ -6,14 +6,14 @@
 2. An administrator gives the file to each API server (`etcdmaint compression install`), which restarts with
    --min-compatibility-version=1.38 and compresses what it writes from then on. Before Kubernetes 1.38,
    gateways compress, by a policy that the operator writes to etcd whatever becomes of the file. The operator
-   migrates nothing for gateways: _advice.py names the command that does.
+   migrates nothing for gateways: advice.py names the command that does.
 3. With spec.migration.enabled, once all API servers have the file, the stored objects are written again, in the
-   order of _order.py: by a StorageVersionMigration where that is safe, and else by the command line.
+   order of order.py: by a StorageVersionMigration where that is safe, and else by the command line.
    Events are left to expire, and resources in another etcd are not migrated.
 4. Each old value stays until etcd is compacted. The operator waits for that.
 5. An EtcdDefrag gives the free pages back. Only now is etcd's file smaller.
 
-In _decision/, publishing.py has the rules of steps 1 and 2, and migration.py and resource.py the others.
+In this folder, publishing.py has the rules of steps 1 and 2, and migration.py and resource.py the others.
 Nothing here reads or writes. handlers/compression/controller.py calls `decide` with `seen`, the observation of
 one reconcile, and carries out the action. It repeats that until there is none. The actions of a migration are
 in handlers/compression/migration.py. The commands call `whose_turn` to learn whether they have to act.

@@ -1,7 +1,7 @@
 """Decides when a rewrite has the members defragmented, and predicts its batches by the same rules. Pure.
 
 A *rewrite* stores values again, compressed or uncompressed. Each new value takes room before a compaction frees
-the old one. So in a nearly full etcd it writes in *batches*, with a compaction after each. `_batches` carries
+the old one. So in a nearly full etcd it writes in *batches*, with a compaction after each. `batches` carries
 that out, and the commands print the prediction before they ask. `done` is the number of values written so far.
 
 All sizes are bytes. `usage.spare` is by how much the file is below the quota, so `quota - spare` is its size.

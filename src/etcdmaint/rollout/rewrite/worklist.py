@@ -3,7 +3,7 @@
 A *batch* is the writes between two compactions. Its compaction *copies* the other values on the pages that it
 frees, and those copies need room too. etcd's file is sorted by revision, so the values are taken oldest first:
 a compaction then frees whole pages, and copies little. A rewritten value moves to the end of the file, so one
-scan serves all batches. `_batches` and `_batch_plan` use the list.
+scan serves all batches. `batches.py` and `batch_plan.py` use the list.
 """
 
 from __future__ import annotations

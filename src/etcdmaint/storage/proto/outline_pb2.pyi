@@ -1,4 +1,4 @@
-# Only `storage._outline` reads these messages.
+# Only `purge/outline.py` reads these messages.
 from typing import Any
 
 def __getattr__(name: str) -> Any: ...

@@ -1,8 +1,8 @@
 """Writes many items without filling etcd: the loop that a migration, a rewrite and a purge share.
 
 A *portion* is what is written between two measurements of etcd. A *batch* (in the names here: a round) is the
-portions between two compactions. Each subclass says how it measures, writes and makes room; health/room.py says
-what fits.
+portions between two compactions. Each subclass says how it measures, writes and makes room; health/room/fit.py
+says what fits.
 """
 
 from __future__ import annotations

@@ -1,6 +1,6 @@
 """Estimates the sizes of the stored values, from a sample that is reused for ten minutes.
 
-health/room.py needs them to predict how much a compaction copies.
+health/room/fit.py needs them to predict how much a compaction copies.
 """
 
 from __future__ import annotations
