@@ -1,7 +1,7 @@
 """What objects may ask for, and how the accounts of several replicas become one."""
 
 from datetime import UTC, datetime, timedelta
-from functools import reduce
+from functools import partial, reduce
 from itertools import permutations
 
 import pytest
@@ -9,6 +9,8 @@ import pytest
 from etcdmaint.api.protection import Incident, IncidentCause, annotated_protection
 from etcdmaint.errors import InvalidInput
 from etcdmaint.protection.incidents import describe, with_incident
+
+add_incident = partial(with_incident, now=datetime(2026, 1, 2, tzinfo=UTC))
 
 
 def seen(kind, first, last, **more):
@@ -24,7 +26,7 @@ def test_replicas_tell_one_story_in_whatever_order_they_write():
         seen("NoSpace", 9, 20, blocked_seconds=1.2),
     ]
     for order in permutations(accounts):
-        (story,) = reduce(with_incident, order * 2, ())
+        (story,) = reduce(add_incident, order * 2, ())
         assert describe(story) == (
             "etcd refused writes (NOSPACE) for at least 21s. Rescued: disarmed NOSPACE. Members were "
             "blocked for 3.5s in all. 97 % of the latest bytes were configmaps in namespace shop, "
@@ -36,10 +38,10 @@ def test_a_series_of_compactions_is_one_incident_and_the_last_five_stay():
     series = [
         seen("EarlyCompaction", at, at, history_kept_seconds=500 - at) for at in (0, 200, 400)
     ]
-    (one,) = reduce(with_incident, series, ())
+    (one,) = reduce(add_incident, series, ())
     assert (one.duration, one.history_kept_seconds) == ("6m40s", 100)
     outages = [seen("NoSpace", 500 + 10 * n, 505 + 10 * n) for n in range(6)]
-    kept = reduce(with_incident, outages, (one,))
+    kept = reduce(add_incident, outages, (one,))
     assert [each.first_seen_at for each in kept] == [each.first_seen_at for each in outages[1:]]
 
 
