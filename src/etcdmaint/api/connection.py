@@ -59,22 +59,18 @@ class CredentialsSecretRef(SecretRef):
     password_key: str | None = None
 
 
-# Callers of the library may pass a plain SecretRef.
-_WIDENED = BeforeValidator(lambda ref: {"name": ref.name} if type(ref) is SecretRef else ref)
-
-
 class TlsSpec(Spec):
     """TLS to every member; without it the connection is in plaintext."""
 
     ca_secret_ref: CASecretRef
-    client_cert_secret_ref: Annotated[ClientCertSecretRef | None, _WIDENED] = None
+    client_cert_secret_ref: ClientCertSecretRef | None = None
     server_name: str | None = None
 
 
 class AuthSpec(Spec):
     """etcd's own users: the Secret has `username` (default root) and `password`."""
 
-    credentials_secret_ref: Annotated[CredentialsSecretRef, _WIDENED]
+    credentials_secret_ref: CredentialsSecretRef
     allow_plaintext_password: bool = False
 
 
