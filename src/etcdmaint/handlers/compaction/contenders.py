@@ -11,9 +11,9 @@ For each EtcdConnection or EtcdCluster:
 3. All participants of one object share a `Compactor`, which runs the rounds.
 
 In the leading replica, the controllers of `cluster_object.py` add a second participant, and report from the
-shared compactor. They need their own participant because they are public classes: another program may run them
-without this module's controllers, and they must compact there too. Two participants still give one round in an
-interval. But each of them reads the object before that round.
+shared compactor. They have their own connection, which the compactor can use if the other one fails or is
+denied. This module's participant outlasts a change of the Lease, so that such a change does not move a round.
+Two participants still give one round in an interval. But each of them reads the object before that round.
 """
 
 from __future__ import annotations
