@@ -265,7 +265,7 @@ async def test_06_a_revision_that_is_gone_is_told_by_the_api_server_too(stored: 
         await client.delete_range(b"/registry/other")
         await client.compact(revision, physical=True)
     access = await load_access(str(stored.plane.kubeconfig()))
-    server = ApiServerClient(access)
+    server = ApiServerClient(access, url="")
     async with AsyncExitStack() as stack:
         stack.push_async_callback(server.close)
         # Of a revision after its cache began, an API server may still answer from a snapshot in

@@ -28,7 +28,12 @@ async def test_it_is_waited_for_once_and_noticed_when_it_is_back(
     async with await ClusterClient.connect(seeds, access, **options) as cluster:
 
         async def down():
-            return [m.id for m in (await observe(cluster, timeout=5, accept_down=[gone.name])).down]
+            return [
+                m.id
+                for m in (
+                    await observe(cluster, timeout=5, accept_down=[gone.name], also_down=None)
+                ).down
+            ]
 
         access.absences.accepted = [gone.name]
         assert await down() == [gone_id]

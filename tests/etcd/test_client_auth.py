@@ -40,12 +40,12 @@ async def test_root_may_do_everything_and_everybody_else_is_told_what_is_missing
         await root.put(b"k", b"v")
         await root.defragment(30)
         await root.disarm(status.header.member_id, AlarmKind.NOSPACE)
-        await root.move_leader(status.header.member_id)
+        await root.move_leader(status.header.member_id, last_check=lambda: None)
     async with client_of(member, logged_in(tls, "jane", "jane's")) as jane:
         await jane.put(b"k", b"v")
         for forbidden in (
             jane.defragment(30),
-            jane.move_leader(status.header.member_id),
+            jane.move_leader(status.header.member_id, last_check=lambda: None),
         ):
             with pytest.raises(errors.PermissionDenied) as refused:
                 await forbidden

@@ -58,7 +58,7 @@ async def test_a_verified_member_is_talked_to_over_tls(secure, tls) -> None:
     """gRPC and /metrics both, with certificate and key from memory."""
     async with client_of(secure.members[0], Access(tls=tls_of(tls))) as client:
         status = await client.status()
-    found = await read_metrics(at(secure.members[0]), Access(tls=tls_of(tls)))
+    found = await read_metrics(at(secure.members[0]), Access(tls=tls_of(tls)), timeout=5.0)
     assert found.server_id == status.header.member_id
 
 
@@ -92,7 +92,7 @@ async def test_a_wrong_name_is_refused_and_a_server_name_override_names_the_righ
     access = Access(tls=tls_of(tls, server_name="etcd.example"))
     async with client_of(cluster.members[0], access) as client:
         await client.status()
-    assert (await read_metrics(at(cluster.members[0]), access)).server_id is not None
+    assert (await read_metrics(at(cluster.members[0]), access, timeout=5.0)).server_id is not None
 
 
 async def test_a_name_may_end_in_a_dot_that_the_certificate_lacks(etcd_cluster_factory, tmp_path):
@@ -102,7 +102,7 @@ async def test_a_name_may_end_in_a_dot_that_the_certificate_lacks(etcd_cluster_f
     access = Access(tls=tls_of(tls), address_map=AddressMap({dotted.target: at(member).target}))
     async with MemberClient(dotted, access) as client:
         status = await client.status()
-    assert (await read_metrics(dotted, access)).server_id == status.header.member_id
+    assert (await read_metrics(dotted, access, timeout=5.0)).server_id == status.header.member_id
 
 
 async def test_the_address_map_changes_where_it_dials_and_not_which_name_it_verifies(
@@ -118,7 +118,7 @@ async def test_the_address_map_changes_where_it_dials_and_not_which_name_it_veri
         endpoint = Endpoint(name, 2379, secure=True)
         async with MemberClient(endpoint, access) as client:
             await client.status()
-        assert (await read_metrics(endpoint, access)).server_id is not None
+        assert (await read_metrics(endpoint, access, timeout=5.0)).server_id is not None
     told = await refusal(Endpoint("bad", 2379, secure=True), access)
     assert "not valid for 'bad'" in str(told)
 

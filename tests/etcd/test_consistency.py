@@ -34,7 +34,7 @@ pytestmark = pytest.mark.etcd
 
 async def compared(*members, **options):
     async with await ClusterClient.connect([*map(at, members)], Access(), timeout=20) as client:
-        return await compare_members(client, timeout=20, **options)
+        return await compare_members(client, timeout=20, **{"skip": (), "thorough": True} | options)
 
 
 async def test_a_member_that_lost_writes_is_named_only_against_a_majority(etcd_cluster_factory):

@@ -89,7 +89,11 @@ class Operator:
         )
         intervals = CompressionIntervals()
         self.controller = compression_frames.FrameController(
-            deps, intervals, CompressionController(deps, intervals)
+            deps,
+            intervals,
+            CompressionController(
+                deps, intervals, migration_object="", control_plane_namespaces=()
+            ),
         )
         metadata = {"namespace": "ns", "name": "etcd", "uid": "u"}
         self.state = self.controller.on_update(

@@ -32,7 +32,7 @@ pytestmark = pytest.mark.etcd
 async def unchecked(given, access, connect=ClusterClient.connect):
     """Connect and compare, as every action does. A wait for a silent address would take half an hour."""
     async with asyncio.timeout(60), await connect(given, access, timeout=3600) as cluster:
-        return (await compare_members(cluster, timeout=3600)).unchecked
+        return (await compare_members(cluster, timeout=3600, skip=(), thorough=True)).unchecked
 
 
 async def test_a_command_waits_for_a_silent_address_once(etcd_cluster_factory):

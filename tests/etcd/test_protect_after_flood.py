@@ -10,6 +10,7 @@ import pytest
 from etcdmaint.clock import SystemClock
 from etcdmaint.compaction.election import wait_for_compaction
 from etcdmaint.defrag.run import Timing
+from etcdmaint.etcd.cluster import ClusterClient
 from etcdmaint.etcd.target import Target
 from etcdmaint.protection.brakes.decision import line
 from etcdmaint.protection.brakes.flood import Flood, Source
@@ -50,7 +51,7 @@ class Store:
         self.etcd = etcd
         self.clock, self.allowed, self.due = SkippingClock(), Protection(Retention(75, 10)), 0.0
         deps = rescue_dependencies(None, LoggedProgress("a"), self.clock, asyncio.Event(), Timing())
-        self.protector = Protector(deps, AsyncMock(return_value=None))
+        self.protector = Protector(deps, AsyncMock(return_value=None), ClusterClient.connect)
 
     async def wait(self, seconds):
         # etcd counts what was written when it commits, as it does for a hash.

@@ -23,7 +23,7 @@ async def test_a_restore_is_noticed_and_writes_and_crashes_are_not(
         for _ in range(writes):
             member.gateway.put(b"key", b"value")
         async with await connect(cluster) as client:
-            await sampler.sample(client, Target(seeds=()))
+            await sampler.sample(client, Target(seeds=()), everyone=False)
         return sampler.restores
 
     assert [await restores_after(n) for n in (0, 200)] == [0, 0]

@@ -60,7 +60,9 @@ async def _move_and_compact(client, members, outcome):
         with contextlib.suppress(EtcdError):
             status = await client.client(members[0].id).status()
             target = next(member.id for member in members if member.id != status.leader)
-            await client.client(status.leader).move_leader(target, timeout=2)
+            await client.client(status.leader).move_leader(
+                target, timeout=2, last_check=lambda: None
+            )
             outcome.leader_changes += 1
             older, revision = revision, status.header.revision
             await client.client(target).compact(older, timeout=2)
@@ -81,7 +83,12 @@ async def survey_under_load(cluster, surveys):
             moves = group.create_task(_move_and_compact(client, steady, outcome))
             while outcome.surveys < surveys or not outcome.leader_changes:
                 found = await take_survey(
-                    client, asyncio.sleep(0), now=time.time(), timeout=10, count_keys=True
+                    client,
+                    asyncio.sleep(0),
+                    now=time.time(),
+                    timeout=10,
+                    count_keys=True,
+                    quota_bytes=None,
                 )
                 revisions = [status.header.revision for _, _, status in found.answers()]
                 outcome.surveys += 1

@@ -50,7 +50,7 @@ def why_kept(
     observation: Observation,
     quotas: Mapping[int, int | None],
     *,
-    quota_field: str = "quotaBackendBytes",
+    quota_field: str,
     full_size: int,
 ) -> str:
     """Return why NOSPACE must stay armed, or "" if it may be disarmed.

@@ -61,7 +61,7 @@ class LogReading:
     puts: int = 0
     stored: int | None = None
 
-    def log(self, heap_goal: int, keys: int = 0) -> RaftLog:
+    def log(self, heap_goal: int, keys: int) -> RaftLog:
         """Return the log of a member with so many `keys`, whose heap may grow to `heap_goal`.
 
         Go lets the heap grow to twice its live data. That data has the whole log before 3.6, and later the

@@ -61,7 +61,7 @@ class Budget:
         return self._small + self._large + self._stalled
 
     def reserve(
-        self, size: int, allow: Callable[[int], None], progress: Callable[[], object] | None = None
+        self, size: int, allow: Callable[[int], None], progress: Callable[[], object] | None
     ) -> Reservation:
         """Call `allow` once there is room for so many bytes, which may be now."""
         room = Reservation(size, allow, progress=progress)

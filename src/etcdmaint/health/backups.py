@@ -60,7 +60,7 @@ def backup_of_any(answers: Iterable[BackupState]) -> BackupState:
 
 
 async def ask_for_backups(
-    cluster: ClusterClient, member_ids: Collection[int], commit: Commit | None = None
+    cluster: ClusterClient, member_ids: Collection[int], commit: Commit | None
 ) -> dict[int, BackupState]:
     """Return the backup state of each member whose /metrics can be read.
 

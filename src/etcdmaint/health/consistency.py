@@ -97,9 +97,9 @@ async def compare_members(
     cluster: ClusterClient,
     *,
     timeout: float,
-    skip: Collection[int] = (),
+    skip: Collection[int],
     names: Mapping[int, str] | None = None,
-    thorough: bool = True,
+    thorough: bool,
     leaderless: Collection[int] = (),
 ) -> Comparison:
     """Compare the voters and all given endpoints, except the members in `skip`. Raises no EtcdError.

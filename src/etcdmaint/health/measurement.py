@@ -106,7 +106,7 @@ def unreachable(error: EtcdmaintError) -> Measurement:
     )
 
 
-def measurement_of(survey: Survey, *, of_same_metrics: Sequence[Check] = ()) -> Measurement:
+def measurement_of(survey: Survey, *, of_same_metrics: Sequence[Check]) -> Measurement:
     """Return the conditions, the members and the checks of a survey; `of_same_metrics` as in `run_checks`."""
     observation = survey.observation
     defragmenting = [

@@ -115,7 +115,7 @@ async def observe(
     metrics_timeout: float | None = None,
     names: Mapping[int, str] | None = None,
     accept_down: Collection[str] = (),
-    also_down: Callable[[Mapping[int, MemberStatus | EtcdError]], Collection[str]] | None = None,
+    also_down: Callable[[Mapping[int, MemberStatus | EtcdError]], Collection[str]] | None,
     late_pages: Mapping[int, float] | None = None,
 ) -> Observation:
     """Read the member list, every member's Status and, with `metrics_timeout`, its activity.

@@ -123,8 +123,8 @@ async def take_survey(
     *,
     now: float,
     timeout: float,
-    quota_bytes: int | None = None,
-    count_keys: bool = False,
+    quota_bytes: int | None,
+    count_keys: bool,
     previous: Survey | None = None,
 ) -> Survey:
     """Ask all members at once, and return the survey. Raises no EtcdError.

@@ -44,9 +44,7 @@ class TimedReads:
         return max(self.round_trip, min(self.usual_trip, _QUEUED * self.round_trip))
 
 
-async def time_reads(
-    cluster: ClusterClient, seconds: float, every: float = EVERY
-) -> dict[int, TimedReads]:
+async def time_reads(cluster: ClusterClient, seconds: float, every: float) -> dict[int, TimedReads]:
     """Read one key at each voter, `every` so many seconds, for so many `seconds`. Raises no EtcdError."""
     tasks = {}
     async with TaskGroup() as group:

@@ -35,7 +35,7 @@ _CONFIGURATION = ("namespace", "name")
 class StateGauge(GaugeMetricFamily):
     """A gauge of what exists, declared like a `Gauge`."""
 
-    def __init__(self, name: str, documentation: str, labels: Sequence[str] = ()) -> None:
+    def __init__(self, name: str, documentation: str, labels: Sequence[str]) -> None:
         super().__init__(name, documentation, labels=labels)
 
     def show(self, value: float | datetime | None, *labels: str) -> None:

@@ -87,7 +87,7 @@ def show_volumes(
     sampler: Sampler,
     volumes: Volumes,
     *labels: str,
-    pages: Mapping[int, MemberMetrics | None] | None = None,
+    pages: Mapping[int, MemberMetrics | None] | None,
 ) -> None:
     """Show how full the volumes are that fill before the quota. `pages` are the members' /metrics."""
     observation = sampler.observation

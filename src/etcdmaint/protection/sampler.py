@@ -88,7 +88,7 @@ class Sampler:
         target: Target,
         *,
         urgent: bool = False,
-        everyone: bool = False,
+        everyone: bool,
     ) -> MemberStatus:
         """Take a sample, and return the status of the fullest voter. Raises EtcdError if none answers.
 

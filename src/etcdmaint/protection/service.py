@@ -49,8 +49,8 @@ class ProtectionService:
         *,
         find_cause: FindCause,
         compactors: Compactors,
-        interval: float = 0.0,
-        connect: Connect = ClusterClient.connect,
+        interval: float,
+        connect: Connect,
     ) -> None:
         self.protector = Protector(deps, find_cause, connect)
         self.watch = FloodWatch(deps.clock)

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from functools import partial
+
 from etcdmaint.defrag.alarms import why_kept
 from etcdmaint.defrag.rule import UNKNOWN_QUOTA
 from etcdmaint.errors import RPCTimeout
@@ -11,14 +13,16 @@ from tests.unit.health.observations import MIB, member, observation, status, wit
 NOSPACE = Alarm(2, AlarmKind.NOSPACE)
 QUOTAS: dict[int, int | None] = dict.fromkeys((1, 2, 3, 4), 1000 * MIB)
 
+why_armed = partial(why_kept, quota_field="quotaBackendBytes", full_size=0)
+
 
 def test_exactly_nine_tenths_is_enough_and_a_byte_more_is_not() -> None:
-    assert not why_kept([NOSPACE], with_status(3, db_size=900 * MIB), QUOTAS, full_size=0)
-    assert "m3" in why_kept([NOSPACE], with_status(3, db_size=900 * MIB + 1), QUOTAS, full_size=0)
+    assert not why_armed([NOSPACE], with_status(3, db_size=900 * MIB), QUOTAS)
+    assert "m3" in why_armed([NOSPACE], with_status(3, db_size=900 * MIB + 1), QUOTAS)
 
 
 def test_the_reason_says_which_member_is_over_by_how_much() -> None:
-    kept = why_kept([NOSPACE], with_status(3, db_size=950 * MIB), QUOTAS, full_size=0)
+    kept = why_armed([NOSPACE], with_status(3, db_size=950 * MIB), QUOTAS)
     assert "m3" in kept
     assert "50Mi" in kept
 
@@ -26,12 +30,12 @@ def test_the_reason_says_which_member_is_over_by_how_much() -> None:
 def test_an_unreadable_voter_counts_as_over_an_unreadable_learner_does_not() -> None:
     silent = RPCTimeout("no answer")
     voter = observation(statuses={**observation().statuses, 3: silent})
-    assert why_kept([NOSPACE], voter, QUOTAS, full_size=0)
+    assert why_armed([NOSPACE], voter, QUOTAS)
     learner = observation(
         members=(*observation().members, member(4, is_learner=True)),
         statuses={**observation().statuses, 4: silent},
     )
-    assert not why_kept([NOSPACE], learner, QUOTAS, full_size=0)
+    assert not why_armed([NOSPACE], learner, QUOTAS)
 
 
 def test_a_reachable_learner_over_its_quota_keeps_the_alarm() -> None:
@@ -39,12 +43,12 @@ def test_a_reachable_learner_over_its_quota_keeps_the_alarm() -> None:
         members=(*observation().members, member(4, is_learner=True)),
         statuses={**observation().statuses, 4: status(4, db_size=950 * MIB, is_learner=True)},
     )
-    assert why_kept([NOSPACE], seen, QUOTAS, full_size=0)
+    assert why_armed([NOSPACE], seen, QUOTAS)
 
 
 def test_nothing_is_disarmed_while_corrupt_is_armed() -> None:
     """CORRUPT is never disarmed, and NOSPACE not beside it."""
-    assert "CORRUPT" in why_kept(
+    assert "CORRUPT" in why_armed(
         [NOSPACE, Alarm(3, AlarmKind.CORRUPT)], observation(), QUOTAS, full_size=0
     )
 
@@ -52,15 +56,15 @@ def test_nothing_is_disarmed_while_corrupt_is_armed() -> None:
 def test_corrupt_counts_by_whoever_tells_of_it() -> None:
     """The alarm RPC, or a member's Status."""
     seen = with_status(3, errors=("memberID:3 alarm:CORRUPT ",))
-    assert why_kept([NOSPACE], seen, QUOTAS, full_size=0)
+    assert why_armed([NOSPACE], seen, QUOTAS)
 
 
 def test_a_member_without_a_quota_is_never_over() -> None:
     quotas = {**QUOTAS, 3: None}
-    assert not why_kept([NOSPACE], with_status(3, db_size=5000 * MIB), quotas, full_size=0)
+    assert not why_armed([NOSPACE], with_status(3, db_size=5000 * MIB), quotas)
 
 
 def test_a_quota_that_nobody_tells_keeps_the_alarm_and_says_where_to_state_it() -> None:
     """2 GiB is a guess, and a healthy cluster may have 8."""
-    kept = why_kept([NOSPACE], observation(), {**QUOTAS, 2: UNKNOWN_QUOTA}, full_size=0)
+    kept = why_armed([NOSPACE], observation(), {**QUOTAS, 2: UNKNOWN_QUOTA})
     assert "the quota of member m2 is not known: set quotaBackendBytes" in kept

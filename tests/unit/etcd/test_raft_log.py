@@ -9,16 +9,16 @@ MIB, MB = 1 << 20, 10**6
 
 
 def test_without_a_snapshot_the_log_is_all_that_was_logged():
-    assert LogReading(900 * MIB).log(1900 * MIB) == RaftLog(900 * MIB, 900 * MIB, 900 * MIB)
+    assert LogReading(900 * MIB).log(1900 * MIB, keys=0) == RaftLog(900 * MIB, 900 * MIB, 900 * MIB)
 
 
 def test_the_heap_shows_the_log_from_before_a_restart():
-    assert LogReading(MIB).log(2128 * MIB).at_most == 1000 * MIB
+    assert LogReading(MIB).log(2128 * MIB, keys=0).at_most == 1000 * MIB
 
 
 @pytest.mark.parametrize(("stored", "at_most"), [(None, 2128), (9000 * MIB, 1064)])
 def test_after_a_snapshot_the_heap_bounds_the_log(stored, at_most):
-    log = LogReading(9000 * MIB, snapshots=8, stored=stored).log(2128 * MIB)
+    log = LogReading(9000 * MIB, snapshots=8, stored=stored).log(2128 * MIB, keys=0)
     assert log == RaftLog(9000 * MIB, 1000 * MIB, at_most * MIB)
 
 
@@ -27,7 +27,9 @@ def test_the_index_of_many_keys_is_not_taken_for_a_log_that_piles_up():
 
 
 def test_the_log_after_a_snapshot_is_no_longer_than_all_that_was_logged():
-    assert LogReading(5 * MIB, snapshots=1).log(2128 * MIB) == RaftLog(5 * MIB, 5 * MIB, 5 * MIB)
+    assert LogReading(5 * MIB, snapshots=1).log(2128 * MIB, keys=0) == RaftLog(
+        5 * MIB, 5 * MIB, 5 * MIB
+    )
 
 
 @pytest.mark.parametrize(
@@ -65,4 +67,4 @@ def test_the_page_has_the_counters(version, twice):
         "go_memstats_next_gc_bytes 1.2e+03\n"
     )
     assert found.log_reading == LogReading(700, 2, stored=300 if twice else None)
-    assert (found.heap_goal, found.log) == (1200, found.log_reading.log(1200))
+    assert (found.heap_goal, found.log) == (1200, found.log_reading.log(1200, keys=0))

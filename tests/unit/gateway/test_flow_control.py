@@ -173,10 +173,10 @@ async def test_a_member_that_closes_after_its_answers_cuts_none_off() -> None:
 
 def test_no_message_waits_for_ever_while_smaller_ones_overtake() -> None:
     budget, allowed = relay.Budget(), []
-    held = [budget.reserve(1 << 20, lambda _: None) for _ in range(4)]
-    budget.reserve(3 << 20, allowed.append)
+    held = [budget.reserve(1 << 20, lambda _: None, progress=None) for _ in range(4)]
+    budget.reserve(3 << 20, allowed.append, progress=None)
     for _ in range(10):
-        held.append(budget.reserve(1 << 20, lambda _: None))
+        held.append(budget.reserve(1 << 20, lambda _: None, progress=None))
         budget.release(held.pop(0))
     assert allowed == [3 << 20]
 

@@ -342,7 +342,9 @@ def test_configurations_are_counted_by_condition_and_their_values_by_form() -> N
     }
     other = {"conditions": [{"type": "Valid", "status": "True"}]}
     deps: Any = None
-    controller = CompressionController(deps, CompressionIntervals())
+    controller = CompressionController(
+        deps, CompressionIntervals(), migration_object="", control_plane_namespaces=()
+    )
     known(controller, "etcd", status=counted)
     known(controller, "etcd", "team-b", status=other)
     with shown(controller.show_metrics) as value:

@@ -19,7 +19,7 @@ async def objection(statuses, **options):
         statuses=AsyncMock(return_value=statuses),
     )
     try:
-        judge(await observe(cluster, timeout=5, **options))
+        judge(await observe(cluster, timeout=5, also_down=None, **options))
     except ClusterNotHealthy as error:
         return error.reason
     return None

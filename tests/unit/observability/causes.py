@@ -147,7 +147,7 @@ def loses_members(count, *, is_full=False):
             members=looks.MEMBERS, statuses=dict.fromkeys((1, 2, 3), error) | answers
         )
         survey = Survey(cluster_id=9, observation=seen, read_error=error if count > 1 else None)
-        found = it.etcd.measurement = measurement_of(survey)
+        found = it.etcd.measurement = measurement_of(survey, of_same_metrics=())
         # These members differ in quota and release.
         found.checks = tuple(each for each in found.checks if not each.name.startswith("Same"))
         found.alarms = frozenset([AlarmKind.NOSPACE] * is_full)

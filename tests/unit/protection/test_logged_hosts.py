@@ -31,6 +31,7 @@ def test_each_member_is_logged_once_with_the_origin_of_its_sizes(monkeypatch):
             find_cause=AsyncMock(return_value=None),
             compactors=Mock(),
             connect=scene.connect,
+            interval=0.0,
         )
         for _ in range(3):
             await service._step()

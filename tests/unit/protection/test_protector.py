@@ -17,6 +17,7 @@ from etcdmaint.errors import (
     UnknownCluster,
     WrongMember,
 )
+from etcdmaint.etcd.cluster import ClusterClient
 from etcdmaint.etcd.metrics import MemberMetrics
 from etcdmaint.etcd.target import Target
 from etcdmaint.etcd.transport.access import Access
@@ -37,7 +38,7 @@ async def test_a_quota_that_the_first_scrape_missed_is_known_at_the_next_sample(
     cluster.metrics.side_effect = [None, MemberMetrics(quota=QUOTA)]
     sampler = Sampler(clock)
     for _ in range(4):
-        await sampler.sample(cluster, TARGET)
+        await sampler.sample(cluster, TARGET, everyone=False)
         await clock.advance(15)
     assert (sampler.sizes[1].quota, cluster.metrics.await_count) == (QUOTA, 2)
 
@@ -48,14 +49,14 @@ async def test_a_quota_that_a_quick_restart_has_raised_is_known_at_the_next_samp
         cluster = cluster_of(using(10, db_size_quota=0, raft_term=term))
         cluster.metrics.return_value = MemberMetrics(quota=quota)
         for _ in range(10):
-            await sampler.sample(cluster, TARGET)
+            await sampler.sample(cluster, TARGET, everyone=False)
             assert (sampler.sizes[1].quota, cluster.metrics.await_count) == (quota, 1)
 
 
 @pytest.mark.parametrize(("percent", "followed"), [(50, 2), (60, 1)])
 async def test_the_leader_is_followed_unless_another_member_is_fuller(percent, followed):
     cluster = cluster_of(using(percent, 1, leader=2), using(50, 2, leader=2))
-    found = await Sampler(FakeClock()).sample(cluster, TARGET)
+    found = await Sampler(FakeClock()).sample(cluster, TARGET, everyone=False)
     assert found.header.member_id == followed
 
 
@@ -74,7 +75,7 @@ async def test_a_step_that_large_values_keep_small_is_followed_by_the_next_at_on
     clock = FakeClock(stepped=True)
     deps = protector.rescue_dependencies(None, Mock(), clock, asyncio.Event(), Timing())
     one, allowed = (
-        protector.Protector(deps, AsyncMock(return_value=None)),
+        protector.Protector(deps, AsyncMock(return_value=None), ClusterClient.connect),
         protector.Protection(Retention(1, 1)),
     )
     for percent in range(78, 82):
@@ -94,7 +95,7 @@ async def test_the_copies_of_another_compactor_are_not_taken_for_writes(
 ):
     clock = FakeClock(stepped=True)
     deps = protector.rescue_dependencies(None, Mock(), clock, asyncio.Event(), Timing())
-    one = protector.Protector(deps, AsyncMock())
+    one = protector.Protector(deps, AsyncMock(), ClusterClient.connect)
     before = MemberMetrics(compactions_begun=0, compactions=0, puts=0, put_bytes=0)
     after = MemberMetrics(compactions_begun=begun, compactions=ended, puts=7, put_bytes=written)
     for percent, metrics in ((80, before), (87, after)):
@@ -116,7 +117,9 @@ async def test_a_compaction_that_is_refused_does_not_load_etcd_at_every_sample(m
     monkeypatch.setattr(prevention.Contents, "values", AsyncMock(return_value=values))
     clock = FakeClock(stepped=True)
     deps = protector.rescue_dependencies(None, Mock(), clock, asyncio.Event(), Timing())
-    one, reasons, urgent = protector.Protector(deps, find_cause), [], []
+    one = protector.Protector(deps, find_cause, ClusterClient.connect)
+    reasons = []
+    urgent = []
     for percent in range(80, 96):
         await one.step(cluster_of(using(percent)), TARGET, protector.Protection(Retention(1, 1)))
         reasons.append(one.condition.reason)
@@ -217,7 +220,9 @@ async def test_the_promise_is_judged_by_the_size_after_a_compaction(
 async def test_a_stated_quota_that_the_samples_contradict_is_not_believed(samples, believed):
     sampler, stated = Sampler(FakeClock()), replace(TARGET, quota_bytes=QUOTA)
     for percent, errors in samples:
-        await sampler.sample(cluster_of(using(percent, db_size_quota=0, errors=errors)), stated)
+        await sampler.sample(
+            cluster_of(using(percent, db_size_quota=0, errors=errors)), stated, everyone=False
+        )
     assert (sampler.sizes[1].quota == QUOTA, sampler.believed(stated) == stated) == (believed,) * 2
     corrected = replace(TARGET, quota_bytes=2 * QUOTA)
     assert sampler.believed(corrected) == corrected
@@ -230,7 +235,7 @@ async def test_one_file_at_the_stated_quota_explains_the_alarm():
             using(40, member_id, db_size=size, db_size_quota=0, errors=errors)
             for member_id, size in ((1, QUOTA // 2), (2, QUOTA), (3, QUOTA * 4 // 5))
         )
-        await sampler.sample(cluster_of(*members), stated)
+        await sampler.sample(cluster_of(*members), stated, everyone=False)
     assert sampler.alarms
     assert sampler.believed(stated) == stated
 

@@ -7,6 +7,7 @@ from unittest.mock import AsyncMock, Mock
 import pytest
 
 from etcdmaint.defrag.run import Timing
+from etcdmaint.etcd.cluster import ClusterClient
 from etcdmaint.protection.protector import IDLE_PAUSE, Protection, Protector, rescue_dependencies
 from etcdmaint.protection.sampler import Sampler
 from tests.unit.clock import FakeClock
@@ -24,7 +25,7 @@ def bumped(percent, raft_index, **changes):
 async def test_a_bumped_revision_is_no_burst_and_a_burst_is_no_restore(raft_index, restored):
     clock = FakeClock(stepped=True)
     deps = rescue_dependencies(None, Mock(), clock, asyncio.Event(), Timing())
-    one = Protector(deps, AsyncMock())
+    one = Protector(deps, AsyncMock(), ClusterClient.connect)
     for cluster in (cluster_of(using(10)), cluster_of(using(20)), bumped(15, raft_index)):
         await clock.advance(IDLE_PAUSE)
         await one.step(cluster, TARGET, Protection())
@@ -34,5 +35,5 @@ async def test_a_bumped_revision_is_no_burst_and_a_burst_is_no_restore(raft_inde
 async def test_a_bumped_revision_does_not_contradict_the_stated_quota():
     sampler, stated = Sampler(FakeClock()), replace(TARGET, quota_bytes=QUOTA)
     for cluster in (cluster_of(using(101, db_size_quota=0)), bumped(50, 4, db_size_quota=0)):
-        await sampler.sample(cluster, stated)
+        await sampler.sample(cluster, stated, everyone=False)
     assert (sampler.contradiction, sampler.sizes[1].quota) == ("", QUOTA)

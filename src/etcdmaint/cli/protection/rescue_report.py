@@ -208,7 +208,7 @@ def refused_for_room(refusal: RunOver, findings: Findings, flags: str) -> Rescue
 
 def result_of(
     rescued: Rescued,
-    largest: tuple[ScannedResource, ...] = (),
+    largest: tuple[ScannedResource, ...],
     *,
     with_brake: bool = False,
     profile: str = "",

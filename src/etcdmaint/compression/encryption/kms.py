@@ -114,7 +114,7 @@ class Plugin:
     Nothing is dialled before the first call. `before_call` gets the name of each method, and may block.
     """
 
-    def __init__(self, provider: Kms, *, before_call: Callable[[str], None] | None = None) -> None:
+    def __init__(self, provider: Kms, *, before_call: Callable[[str], None] | None) -> None:
         self._api = _V1 if provider.version == 1 else "v2"
         self._before_call = before_call
         self.name = provider.name

@@ -44,7 +44,7 @@ class ClusterConnection:
         self,
         timeout: float,
         observer: RpcObserver | None,
-        connect: Connect = ClusterClient.connect,
+        connect: Connect,
     ) -> None:
         self._timeout = timeout
         self._observer = observer
@@ -310,7 +310,7 @@ class ClusterView(ClusterConnection):
             if self._deps.presence and not comparison.unchecked:
                 self._deps.presence.counted_at = self.counted_at
 
-    async def settled(self, *, at_once: bool = False) -> None:
+    async def settled(self, *, at_once: bool) -> None:
         """Raise ClusterNotHealthy unless every voter has caught up in several samples in a row.
 
         With `at_once`, there is no sleep between the samples.

@@ -123,7 +123,7 @@ class Schedule:
 
 
 @lru_cache(maxsize=1024)
-def parse_schedule(cron: str, timezone: str = "") -> Schedule:
+def parse_schedule(cron: str, timezone: str) -> Schedule:
     """Read the fields `cron` and `timezone`; no zone is UTC. Raises InvalidInput, naming the field."""
     zone = _zone(timezone)
     text = " ".join(cron.lower().split())

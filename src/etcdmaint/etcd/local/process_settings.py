@@ -20,7 +20,7 @@ def flags_of(process: Path) -> dict[str, str]:
     return parse_flags([f"-{w}" if w[:1] == "-" and w[1:2].isalpha() else w for w in words])
 
 
-def etcd_settings(process: Path, config_file: PurePath | None = None) -> dict[str, str]:
+def etcd_settings(process: Path, config_file: PurePath | None) -> dict[str, str]:
     """Return what is set by flags and variables, or by the configuration file, beside which etcd ignores those.
 
     `config_file` is the file of an etcd that runs within another program. What cannot be read is left out.

@@ -21,7 +21,7 @@ _RESERVE = 1 << 30
 
 
 @contextmanager
-def spooled(chunks: Iterable[bytes], size: int = 0) -> Iterator[IO[bytes]]:
+def spooled(chunks: Iterable[bytes], size: int) -> Iterator[IO[bytes]]:
     """Copy a stream of `size` bytes (0 if unknown) to a temporary file, and yield that file.
 
     Raises InvalidInput if the disk has no room for it.

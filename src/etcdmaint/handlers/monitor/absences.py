@@ -44,7 +44,7 @@ class AbsenceLog:
     """
 
     def __init__(
-        self, post: Callable[[Severity, str, str], None], stored: tuple[Absence, ...] = ()
+        self, post: Callable[[Severity, str, str], None], stored: tuple[Absence, ...]
     ) -> None:
         self.absences = stored
         self._post = post

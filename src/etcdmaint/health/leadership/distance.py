@@ -67,7 +67,7 @@ def distant_leader(
     metrics: Mapping[int, MemberMetrics | None],
     voters: Collection[int],
     leader: int,
-    reads: Iterable[TimedReads] = (),
+    reads: Iterable[TimedReads],
 ) -> DistantLeader | None:
     """Return the leader's distance if another voter is markedly nearer to a majority, else None.
 

@@ -146,7 +146,7 @@ def copied_beside(largest: int) -> int:
     return max(NEIGHBORS * largest, PAGE)
 
 
-def deletable(values: ValueSizes, free: float, wanted: int, *, snapshot: bool = False) -> int:
+def deletable(values: ValueSizes, free: float, wanted: int, *, snapshot: bool) -> int:
     """Return how many of the `wanted` revisions one compaction can delete within `free` bytes."""
     fitting = 0
     too_many = wanted + 1

@@ -33,7 +33,7 @@ def parse_url(text: str, field: str, schemes: Sequence[str]) -> SplitResult:
     raise InvalidInput(field, f"must be a URL with one of the schemes {', '.join(schemes)}")
 
 
-def proxy_for(server: str, configured: str | None = None) -> SplitResult | None:
+def proxy_for(server: str, configured: str | None) -> SplitResult | None:
     """Return the proxy for the server's URL, or None for a direct connection. Raises InvalidInput."""
     if configured:
         return parse_url(configured, "proxy-url", PROXY_SCHEMES)

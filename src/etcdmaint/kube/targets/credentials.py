@@ -50,9 +50,7 @@ class SecretData:
         return text
 
 
-async def read_secret(
-    api: KubeApi, namespace: str, name: str, *, if_denied: str = ""
-) -> SecretData:
+async def read_secret(api: KubeApi, namespace: str, name: str, *, if_denied: str) -> SecretData:
     """Read a Secret. `if_denied` follows the API server's refusal, which names the user and the right.
 
     Raises CredentialsUnavailable, or KubeError when the API does not answer.

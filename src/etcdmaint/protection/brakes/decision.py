@@ -43,7 +43,7 @@ _EARLIEST = 0.75
 FLOOD_EPISODE_SHARE = 0.70
 
 
-def line(pace: float, takeover: float = math.inf, copied: float = 0.0) -> float:
+def line(pace: float, takeover: float, copied: float) -> float:
     """Return the share of the quota from which a flood is braked, between 75 and 88 %.
 
     `pace` is the share that the flood adds each second. It may go on unbraked for 30 seconds after an API

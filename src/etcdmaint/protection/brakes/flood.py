@@ -179,7 +179,7 @@ class Inflow:
     prove a flood. A *step* is a growth by 1 % of the quota.
     """
 
-    def __init__(self, resource: str, prefix: bytes, quota: int, *, is_object: bool = True) -> None:
+    def __init__(self, resource: str, prefix: bytes, quota: int, *, is_object: bool) -> None:
         self.resource = resource
         self.prefix = prefix
         self.grown = 0.0

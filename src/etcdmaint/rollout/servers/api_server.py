@@ -39,7 +39,7 @@ class ListExpired(EtcdmaintError):
 class ApiServerClient:
     """A client of one API server, at `url` or else at the address in the kubeconfig."""
 
-    def __init__(self, access: ApiAccess, url: str = "") -> None:
+    def __init__(self, access: ApiAccess, url: str) -> None:
         access = access.at(url)
         self.url = access.server
         self._api = KubeApi(access, timeout=60.0)

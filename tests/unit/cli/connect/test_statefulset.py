@@ -601,7 +601,7 @@ def test_grpc_and_metrics_verify_the_pods_certificate_through_a_socket(
         context.load_cert_chain(*SERVER.write(tmp_path, "server"))
         async with await asyncio.start_server(serve, "127.0.0.1", 0, ssl=context) as server:
             hosting.ports["etcd-0"] = server.sockets[0].getsockname()[1]
-            assert (await read_metrics(target.seeds[0], target.access)).has_leader
+            assert (await read_metrics(target.seeds[0], target.access, timeout=5.0)).has_leader
         member = grpc.aio.server()
         credentials = grpc.ssl_server_credentials([(SERVER.key, SERVER.certificate)])
         hosting.ports["etcd-0"] = member.add_secure_port("127.0.0.1:0", credentials)

@@ -85,7 +85,7 @@ def test_an_alarm_that_stays_leads_to_the_steps_for_a_deletion(
 ) -> None:
     """`diagnose` knows what can be deleted now."""
     rescued = Rescued(Ending.ALARM_LEFT, "AlarmArmed", "NOSPACE stays armed")
-    assert _finish(result_of(rescued), "table") == 4
+    assert _finish(result_of(rescued, largest=()), "table") == 4
     told = capsys.readouterr()
     assert "delete what is not needed, then run this again. `etcdmaint diagnose` has" in told.err
 
@@ -112,7 +112,7 @@ def test_a_terminal_is_told_the_alarm_once_and_the_members_only_if_one_is_specia
         ),
     )
     state = RunState(phase=Phase.COMPLETE, message="The sum", rows=rows, notes=(note, "A warning"))
-    result = result_of(Rescued(ending, "", message, sweeps=(RunResult(state, ending),)))
+    result = result_of(Rescued(ending, "", message, sweeps=(RunResult(state, ending),)), largest=())
     _finish(result, "table")
     told = "".join(capsys.readouterr())
     assert (told.count("NOSPACE"), "OUTCOME" in told) == (1, bool(reason))

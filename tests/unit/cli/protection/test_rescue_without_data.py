@@ -57,7 +57,9 @@ def test_an_etcd_that_exits_after_the_plan_leads_to_diagnose(model, monkeypatch)
     ("reason", "is_named"), [("ConnectionLost", True), ("AuthenticationFailed", False)]
 )
 def test_only_silence_leads_to_diagnose(reason, is_named):
-    result = result_of(Rescued(Ending.FAILED, reason, "it failed"), flags="--profile=k3s")
+    result = result_of(
+        Rescued(Ending.FAILED, reason, "it failed"), flags="--profile=k3s", largest=()
+    )
     assert (WITH_PROFILE in result.advice) == is_named
 
 

@@ -555,7 +555,7 @@ def test_a_plugin_that_ends_well_and_answers_nothing_is_unavailable() -> None:
         server.add_insecure_port(f"unix:{folder}/kms.sock")
         server.start()
         provider = Kms(2, "vault", f"{folder}/kms.sock", 3.0)
-        plugin = Plugin(provider)
+        plugin = Plugin(provider, before_call=None)
         try:
             with pytest.raises(KmsUnavailable, match="answers Status with nothing"):
                 plugin.status()

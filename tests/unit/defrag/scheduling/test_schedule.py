@@ -62,7 +62,7 @@ def test_seven_is_sunday() -> None:
 )
 def test_a_schedule_that_cannot_be_kept_is_refused(cron: str, says: str) -> None:
     with pytest.raises(InvalidInput, match=says) as caught:
-        parse_schedule(cron)
+        parse_schedule(cron, timezone="")
     assert caught.value.field == "cron"
 
 

@@ -57,7 +57,8 @@ def measured(
             observation=with_busy,
             read_error=probe_error,
             quota_bytes=quota_bytes,
-        )
+        ),
+        of_same_metrics=(),
     )
 
 
@@ -80,4 +81,4 @@ def look(
 
 def obj(measurement: Measurement, now: datetime = NOW) -> dict[str, Any]:
     bare = {"metadata": {"name": "etcd", "generation": 1}}
-    return {**bare, "status": wanted_status(bare, measurement, now)}
+    return {**bare, "status": wanted_status(bare, measurement, now, force=False)}

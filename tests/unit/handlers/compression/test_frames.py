@@ -35,7 +35,9 @@ class Cluster(Scene):
             for host, each in zip("ab", versions, strict=True)
         )
         self.fleet, self.deps.namespaces = Fleet(tuple(found), missing), ()
-        self.configurations = CompressionController(self.deps, CompressionIntervals())
+        self.configurations = CompressionController(
+            self.deps, CompressionIntervals(), migration_object="", control_plane_namespaces=()
+        )
         self.frames = frames.FrameController(self.deps, CompressionIntervals(), self.configurations)
 
     def at(self, address):

@@ -60,7 +60,9 @@ class Gateways(Scene):
     async def faults_without_object(self, route=PROVEN):
         routes.check_routes.return_value = route
         intervals = CompressionIntervals()
-        configurations = CompressionController(self.deps, intervals)
+        configurations = CompressionController(
+            self.deps, intervals, migration_object="", control_plane_namespaces=()
+        )
         controller = frames.FrameController(self.deps, intervals, configurations)
         state = frames.FrameState(Mock(), {})
         conditions = await controller._examine(state, self.etcd, Target(seeds=()))

@@ -142,6 +142,6 @@ def test_a_crd_that_prunes_the_absences_gets_no_further_write():
     night.see(DOWN)
     found = replace(DOWN, absences=night.log.absences)
     stored = obj(found)
-    assert wanted_status(stored, found, NOW) is None
+    assert wanted_status(stored, found, NOW, force=False) is None
     del stored["status"]["absences"]
-    assert wanted_status(stored, found, NOW) is None
+    assert wanted_status(stored, found, NOW, force=False) is None

@@ -86,7 +86,7 @@ async def test_after_a_restore_no_earlier_scrape_or_size_counts():
 async def test_an_interval_that_is_refused_makes_the_connection_not_ready() -> None:
     fine, refused = Condition(True, "Fine", ""), Condition(False, "IntervalTooShort", "")
     found = Measurement(fine, fine, compacting=refused)
-    status = wanted_status({"metadata": {"generation": 1}}, found, datetime.now(UTC))
+    status = wanted_status({"metadata": {"generation": 1}}, found, datetime.now(UTC), force=False)
     ready = find_condition(status["conditions"], "Ready")
     assert (ready["status"], ready["reason"]) == ("False", "IntervalTooShort")
 
@@ -185,8 +185,8 @@ async def test_a_secret_that_is_right_again_shows_within_30_s() -> None:
 async def test_a_status_that_a_clock_dated_in_the_future_is_written_anew() -> None:
     fine = Condition(True, "Fine", "")
     obj, found, now = {"metadata": {"generation": 1}}, Measurement(fine, fine), datetime.now(UTC)
-    obj["status"] = wanted_status(obj, found, now + timedelta(hours=3))
-    assert wanted_status(obj, found, now)["measuredAt"] < obj["status"]["measuredAt"]
+    obj["status"] = wanted_status(obj, found, now + timedelta(hours=3), force=False)
+    assert wanted_status(obj, found, now, force=False)["measuredAt"] < obj["status"]["measuredAt"]
 
 
 async def test_only_while_protection_is_off_the_status_says_what_it_would_lack():
@@ -195,7 +195,7 @@ async def test_only_while_protection_is_off_the_status_says_what_it_would_lack()
         (it,) = world.connections
         found = replace(it.measurement, healthy=Condition(True, "Healthy", "All is well"))
         ready = find_condition(
-            wanted_status(it.obj, found, datetime.now(UTC))["conditions"], "Ready"
+            wanted_status(it.obj, found, datetime.now(UTC), force=False)["conditions"], "Ready"
         )
         assert "All is well. Quota protection would be limited" in ready["message"]
         await world.connect(2, quotaProtection={"rescue": True})

@@ -47,17 +47,17 @@ def test_each_size_is_shown_with_its_source_and_its_age(minutes, age):
 
 def test_only_another_size_is_worth_a_write():
     stored, later = obj(measured()), NOW + timedelta(minutes=5)
-    assert wanted_status(stored, measured(), later) is None
-    assert wanted_status(stored, measured(at=later), later) is None
-    assert wanted_status(stored, measured(GIB), later)["hosts"][0]["memory"] == "1Gi"
+    assert wanted_status(stored, measured(), later, force=False) is None
+    assert wanted_status(stored, measured(at=later), later, force=False) is None
+    assert wanted_status(stored, measured(GIB), later, force=False)["hosts"][0]["memory"] == "1Gi"
 
 
 def test_the_sizes_stay_while_no_member_answers_unless_the_endpoints_are_edited():
     stored, silence = obj(measured()), unreachable(MemberUnreachable("down"))
-    (row,) = wanted_status(stored, silence, NOW + timedelta(hours=3))["hosts"]
+    (row,) = wanted_status(stored, silence, NOW + timedelta(hours=3), force=False)["hosts"]
     assert (row["memory"], row["age"]) == ("2Gi", "3h")
     stored["spec"] = {"endpoints": ["another:2379"]}
-    assert "hosts" not in wanted_status(stored, silence, NOW)
+    assert "hosts" not in wanted_status(stored, silence, NOW, force=False)
 
 
 class OlderCrd(FakeApi):

@@ -162,7 +162,9 @@ def test_a_check_ends_the_same_for_diagnose_and_the_operator(name, result, surve
     found = diagnosis_of(surveyed)
     assert ("nothing is wrong" in found.findings[0].summary) is (result == "passed")
     assert found.state != "WORKS" or not check.urgent
-    assert bool(measurement_of(surveyed).checks_passed.status) is (result == "passed")
+    assert bool(measurement_of(surveyed, of_same_metrics=()).checks_passed.status) is (
+        result == "passed"
+    )
 
 
 def test_every_check_is_run_and_can_fail():
@@ -245,7 +247,7 @@ def test_the_all_clear_names_what_was_checked_and_what_was_not():
 
 
 def test_members_that_differ_are_not_healthy():
-    healthy = measurement_of(replace(survey(), data=DIFFER)).healthy
+    healthy = measurement_of(replace(survey(), data=DIFFER), of_same_metrics=()).healthy
     assert (healthy.status, healthy.reason) == (False, "MembersDiffer")
 
 

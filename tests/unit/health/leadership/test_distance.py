@@ -98,7 +98,7 @@ def along_a_line(*places):
 )
 def test_a_leader_is_distant_if_a_majority_reaches_another_voter_much_sooner(places, nearest):
     pages = along_a_line(*places)
-    found = distant_leader(pages, pages, 1)
+    found = distant_leader(pages, pages, 1, reads=())
     assert (found and found.nearest) == nearest
 
 
@@ -106,7 +106,7 @@ def test_a_leader_is_distant_if_a_majority_reaches_another_voter_much_sooner(pla
 def test_diagnose_names_it_and_advises_a_transfer_unless_something_is_urgent(slow_disk):
     surveyed = survey(wal_fsync=took(*SLOW)) if slow_disk else survey()
     facts = of_summary(summarize(surveyed, {}, None, History(100, 50, 1, 50)))
-    found = distant_leader(along_a_line(60, 0, 0), (1, 2, 3), 1)
+    found = distant_leader(along_a_line(60, 0, 0), (1, 2, 3), 1, reads=())
     finding = findings_of(replace(facts, distant_leader=found))[-1]
     assert finding.state == "WORKS"
     assert "the leader m1 is distant" in finding.summary
@@ -116,7 +116,7 @@ def test_diagnose_names_it_and_advises_a_transfer_unless_something_is_urgent(slo
 
 def test_it_is_the_probable_cause_of_slow_reads_without_a_load():
     facts = of_summary(summarize(timed(*[130] * 10), {}, None, History(100, 50, 1, 50)))
-    found = distant_leader(along_a_line(60, 0, 0), (1, 2, 3), 1)
+    found = distant_leader(along_a_line(60, 0, 0), (1, 2, 3), 1, reads=())
     (finding,) = findings_of(replace(facts, distant_leader=found))
     assert finding.state == "AT RISK"
     assert finding.cause.startswith("probably that the leader m1 is distant")
@@ -130,4 +130,4 @@ def test_one_quick_read_shows_that_the_leader_was_only_busy(reads, distant):
 
 
 def test_no_leader_is_called_distant_without_the_metrics_of_its_peers():
-    assert distant_leader(along_a_line(60, 0, 0) | {3: None}, (1, 2, 3), 1) is None
+    assert distant_leader(along_a_line(60, 0, 0) | {3: None}, (1, 2, 3), 1, reads=()) is None

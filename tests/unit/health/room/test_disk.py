@@ -41,7 +41,7 @@ def surveyed(target, file, quota=2048, logged=0):
     ],
 )
 def test_space_fails_for_a_nearly_full_volume_and_the_cluster_stays_healthy(survey, fails):
-    check, found = availability.space(survey), measurement_of(survey)
+    check, found = availability.space(survey), measurement_of(survey, of_same_metrics=())
     assert check.has_failed is check.urgent is ("free on its volume" in check.message) is fails
     assert ("volume" in found.checks_passed.message) is fails
     assert found.healthy.status is True
@@ -64,9 +64,11 @@ def test_the_log_grows_with_the_file_only_on_the_same_volume():
 def test_the_forecast_names_the_limit_that_comes_first(size, quota, told):
     obj = {"metadata": {"generation": 1}, "spec": {}}
     for hour in range(7):
-        found = measurement_of(surveyed(volume(size), 200 + 50 * hour, quota, 900))
+        found = measurement_of(
+            surveyed(volume(size), 200 + 50 * hour, quota, 900), of_same_metrics=()
+        )
         now = datetime(2026, 1, 1, tzinfo=UTC) + timedelta(hours=hour)
-        obj["status"] = wanted_status(obj, found, now)
+        obj["status"] = wanted_status(obj, found, now, force=False)
     forecast = obj["status"]["forecast"]
     assert forecast["inUse"] == forecast["file"] == f"{told} at this pace"
 

@@ -259,6 +259,8 @@ def test_a_member_that_does_not_answer_is_judged_by_its_host(memory, volume, fou
 @pytest.mark.parametrize(("index", "found"), [(2500, []), (5_000_000, ["disk 1"])])
 def test_after_a_restart_the_log_may_be_twice_the_entries_in_the_heap(index, found):
     reading = LogReading(2500 * MIB)
-    metrics = MemberMetrics(heap_goal=5 * GIB, log=reading.log(5 * GIB), log_reading=reading)
+    metrics = MemberMetrics(
+        heap_goal=5 * GIB, log=reading.log(5 * GIB, keys=0), log_reading=reading
+    )
     change = {1: status(1, version=NEW, db_size=QUOTA, raft_index=index)}
     assert lacks(Writer(MIB), metrics=metrics, change=change, volume_size=8 * GIB) == found

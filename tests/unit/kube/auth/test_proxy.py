@@ -30,13 +30,15 @@ def environment(monkeypatch):
 def test_no_proxy(monkeypatch, no_proxy, direct, proxied):
     monkeypatch.setenv("NO_PROXY", no_proxy)
     hosts = [*direct.split(), *proxied.split()]
-    assert [host for host in hosts if proxy_for(f"https://{host}")] == proxied.split()
+    assert [
+        host for host in hosts if proxy_for(f"https://{host}", configured=None)
+    ] == proxied.split()
 
 
 def test_the_kubeconfig_wins_and_then_upper_case(monkeypatch):
-    assert proxy_for("https://a.example").geturl() == "http://proxy.example:3128"
-    assert proxy_for("http://a.example") is None
+    assert proxy_for("https://a.example", configured=None).geturl() == "http://proxy.example:3128"
+    assert proxy_for("http://a.example", configured=None) is None
     monkeypatch.setenv("HTTPS_PROXY", "socks4://proxy.example")
     with pytest.raises(InvalidInput, match="HTTPS_PROXY"):
-        proxy_for("https://a.example")
+        proxy_for("https://a.example", configured=None)
     assert proxy_for("https://localhost", "socks5://own.example").hostname == "own.example"

@@ -26,7 +26,7 @@ async def test_a_secret_is_decoded_as_the_api_has_it() -> None:
     api = FakeApi()
     data = {"password": base64.b64encode(b"pw\n").decode(), "odd": "%%%"}
     api.put(SECRETS, {"metadata": {"name": "s"}, "data": data})
-    found = await read_secret(api, "ns", "s")
+    found = await read_secret(api, "ns", "s", if_denied="")
     assert found.text("password") == "pw"
     with pytest.raises(CredentialsUnavailable, match="key odd: is empty"):
         found.require("odd")
@@ -35,7 +35,7 @@ async def test_a_secret_is_decoded_as_the_api_has_it() -> None:
 
 async def test_a_secret_that_is_not_there_is_named() -> None:
     with pytest.raises(CredentialsUnavailable, match="Secret ns/gone does not exist"):
-        await read_secret(FakeApi(), "ns", "gone")
+        await read_secret(FakeApi(), "ns", "gone", if_denied="")
 
 
 @pytest.mark.parametrize(("status", "raised"), [(403, CredentialsUnavailable), (401, Forbidden)])
@@ -49,7 +49,7 @@ async def test_who_is_not_known_for_a_moment_does_not_blame_the_secret(
             raise Forbidden("no", status=status)
 
     with pytest.raises(raised):
-        await read_secret(Refusing(), "ns", "s")  # a stand-in of its shape
+        await read_secret(Refusing(), "ns", "s", if_denied="")  # a stand-in of its shape
 
 
 def test_a_bundle_and_a_pair_make_tls() -> None:

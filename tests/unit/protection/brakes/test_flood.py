@@ -24,7 +24,7 @@ NARROW = BrakeScope(REPORTS, "scanner", manager="trivy")
 
 def watch(net_objects, *, seconds, sees_deletions=True, churn=0):
     """Look once a step at a tenth of the changes. Return the inflow, the time, and the number of counts."""
-    inflow, objects, counts = Inflow(REPORTS, b"", QUOTA), 50_000, 0
+    inflow, objects, counts = Inflow(REPORTS, b"", QUOTA, is_object=True), 50_000, 0
     for step, net in enumerate(net_objects, start=1):
         created, deleted = churn + max(net, 0), churn + max(-net, 0)
         objects += net
@@ -105,7 +105,7 @@ def test_a_brake_is_as_narrow_as_the_evidence(resource, creations, scope, needs_
 
 def scope_after(steps):
     """Each step is a list of changes, all of which are seen."""
-    inflow, objects = Inflow(REPORTS, b"", QUOTA), 0
+    inflow, objects = Inflow(REPORTS, b"", QUOTA, is_object=True), 0
     for now, changes in enumerate(steps):
         objects += sum(1 if each.size else -1 for each in changes)
         inflow.add(now, changes, 1)

@@ -11,7 +11,7 @@ NEW, DELETED = Change("shop", "trivy", 100), Change("shop", "", 0)
 
 def proven(*changes):
     """These changes were made and counted in each of the seconds 1 to 5."""
-    inflow = Inflow("reports.example.com", b"", 10_000)
+    inflow = Inflow("reports.example.com", b"", 10_000, is_object=True)
     for second in range(1, 6):
         inflow.add(second, changes, 1)
         inflow.count(second, second * sum(1 if each.size else -1 for each in changes))

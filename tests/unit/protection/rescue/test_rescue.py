@@ -150,7 +150,7 @@ def test_history_goes_first_unless_the_copy_is_known_to_fit(volume_size):
 def test_a_member_whose_copy_never_fits_is_named_and_the_others_are_done():
     world = full(live=True)
     world.members[2].db_size = 2450 * MIB
-    done = result_of(timeless(heal(world, FakeHistory(world, volume_size=2500 * MIB))))
+    done = result_of(timeless(heal(world, FakeHistory(world, volume_size=2500 * MIB))), ())
     assert (done.reason, asked(world)) == ("NoDiskSpace", [1, 0, 1])
     assert ("m2" in done.message, "enlarge" in done.advice) == (True, True)
 
@@ -159,7 +159,7 @@ def test_the_advice_on_live_data_says_where_flags_are_only_where_that_applies():
     world = full(live=True)
     done = replace(timeless(heal(world, FakeHistory(world))), ending=Ending.ALARM_LEFT, sweeps=())
     for profile, caveat in (("", ["--config-file"]), ("kubeadm", []), ("k3s", ["etcd-arg"])):
-        advice = result_of(done, profile=profile).advice
+        advice = result_of(done, (), profile=profile).advice
         assert advice.startswith("live data fills")
         assert [each for each in ("--config-file", "etcd-arg") if each in advice] == caveat
 
@@ -180,7 +180,10 @@ def test_a_defect_of_defragmentation_blocks_only_that_until_each_release_is_allo
         assert (await look(world, seen)).unsafe_versions == ("3.5.4", "3.5.5")
         done = await heal(world, seen)
         assert (done.ending, seen.cut, asked(world)) == (Ending.UNSAFE, HEAD, [0, 0, 0])
-        assert "--allow-unsafe-version 3.5.4 --allow-unsafe-version 3.5.5" in result_of(done).advice
+        assert (
+            "--allow-unsafe-version 3.5.4 --allow-unsafe-version 3.5.5"
+            in result_of(done, ()).advice
+        )
         for allowed, ending in (("3.5.5", Ending.UNSAFE), ("3.5.4,3.5.5", Ending.DONE)):
             done = await rescuing(world, seen, allow_unsafe_version=allowed).carry_out(0)
             assert done.ending is ending

@@ -315,7 +315,7 @@ def test_a_person_learns_that_the_member_accepted_as_down_runs(monkeypatch, room
     async def main():
         world = full(live=True)
         CutOff(world, monkeypatch, room).member.stopped = True
-        return result_of(await by_a_person(world, accept_down=frozenset({"m3"})).carry_out(0))
+        return result_of(await by_a_person(world, accept_down=frozenset({"m3"})).carry_out(0), ())
 
     result = timeless(main())
     assert (result.exit_code, "make it reachable" in result.advice) == (code, bool(code))
