@@ -175,3 +175,25 @@ def test_the_unsafe_releases_of_the_page_are_those_that_are_refused() -> None:
             expected.add((major, minor, patch - 1 if closed else patch))
     stated = re.findall(r"(\d+)\.(\d+)\.(\d+)", section)
     assert {tuple(map(int, version)) for version in stated} == expected
+
+
+def test_every_python_file_that_a_page_or_the_source_names_exists() -> None:
+    """A name may be the end of a path. Capitals mark a placeholder, as in `api/KIND.py`."""
+    paths = [
+        path.as_posix()
+        for folder in ("src", "tests", "scripts", "vectors")
+        for path in (ROOT / folder).rglob("*.py")
+    ]
+    texts = [
+        *(ROOT / "src").rglob("*.py"),
+        *(ROOT / "docs").rglob("*.md"),
+        ROOT / "CONTRIBUTING.md",
+    ]
+    named = {
+        (name, text.relative_to(ROOT).as_posix())
+        for text in texts
+        for name in re.findall(r"`([a-z0-9_/]+\.py)`", text.read_text("utf-8"))
+    }
+    assert ("defrag/runner.py", "CONTRIBUTING.md") in named
+    lost = [each for each in named if not any(path.endswith(f"/{each[0]}") for path in paths)]
+    assert sorted(lost) == []

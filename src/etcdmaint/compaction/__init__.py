@@ -1,12 +1,12 @@
 """Compacts etcd's history, by the election that kube-apiservers hold on the key `compact_rev_key`.
 
-Begin with `election`, which runs one round of that election, and with `compactor`, the daemon that runs a
+Begin with `election.py`, which runs one round of that election, and with `compactor.py`, the daemon that runs a
 round in each interval. The package knows etcd and time, and neither Kubernetes objects nor Prometheus.
 
-- How far is a cluster compacted, and by whom? `progress`.
-- Was a compaction that another client announced carried out? `_announcements`.
-- How is the history read, and compacted without the election? `manual`.
-- Do the pages that a compaction copies fit, and for how many revisions? `_decision`, for every caller.
-- How is a compaction that does not fit divided into steps? `_steps`.
-- When is etcd compacted before the interval is over? `etcdmaint.protection.early_compaction`.
+- How far is a cluster compacted, and by whom? `progress.py`.
+- Was a compaction that another client announced carried out? `announcements.py`.
+- How is the history read, and compacted without the election? `manual.py`.
+- Do the pages that a compaction copies fit, and for how many revisions? `steps/decision.py`, for every caller.
+- How is a compaction that does not fit divided into steps? `steps/stepped.py`.
+- When is etcd compacted before the interval is over? `protection/early_compaction/`.
 """

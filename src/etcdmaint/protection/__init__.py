@@ -1,11 +1,11 @@
 """Keeps an etcd cluster below its quota, and makes one that has reached it accept writes again.
 
-`Protector` in `protector` takes one step at a time; `service` repeats that without Kubernetes.
+Begin with `protector.py`, which takes one step at a time. `service.py` repeats that without Kubernetes.
 
-- History fills etcd: `_early_compaction`.
-- New objects fill it: `_floods`, which has the brakes.
-- It is full: `_rescue`.
+- History fills etcd: `early_compaction/`.
+- New objects fill it: `brakes/`.
+- It is full: `rescue/`.
 
-`sampler` reads the sizes and alarms, `contents` samples the values, and `incidents` records what was done.
-`outlook` says what protection would absorb while it is off.
+`sampler.py` reads the sizes and alarms, `contents.py` samples the values, and `incidents.py` records what was
+done. `outlook.py` says what protection would absorb while it is off.
 """

@@ -1,6 +1,9 @@
 """Reads and measures what etcd stores: its keys, their sizes, and who writes them.
 
-Begin with `scan`, which reads every value, or with `sample`, which reads a few. `storage_statistics`, `usage`
-and `estimate` count what those read. `activity`, `latest_changes` and `history` show the writes, and `export`
+Begin with `scan.py`, which reads every value, or with `sampling/`, which reads a few. `statistics.py`,
+`usage.py` and `savings.py` count what those read. `history.py` measures the old revisions, and `export.py`
 turns stored objects into manifests.
+
+`writes/` shows who writes, `room/` measures the room that a change needs, and `frames/` finds compressed
+values.
 """

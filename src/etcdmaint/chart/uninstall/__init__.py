@@ -1,1 +1,1 @@
-"""Implements the chart's uninstall Job: `hook` decides whether it may act, and `leftovers` cleans up."""
+"""The chart's uninstall Job. Begin with `hook.py`, which decides whether `leftovers.py` may clean up."""

@@ -1,1 +1,5 @@
-"""The package cli.compaction."""
+"""Compacts etcd for `compact`, and for the commands that need room, such as a purge or a rewrite.
+
+Begin with `compacting.py`. `preconditions.py` and `disk_check.py` have the checks before it, and `stepping.py`
+compacts in steps.
+"""

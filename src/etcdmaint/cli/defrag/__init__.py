@@ -1,5 +1,5 @@
-"""Runs a defragmentation, a compaction or quota protection from a terminal.
+"""Runs a defragmentation from a terminal, for `defrag` and `rescue`.
 
-Begin with `terminal` for a defragmentation or a rescue, `compacting` for a compaction, and `protecting` for
-`etcdmaint protect`. The commands in `cli/commands` call them.
+Begin with `run.py`, which shows the progress and answers Ctrl-C. `options.py` has the flags, `outcome.py` shows
+how the run has ended, and `refusals.py` names the next step after a refusal.
 """

@@ -1,1 +1,5 @@
-"""The package cli.protection."""
+"""The parts of `rescue`, `brake` and `protect`.
+
+For `rescue`, begin with `rescue_report.py`, which shows its plan and its result. `crash_loop.py` handles Pods
+that restart meanwhile. For `brake`, begin with `braking.py`, and for `protect` with `protecting.py`.
+"""

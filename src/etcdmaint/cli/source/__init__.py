@@ -1,5 +1,5 @@
 """Opens what a command reads from: an etcd, a snapshot file or an API server.
 
-Begin with `connection`, which turns the flags into a `ConnectionOptions`. `scanning` reads many keys through
-that, `key_reader` single ones, and `file_input` opens the database of --file.
+Begin with `connection.py`, which turns the flags into a `ConnectionOptions`. `scanning.py` reads many keys
+through that, and `file_input.py` opens the database of --file.
 """

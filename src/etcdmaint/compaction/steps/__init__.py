@@ -1,1 +1,4 @@
-"""The package compaction.steps."""
+"""Divides a compaction into steps, because the pages that it copies need room in the quota and on the disk.
+
+Begin with `decision.py`, which says how many revisions fit. `stepped.py` carries the steps out.
+"""

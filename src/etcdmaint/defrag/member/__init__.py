@@ -1,4 +1,5 @@
-"""Helpers for one member's defragmentation: waits before it, moving leadership, and its outcome and history.
+"""The parts of one member's defragmentation: waits before it, moving leadership, its outcome and history.
 
-The checks in `_checks/` and `defragment.py` call them. Each file can be read alone.
+`defrag/checks/` and `defrag/defragment.py` call them. Each file can be read alone. Begin with `outcome.py`,
+which works out whether a Defragment without an answer ran, or with `leadership.py`.
 """

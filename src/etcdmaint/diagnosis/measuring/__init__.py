@@ -1,1 +1,5 @@
-"""Gathers single parts of the `Facts`. Begin with `contents.py`, which measures what etcd stores."""
+"""Gathers the `Facts` of a diagnosis.
+
+Begin with `examination.py` for a running etcd, or `file_examination.py` for a database file. The other files
+gather single parts: `contents.py` measures what etcd stores.
+"""

@@ -1,1 +1,4 @@
-"""etcd's wire messages: `etcd.proto` is written by hand, `etcd_pb2` is generated from it."""
+"""etcd's wire messages. Begin with `etcd.proto`.
+
+The `.proto` files are written by hand, and the Python modules are generated from them.
+"""

@@ -1,1 +1,4 @@
-"""The package handlers.process."""
+"""What concerns the operator's process as a whole: kopf, memory, and whether a full etcd is being rescued.
+
+Begin with `kopf_setup.py`, which has kopf's settings and login. `kopf_loop.py` restarts kopf.
+"""

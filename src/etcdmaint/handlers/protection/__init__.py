@@ -1,1 +1,6 @@
-"""The package handlers.protection."""
+"""Runs quota protection and automatic brakes in the operator. The rules are in `etcdmaint.protection`.
+
+Begin with `protectors.py`, which keeps etcd below its quota from every replica. In the leading replica,
+`floods.py` watches for floods of new objects over the same connection, and `braking_step.py` brakes them.
+`incidents.py` records what was done.
+"""

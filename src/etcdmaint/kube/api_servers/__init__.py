@@ -1,1 +1,5 @@
-"""The package kube.api_servers."""
+"""Finds out about the API servers of a cluster: which exist, which etcd they use, and how they reach it.
+
+Begin with `known_servers.py`, which lists them, or `cluster_identity.py`, which proves that an etcd is theirs.
+`gateway_routes.py` finds those that read through a gateway.
+"""

@@ -1,10 +1,12 @@
-"""Finds a *flood*, a resource whose new objects fill etcd, and decides on its brake.
+"""Finds a *flood*, a resource whose new objects fill etcd, and decides on its brake and sets it.
 
 A *brake* makes the API server deny new objects of one scope: a resource, narrowed to a namespace, a field
 manager or a user.
 
-- Begin with `flood`, which says what a flood is. `flood_watch` feeds it.
-- When is it braked, and how narrowly? `decision`. `brake_testing` tests the guess of a user.
-- What is an automatic brake called, and what is recorded of it? `braking`.
-- How much room does a rescue with a brake need? `late_brake`.
+- Begin with `flood.py`, which says what a flood is. `flood_watch.py` feeds it.
+- When is it braked, and how narrowly? `decision.py`.
+- Which user floods? `creators.py` asks the API servers, and `brake_testing.py` tests a guess.
+- What is an automatic brake called, and what is recorded of it? `braking.py`.
+- What writes the EtcdBrakes? `objects.py`.
+- How much room does a rescue with a brake need? `late_brake.py`.
 """

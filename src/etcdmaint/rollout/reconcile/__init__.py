@@ -1,5 +1,7 @@
-"""The rules of each step that `rollout.decision.decide` takes. All are pure. Begin with `actions`.
+"""Decides what the operator does next for a StorageCompressionConfiguration, and what its status says. Pure.
 
-A rule gets `seen`, the `Observation` of one reconcile. If it lacks a fact, it returns the action that reads
-that fact, and is called again with the action in `seen.done`.
+Begin with `decide` in `decision.py`. `actions.py` lists what it can return, and `report.py` builds the status.
+
+A rule gets `seen`, what one reconcile has observed (`observation.py`). If it lacks a fact, it returns the
+action that reads that fact, and is called again with the action in `seen.done`.
 """

@@ -1,1 +1,5 @@
-"""The package storage.writes."""
+"""Finds out what is written to etcd, and by whom.
+
+Begin with `activity.py`, which watches the writes. `latest_changes.py` reads the latest revisions, and
+`watch_cost.py` limits how far in the past a watch may begin.
+"""
