@@ -72,7 +72,7 @@ SCENES = {
 REWRITE = """
 import asyncio, subprocess, sys
 from etcdmaint.cli import app
-from etcdmaint.cli.compression import _consent
+from etcdmaint.cli.compression import consent
 
 async def defragment():
     print("defragmenting", flush=True)
@@ -82,8 +82,8 @@ async def defragment():
     print("defragmented", flush=True)
     input()
 
-rewrite_all = _consent.rewrite_all
-_consent.rewrite_all = lambda *given, **named: rewrite_all(*given, **named | {"defragment": defragment})
+rewrite_all = consent.rewrite_all
+consent.rewrite_all = lambda *given, **named: rewrite_all(*given, **named | {"defragment": defragment})
 sys.exit(app.run(sys.argv[1:]))
 """
 

@@ -69,6 +69,12 @@ def test_a_late_crd_is_watched_without_a_warning_while_a_run_goes_on(
             policy = path_of("etcddefragpolicies", NAMESPACE, "late")
             until(lambda: plane.api.request("GET", policy).get("status"), "the watch tells of it")
             assert operator.metric("etcdmaint_watch_restarts_total") == 0
-            of_watches = ("kopf", "asyncio", "etcdmaint.handlers.runtime")
+            of_watches = (
+                "kopf",
+                "asyncio",
+                "etcdmaint.handlers.process",
+                "etcdmaint.handlers.runtime",
+                "etcdmaint.handlers.defrag.environment",
+            )
             records = [each for each in operator.records() if each["logger"].startswith(of_watches)]
             assert [each for each in records if each["level"] != "info"] == []

@@ -37,7 +37,7 @@ import sys, time
 from functools import partial
 from pathlib import Path
 from etcdmaint.cli.app import main
-from etcdmaint.cli.defrag import terminal
+from etcdmaint.cli.defrag import run
 from etcdmaint.cli.defrag.run import TerminalRun
 from etcdmaint.defrag.record import Outcome
 
@@ -53,7 +53,7 @@ def turn(self, turn):
             time.sleep(0.01)
 
 TerminalRun.turn = turn
-terminal.Timing = partial(terminal.Timing, gate_keeps=120.0)
+run.Timing = partial(run.Timing, gate_keeps=120.0)
 main()
 """
 

@@ -26,9 +26,9 @@ pytestmark = pytest.mark.etcd
 # The real command, which waits a second for a backup instead of five minutes.
 IMPATIENT = """
 from etcdmaint.cli.start import main
-from etcdmaint.compaction import _steps
+from etcdmaint.compaction.steps import stepped
 
-_steps._BACKUP_WAIT_SECONDS = 1.0
+stepped._BACKUP_WAIT_SECONDS = 1.0
 main()
 """
 

@@ -68,7 +68,7 @@ def loaded_by(code):
 def test_the_package_loads_only_what_is_used():
     loaded = loaded_by("from etcdmaint.compression import frame")
     ours = {name.removeprefix("etcdmaint.") for name in loaded if name.startswith("etcdmaint.")}
-    assert ours == {"compression", "compression.frame", "errors", "moved"}
+    assert ours == {"compression", "compression.frame", "errors"}
     assert "yaml" not in loaded
     everything = loaded_by("from etcdmaint.compression import *")
     assert not everything & {"cryptography", "nacl", "grpc", "pydantic", "kopf"}

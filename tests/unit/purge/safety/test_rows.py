@@ -131,7 +131,7 @@ def test_a_kind_runs_exactly_if_it_stays_until_its_end(resource):
 
 @each_run
 def test_each_run_has_a_sign_of_its_end(resource):
-    assert can_finish(*resource), "add its sign to objects/_finished.py"
+    assert can_finish(*resource), "add its sign to objects/finished.py"
 
 
 @each_run
