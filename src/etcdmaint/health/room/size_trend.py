@@ -62,16 +62,13 @@ def with_sample(samples: Sequence[SizeSample], new: SizeSample) -> tuple[SizeSam
 
 
 def forecast_in_use(
-    samples: Sequence[SizeSample], quota: int | None, now: datetime, present: int | None = None
+    samples: Sequence[SizeSample], quota: int | None, now: datetime, present: int
 ) -> Forecast:
     """Forecast when the size in use reaches the quota. No defragmentation helps then.
 
     The low points give the pace, since they are what compaction cannot drop. The highest point since the last
-    cure gives the distance to the quota. `present` is the size in use now. Without it, the most that the
-    newest sample allows is assumed.
+    cure gives the distance to the quota. `present` is the size in use now.
     """
-    if present is None:
-        present = min(samples[-1].in_use_high, samples[-1].db_size)
     highs = [each.in_use_high for each in _after_last_cure(samples, quota, present)]
     high = highest(highs) if highs else present
     return _forecast([(each.hour, each.in_use_low) for each in samples], high, quota, now)

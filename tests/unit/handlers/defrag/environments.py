@@ -11,12 +11,11 @@ import yaml
 from etcdmaint.api.defrag import ETCD_DEFRAGS, EtcdDefrag
 from etcdmaint.etcd.endpoint import AddressMap
 from etcdmaint.handlers.defrag.environment import DefragEnvironment
-from etcdmaint.handlers.runtime.authority import Authority
 from etcdmaint.handlers.runtime.dependencies import Dependencies
 from etcdmaint.kube.events import EventSink
 from etcdmaint.kube.resources import EVENTS, ObjectRef
 from etcdmaint.kube.targets.clusters import Clusters
-from etcdmaint.kube.targets.resolver import ClusterResolver
+from tests.unit.handlers.authority import authority_of
 from tests.unit.kube.fakes import FakeApi, FakeLeadership
 
 ROOT = Path(__file__).parents[4]
@@ -59,7 +58,7 @@ def deps(api: Api, **changes: Any) -> Dependencies:
         **{
             "api": api,
             "clusters": Clusters(api, AddressMap()),
-            "authority": Authority(api, api.clock, resolver=ClusterResolver()),
+            "authority": authority_of(api, api.clock),
             "events": EventSink(api, api.clock, instance="pod-0"),
             "leadership": FakeLeadership(),
             "clock": api.clock,

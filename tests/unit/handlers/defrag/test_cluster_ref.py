@@ -14,9 +14,9 @@ from etcdmaint.chart.other_objects import active_objects
 from etcdmaint.defrag.record import RunState
 from etcdmaint.errors import StopRequested
 from etcdmaint.handlers.defrag.policy_controller import PolicyController
-from etcdmaint.handlers.runtime.authority import Authority
 from etcdmaint.kube.client import Forbidden, NotFound, Unavailable
 from etcdmaint.kube.resources import ETCD_CLUSTERS
+from tests.unit.handlers.authority import authority_of
 from tests.unit.handlers.defrag.environments import Api, asked, environment
 from tests.unit.handlers.discovery import SERVED, discovering
 from tests.unit.handlers.policies import CLUSTER, World
@@ -55,7 +55,7 @@ async def test_a_waiting_run_heeds_the_connection_until_etcd_clusters_are_instal
     api.put(ETCD_CONNECTIONS, asked(metadata=paused, spec={"endpoints": ["10.0.0.1"]}))
     run = await waiting_run(api, "EtcdConnection")
     assert "EtcdConnection" in (await run.look()).paused
-    authority = Authority(api, api.clock, resolver=run.deps.resolver)
+    authority = authority_of(api, api.clock, resolver=run.deps.resolver)
     assert not authority.yields(asked("EtcdCluster"), "manager")
     discovering(api, SERVED["EtcdCluster"])
     with pytest.raises(StopRequested):

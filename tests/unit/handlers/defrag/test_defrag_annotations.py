@@ -12,13 +12,12 @@ from etcdmaint.defrag.runner import Sweep
 from etcdmaint.etcd.endpoint import AddressMap
 from etcdmaint.handlers.defrag import controller as handler
 from etcdmaint.handlers.defrag.environment import DefragEnvironment
-from etcdmaint.handlers.runtime.authority import Authority
 from etcdmaint.handlers.runtime.dependencies import Dependencies
 from etcdmaint.handlers.runtime.run_status import read_state
 from etcdmaint.kube.targets.clusters import Clusters
-from etcdmaint.kube.targets.resolver import ClusterResolver
 from tests.unit.defrag.interference import Scene
 from tests.unit.defrag.pretended import timeless
+from tests.unit.handlers.authority import authority_of
 from tests.unit.kube.fakes import FakeApi
 
 DRY_RUN, PAUSED = "etcdmaint.io/dry-run", "etcdmaint.io/paused"
@@ -48,7 +47,7 @@ class Operator(Scene):
         self.stored(resource)["metadata"]["annotations"] = {name: "true"}
 
     def reconcile(self):
-        authority = Authority(self.api, self, resolver=ClusterResolver())
+        authority = authority_of(self.api, self)
         authority.check = AsyncMock()  # it reads the installed CRDs
         deps = Dependencies(
             api=self.api,

@@ -17,12 +17,12 @@ from etcdmaint.defrag.record import RunGone, RunState
 from etcdmaint.errors import ClusterNotFound, ClusterNotReady, LeadershipLost, StopRequested
 from etcdmaint.etcd.target import Target
 from etcdmaint.etcd.types import Member
-from etcdmaint.handlers.runtime.authority import Authority, missing_additions
+from etcdmaint.handlers.runtime.authority import missing_additions
 from etcdmaint.health.control_plane.probes import Probe, Probes
 from etcdmaint.kube.client import Forbidden, Unavailable
 from etcdmaint.kube.events import EventSink, shortened
 from etcdmaint.kube.resources import LEASES, NAMESPACES, PODS, ObjectRef
-from etcdmaint.kube.targets.resolver import ClusterResolver
+from tests.unit.handlers.authority import authority_of
 from tests.unit.handlers.defrag.environments import REF, Api, asked, document, environment
 from tests.unit.kube.fakes import FakeLeadership
 from tests.unit.kube.identity import UID, Reachable
@@ -117,7 +117,7 @@ async def test_a_run_from_an_older_crd_stays_where_it_is_also_under_a_newer_one(
     api.clock.time += 3600
     with pytest.raises(ClusterNotReady, match="create it again"):
         await around.look()
-    authority = Authority(api, api.clock, accept_older_crd=True, resolver=ClusterResolver())
+    authority = authority_of(api, api.clock, accept_older_crd=True)
     accepting = environment(api, obj, authority=authority)
     assert (await accepting.look()).seeds
 
@@ -215,19 +215,14 @@ async def test_a_fresh_lease_makes_a_new_run_for_an_etcdcluster_wait_a_minute(
     }
     name = "aa20b3a9.etcd-operator.cozystack.io"
     api.put(LEASES, {"metadata": {"name": name, "namespace": "their"}, "spec": spec})
-    authority, obj = Authority(api, api.clock, resolver=ClusterResolver()), asked("EtcdCluster")
+    authority, obj = authority_of(api, api.clock), asked("EtcdCluster")
     api.age = lambda _: 20.0
     for _ in range(100):
         deferral = await authority.defer_run(obj, "")
         assert (deferral and deferral.seconds) == (40 if fresh else None)
     assert api.lists.count(LEASES.plural) == 1
     assert await authority.defer_run(asked("EtcdConnection"), "") is None
-    assert (
-        await Authority(api, api.clock, take_over=True, resolver=ClusterResolver()).defer_run(
-            obj, ""
-        )
-        is None
-    )
+    assert await authority_of(api, api.clock, take_over=True).defer_run(obj, "") is None
     api.age = lambda _: 60.0
     assert await authority.defer_run(obj, "") is None
 
@@ -425,24 +420,16 @@ async def test_a_policy_is_left_only_to_an_operator_that_runs_and_writes_its_sta
     """Neither sign is enough alone, and a policy for an EtcdConnection is never left."""
     obj = asked("EtcdCluster")
     now = api.clock.now()
-    assert (
-        await Authority(api, api.clock, resolver=ClusterResolver()).defer_policy(
-            obj, "manager", now
-        )
-        is None
-    )
+    assert await authority_of(api, api.clock).defer_policy(obj, "manager", now) is None
     hold_lease(api)
-    authority = Authority(api, api.clock, resolver=ClusterResolver())
+    authority = authority_of(api, api.clock)
     assert await authority.defer_policy(obj, "", None) is None
     message = (await authority.defer_policy(obj, "manager", now)).message
     assert '"manager"' in message
     assert "in namespace team-a" in message
     assert await authority.defer_policy(asked("EtcdConnection"), "manager", now) is None
     assert (
-        await Authority(api, api.clock, take_over=True, resolver=ClusterResolver()).defer_policy(
-            obj, "manager", now
-        )
-        is None
+        await authority_of(api, api.clock, take_over=True).defer_policy(obj, "manager", now) is None
     )
 
 
@@ -464,9 +451,7 @@ async def test_a_lease_stops_no_policy_whose_other_writer_has_missed_a_tick(
     obj["spec"]["schedule"] = cron and {"cron": cron}
     api.clock.time += minutes * 60
     hold_lease(api)
-    deferral = await Authority(api, api.clock, resolver=ClusterResolver()).defer_policy(
-        obj, "manager", written
-    )
+    deferral = await authority_of(api, api.clock).defer_policy(obj, "manager", written)
     assert (deferral is not None) is left
 
 
@@ -481,17 +466,14 @@ async def test_a_run_is_abandoned_when_its_status_stands_still(
     api.clock.time += minutes * 60
     if lease:
         hold_lease(api)
-    assert (
-        await Authority(api, api.clock, resolver=ClusterResolver()).is_abandoned(written)
-        is abandoned
-    )
+    assert await authority_of(api, api.clock).is_abandoned(written) is abandoned
 
 
 async def test_a_schema_that_is_just_being_replaced_refuses_no_policy_for_good(api: Api) -> None:
     """A refusal counts until the spec is another one, and the schema is published after it judges."""
     obj = {"metadata": {"generation": 2}, "spec": {}}
     api.additions = False
-    authority = Authority(api, api.clock, resolver=ClusterResolver())
+    authority = authority_of(api, api.clock)
     with pytest.raises(ClusterNotReady):
         await authority.check_policy(obj, 60.0)
     with pytest.raises(Unavailable):

@@ -17,11 +17,11 @@ from etcdmaint.errors import ClusterNotReady, KubeError
 from etcdmaint.etcd.types import AlarmKind
 from etcdmaint.handlers.defrag.controller import DefragController
 from etcdmaint.handlers.defrag.policy_controller import PolicyController
-from etcdmaint.handlers.runtime.authority import Authority, Deferral
+from etcdmaint.handlers.runtime.authority import Deferral
 from etcdmaint.kube.client import Forbidden, Rejected, Unavailable
 from etcdmaint.kube.resources import ETCD_CLUSTERS, ObjectRef
-from etcdmaint.kube.targets.resolver import ClusterResolver
 from tests.unit.clock import START, settle
+from tests.unit.handlers.authority import authority_of
 from tests.unit.handlers.etcds import working
 from tests.unit.handlers.policies import CLUSTER, Defrags, Json, World, full
 from tests.unit.handlers.scraping import shown
@@ -372,7 +372,7 @@ async def test_a_policy_of_another_controller_gets_one_event_and_no_status() -> 
 async def test_a_run_that_another_controller_has_abandoned_holds_up_no_policy(own: bool) -> None:
     """And it is no orphan of this operator."""
     world = World()
-    authority = Authority(world.api, world.clock, accept_older_crd=True, resolver=ClusterResolver())
+    authority = authority_of(world.api, world.clock, accept_older_crd=True)
     deps = replace(world.deps, authority=authority)
     world.defrags = DefragController(deps)
     world.policies = PolicyController(deps, world.defrags)

@@ -11,10 +11,15 @@ from etcdmaint.health.room.size_trend import KEPT, forecast_file, forecast_in_us
 from tests.unit.diagnosis.growth import MIB, QUOTA, grown, hours_left, recorded, sample
 
 
+def in_use_forecast(samples, quota, now):
+    """Forecast with the largest size in use that the newest sample allows."""
+    return forecast_in_use(samples, quota, now, min(samples[-1].in_use_high, samples[-1].db_size))
+
+
 def left(live: object, hours: float, **more: object) -> float | None:
     """The hours that are left of what is in use, None where none are told."""
     samples, now = grown(live, hours, **more)
-    return hours_left(forecast_in_use(samples, QUOTA, now).full_at, now)
+    return hours_left(in_use_forecast(samples, QUOTA, now).full_at, now)
 
 
 def test_what_grows_steadily_is_full_when_it_is() -> None:
@@ -52,13 +57,13 @@ def test_a_leak_shows_within_six_hours_after_two_quiet_days() -> None:
 def test_nothing_is_forecast_before_six_hours_were_measured() -> None:
     samples, now = grown(lambda hour: 500 + 100 * hour, 1 / 3)
     assert (
-        forecast_in_use(samples, QUOTA, now).text
+        in_use_forecast(samples, QUOTA, now).text
         == "not known yet: needs up to 5 h more of measurements"
     )
     samples, now = grown(lambda hour: 500 + 100 * hour, 5)
-    assert forecast_in_use(samples, QUOTA, now).full_at is None
+    assert in_use_forecast(samples, QUOTA, now).full_at is None
     samples, now = grown(lambda hour: 500 + 100 * hour, 6)
-    assert forecast_in_use(samples, QUOTA, now).full_at is not None
+    assert in_use_forecast(samples, QUOTA, now).full_at is not None
 
 
 def test_a_restored_etcd_is_measured_anew() -> None:
@@ -69,7 +74,7 @@ def test_a_restored_etcd_is_measured_anew() -> None:
 
     samples, now = grown(lambda hour: 500 + 50 * (hour % 20), 22, revision=restored)
     assert (
-        forecast_in_use(samples, QUOTA, now).text
+        in_use_forecast(samples, QUOTA, now).text
         == "not known yet: needs up to 4 h more of measurements"
     )
 
@@ -87,17 +92,17 @@ def test_a_file_is_judged_since_its_last_defragmentation() -> None:
     )
     samples, now = grown(lambda _: 500, 40, churn=50, file=file)
     assert hours_left(forecast_file(samples, QUOTA, now).full_at, now) == pytest.approx(19, abs=1)
-    assert forecast_in_use(samples, QUOTA, now).full_at is None
+    assert in_use_forecast(samples, QUOTA, now).full_at is None
 
 
 def test_it_is_told_in_hours_then_in_days_and_not_beyond_two_weeks() -> None:
-    told = {growth: forecast_in_use(*_grown_by(growth)).text for growth in (40.0, 10.0, 0.01, 0.0)}
+    told = {growth: in_use_forecast(*_grown_by(growth)).text for growth in (40.0, 10.0, 0.01, 0.0)}
     assert told[40.0].endswith(" h at this pace")
     assert told[10.0].endswith(" days at this pace")
     assert told[0.01] == told[0.0] == "not full within two weeks at this pace"
     samples, now = grown(lambda _: 2100, 10)
-    assert forecast_in_use(samples, QUOTA, now).text == "full"
-    assert "quota" in forecast_in_use(samples, None, now).text
+    assert in_use_forecast(samples, QUOTA, now).text == "full"
+    assert "quota" in in_use_forecast(samples, None, now).text
 
 
 def _grown_by(mib_an_hour: float) -> tuple[object, int, object]:
@@ -118,7 +123,7 @@ def test_what_a_real_etcd_showed_is_forecast_to_within_a_quarter() -> None:
         samples, now = recorded(hours)
         high = max(each.in_use_high for each in samples[-6:])
         quota = high + 100 * MIB
-        told = hours_left(forecast_in_use(samples, quota, now).full_at, now)
+        told = hours_left(in_use_forecast(samples, quota, now).full_at, now)
         assert told == pytest.approx(100, rel=0.25), hours
 
 
@@ -141,7 +146,7 @@ def cured(samples, now, mib):
 
 def test_a_cure_ends_full_at_once_although_nothing_else_is_known():
     samples, now = grown(lambda _: 2050, 0.5, churn=0)
-    assert forecast_in_use(samples, QUOTA, now).text == "full"
+    assert in_use_forecast(samples, QUOTA, now).text == "full"
     forecast, _ = cured(samples, now, 635)
     assert forecast.full_at is None
     assert forecast.text.startswith("not known yet")
@@ -153,13 +158,13 @@ def test_a_burst_that_filled_etcd_is_forgotten_from_its_cure_on():
 
     for steps in range(124, 170):
         samples, now = grown(burst, steps / 6 + 0.01, churn=0)
-        assert forecast_in_use(samples, QUOTA, now).full_at is None, steps
+        assert in_use_forecast(samples, QUOTA, now).full_at is None, steps
 
 
 @pytest.mark.parametrize("peak", [2060, 1990], ids=["full", "only the file was full"])
 def test_after_a_cure_a_leak_is_forecast_from_the_present_size(peak):
     samples, now = grown(lambda hour: peak - 30 * (40.3 - hour), 40.5, churn=0)
-    assert hours_left(forecast_in_use(samples, QUOTA, now).full_at, now) < 3
+    assert hours_left(in_use_forecast(samples, QUOTA, now).full_at, now) < 3
     forecast, later = cured(samples, now, 608)
     assert hours_left(forecast.full_at, later) == pytest.approx((2048 - 608) / 30, rel=0.05)
 
@@ -174,6 +179,6 @@ def test_full_stays_while_live_data_fills_etcd(mib):
 
 def test_the_low_point_of_a_compaction_is_no_cure():
     samples, now = grown(lambda hour: 1000 + 10 * hour, 30.5, churn=400)
-    before = hours_left(forecast_in_use(samples, QUOTA, now).full_at, now)
+    before = hours_left(in_use_forecast(samples, QUOTA, now).full_at, now)
     forecast, later = cured(samples, now, 1305)
     assert hours_left(forecast.full_at, later) == pytest.approx(before, rel=0.1)
