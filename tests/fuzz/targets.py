@@ -13,12 +13,12 @@ from etcdmaint.api.vocabulary import CompressionStage as Stage
 from etcdmaint.compression import frame, protobuf
 from etcdmaint.compression.policy import Policy, judge
 from etcdmaint.compression.resources import Keyspace
-from etcdmaint.compression.stored_value import identify
+from etcdmaint.compression.stored_value import PROTOBUF_MAGIC, identify
 from etcdmaint.errors import InvalidInput
 from etcdmaint.gateway.compressor import ValueTransformer
 from etcdmaint.gateway.messages import ANSWERS, CallFailed, unframed
 from etcdmaint.gateway.relay import Relay
-from etcdmaint.objects import decoding
+from etcdmaint.objects import decoding, json_form
 from tests.unit.compression.encryption.fuzzing import fuzz_one
 from tests.unit.gateway.fakes import Recorder, Transport
 
@@ -70,6 +70,8 @@ def identification(value: bytes) -> str:
     assert found.size == len(value)
     with contextlib.suppress(ValueError):
         protobuf.dump(value)
+    with contextlib.suppress(ValueError):
+        json_form.metadata_from_protobuf(value.removeprefix(PROTOBUF_MAGIC))
     decoding.decode(value)
     location = Keyspace().locate(value)
     assert location is None or Keyspace().key(location) == value
