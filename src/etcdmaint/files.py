@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import codecs
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import BinaryIO
 
@@ -20,13 +20,18 @@ MOST_UNPACKED = 16 << 30
 """The size limit of an unpacked database: twice the largest quota that etcd recommends."""
 MOST_OF_A_VALUE = 16 << 20
 """The size limit of one value. etcd accepts 1.5 MiB by default, and advises against more than 10 MiB."""
+NOT_TEXT = "is not UTF-8 text: it is binary, or saved in another encoding"
+"""The fault of a file that cannot be decoded."""
 
 
-def as_utf8(text: bytes) -> bytes:
-    """Return a text file without its byte order mark, and as UTF-8 if it is UTF-16, as PowerShell saves it."""
-    if text.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE)):
-        return text.decode("utf-16", "replace").encode()
-    return text.removeprefix(codecs.BOM_UTF8)
+def as_text(data: bytes, *, field: str, name: str = "") -> str:
+    """Decode UTF-8, with or without a byte order mark. Raises InvalidInput as `read_whole` does."""
+    # The error is not chained, because it holds the bytes, which may be a secret.
+    with suppress(UnicodeDecodeError):
+        # UTF-16 without a byte order mark may be valid UTF-8, but has NULs.
+        if b"\0" not in data:
+            return data.decode("utf-8-sig")
+    raise InvalidInput(field, f"{name} {NOT_TEXT}" if name else NOT_TEXT)
 
 
 @contextmanager
@@ -63,3 +68,12 @@ def read_whole(
             field, f"{subject}is larger than {most >> 20} MiB, and not read any further"
         )
     return data
+
+
+def read_pem(path: str, *, field: str) -> bytes:
+    """Read certificates or a key, whose comments may have any encoding. Raises InvalidInput."""
+    data = read_whole(Path(path), field=field, name=path)
+    if b"-----BEGIN" not in data:
+        # An editor may show PEM all the same, so name the encoding if that is the cause.
+        as_text(data, field=field, name=path)
+    return data.removeprefix(codecs.BOM_UTF8)

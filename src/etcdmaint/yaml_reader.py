@@ -13,6 +13,7 @@ from dataclasses import dataclass
 from typing import Any, Final
 
 import yaml
+from yaml.reader import ReaderError
 
 from etcdmaint.files import MOST_OF_A_FILE
 
@@ -34,8 +35,8 @@ for _tag in ("timestamp", "value"):
     KubectlLoader.add_constructor(f"tag:yaml.org,2002:{_tag}", lambda _, node: node.value)
 
 
-class YamlLimitExceeded(yaml.YAMLError):
-    """The text exceeds a limit. `fault` follows the file's name; `line` is 0 for the file as a whole."""
+class UnreadableYaml(yaml.YAMLError):
+    """The file is no text, or exceeds a limit. `fault` follows its name; `line` is 0 for the whole file."""
 
     def __init__(self, fault: str, line: int = 0) -> None:
         super().__init__(fault)
@@ -100,20 +101,28 @@ def _without_garbage_collection() -> Iterator[None]:
             gc.enable()
 
 
+def _events(data: bytes | str, loader: Any) -> Iterator[yaml.Event]:
+    """Yield the parser's events. The parser decodes bytes itself, by their byte order mark."""
+    try:
+        yield from yaml.parse(data, Loader=loader)
+    except ReaderError:
+        raise UnreadableYaml("is not UTF-8 text, or has control characters") from None
+
+
 def _check_documents(data: bytes | str, loader: Any, *, stored: bool) -> Iterator[None]:
-    """Count the parser's events, and yield at the end of each document. Raises YamlLimitExceeded.
+    """Count the parser's events, and yield at the end of each document. Raises UnreadableYaml.
 
     `anchors` has the extent of each anchored node, and `parents` that of each collection that is still open.
     `aliased` sums up what all aliases expand to.
     """
     if len(data) > MOST_OF_A_FILE and not stored:
-        raise YamlLimitExceeded(f"is larger than {MOST_OF_A_FILE >> 20} MiB")
+        raise UnreadableYaml(f"is larger than {MOST_OF_A_FILE >> 20} MiB")
     values = 0
     aliased = _Extent()
     max_values = max(_MAX_VALUES, len(data) // _BYTES_PER_VALUE)
     anchors: dict[str | None, _Extent] = {}
     parents: list[tuple[str | None, _Extent]] = [(None, _Extent())]
-    for event in yaml.parse(data, Loader=loader):
+    for event in _events(data, loader):
         line = event.start_mark.line + 1 if event.start_mark else 0
         values += isinstance(event, yaml.NodeEvent)
         depth = len(parents)
@@ -137,8 +146,8 @@ def _check_documents(data: bytes | str, loader: Any, *, stored: bool) -> Iterato
             aliased.add(extent)
             depth += extent.depth
         if depth > _MAX_DEPTH:
-            raise YamlLimitExceeded("is nested too deeply", line)
+            raise UnreadableYaml("is nested too deeply", line)
         if values > max_values and not stored:
-            raise YamlLimitExceeded("has too many values", line)
+            raise UnreadableYaml("has too many values", line)
         if aliased.values > _MAX_VALUES or aliased.characters > MOST_OF_A_FILE:
-            raise YamlLimitExceeded("has too many values behind its aliases")
+            raise UnreadableYaml("has too many values behind its aliases")

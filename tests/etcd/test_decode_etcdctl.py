@@ -83,8 +83,9 @@ def test_no_key_no_value_and_several_keys_are_not_called_damage(etcdctl, storage
 @pytest.mark.parametrize("form", ["--hex", "-w json", "-w fields"])
 def test_text_forms_survive_windows_but_not_a_cut(etcdctl, storage, form):
     text = etcdctl("framed", form).decode().replace("\n", "\r\n")
-    for encoding in ("utf-8-sig", "utf-16"):
-        assert storage("decode", "-o", "raw", stdin=text.encode(encoding)).out == PLAIN
+    assert storage("decode", "-o", "raw", stdin=text.encode("utf-8-sig")).out == PLAIN
+    said = storage("decode", "-o", "raw", stdin=text.encode("utf-16"))
+    assert (said.code, said.out, "is not UTF-8 text" in said.err) == (2, b"", True)
     said = storage("decode", stdin=text[:-103].encode())
     assert (said.code, "incomplete" in said.err) == (2, True)
 

@@ -98,10 +98,10 @@ def test_a_later_document_is_read_only_when_it_is_asked_for() -> None:
 
 def test_a_stored_value_opens_whole_but_its_aliases_are_limited() -> None:
     many = f"[{'x,' * 100_001}]"
-    with pytest.raises(yaml_reader.YamlLimitExceeded, match=r"has too many values$"):
+    with pytest.raises(yaml_reader.UnreadableYaml, match=r"has too many values$"):
         yaml_reader.load(many)
     assert len(yaml_reader.load(many, stored=True)) == 100_001
-    with pytest.raises(yaml_reader.YamlLimitExceeded, match=ALIASES):
+    with pytest.raises(yaml_reader.UnreadableYaml, match=ALIASES):
         yaml_reader.load(NESTED, stored=True)
 
 

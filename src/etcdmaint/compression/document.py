@@ -17,7 +17,7 @@ from dataclasses import dataclass
 import yaml
 
 from etcdmaint.files import MOST_OF_A_FILE
-from etcdmaint.yaml_reader import YamlLimitExceeded, compose_all
+from etcdmaint.yaml_reader import UnreadableYaml, compose_all
 
 MAX_BYTES = MOST_OF_A_FILE
 
@@ -176,12 +176,12 @@ def parse_all(data: bytes) -> tuple[Field, ...] | Problem:
     """Return the root of each document in the file, or the problem that makes the file unreadable."""
     try:
         roots = compose_all(data)
-    except YamlLimitExceeded as error:
+    except UnreadableYaml as error:
         return Problem(error.line, "", error.fault)
     except yaml.MarkedYAMLError as error:
         return _syntax_problem(error.problem_mark, error.problem)
     except (yaml.YAMLError, ValueError):
-        # Not UTF-8, a control character, or a scalar that no loader takes.
+        # A scalar that no loader takes.
         return _syntax_problem(None, None)
     if all(root.tag == f"{_TAG}null" for root in roots):
         return Problem(0, "", "is empty")

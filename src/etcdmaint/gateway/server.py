@@ -29,6 +29,7 @@ from etcdmaint.etcd.client import MemberClient
 from etcdmaint.etcd.endpoint import Endpoint
 from etcdmaint.etcd.transport.access import Access, Tls
 from etcdmaint.file_limit import raise_file_limit
+from etcdmaint.files import read_pem
 from etcdmaint.gateway.compressor import PolicyFollower, ValueTransformer
 from etcdmaint.gateway.identity import certificate_name, peer_name
 from etcdmaint.gateway.relay import PING_TIMEOUT, Relay
@@ -302,8 +303,12 @@ def _server_tls(certificate: Path, key: Path, client_ca: Path, _: object) -> ssl
         # The password keeps OpenSSL from asking for one on the terminal.
         context.load_cert_chain(certificate, key, password="-")  # noqa: S106  # it is none
     except (OSError, ValueError) as error:
-        fault = "is damaged"
         if isinstance(error, OSError) and not isinstance(error, ssl.SSLError):
             fault = f"cannot be read: {os.strerror(error.errno or 0).lower()}"
-        raise InvalidInput(option, fault) from None
+            raise InvalidInput(option, fault) from None
+        # OpenSSL does not say that a file is no text.
+        read_pem(str(client_ca), field="--trusted-ca-file")
+        read_pem(str(certificate), field="--cert-file")
+        read_pem(str(key), field="--key-file")
+        raise InvalidInput(option, "is damaged") from None
     return context

@@ -21,7 +21,7 @@ from etcdmaint.errors import InvalidInput
 from etcdmaint.etcd.endpoint import Endpoint
 from etcdmaint.files import read_whole
 from etcdmaint.host.static_pods import host_mounts, read_pods
-from etcdmaint.yaml_reader import YamlLimitExceeded, load_all
+from etcdmaint.yaml_reader import UnreadableYaml, load_all
 
 FILE_FLAG: Final = "--storage-compression-config"
 VERSION_FLAG: Final = "--min-compatibility-version"
@@ -56,7 +56,7 @@ class ApiServerManifest:
             # These two lines only check: they raise if the container, a mount or the name is malformed.
             host_mounts(pod, _api_server(pod))
             pod["metadata"]["name"]
-        except YamlLimitExceeded as error:
+        except UnreadableYaml as error:
             raise InvalidInput(str(path), error.fault) from None
         except yaml.MarkedYAMLError as error:
             line = error.problem_mark.line + 1 if error.problem_mark else 1

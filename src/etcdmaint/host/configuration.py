@@ -10,6 +10,7 @@ installers.
 
 from __future__ import annotations
 
+import os
 import re
 from collections.abc import Mapping
 from dataclasses import replace
@@ -182,7 +183,7 @@ class HostConfiguration:
         """Read the flags of a running program, through its PID file and /proc."""
         pid = self.root.text(f"{self.profile.pid_files}/{program}.pid").strip()
         file = f"/proc/{pid}/cmdline"
-        words = self.root.text(file).split("\0") if pid.isdecimal() else [""]
+        words = os.fsdecode(self.root.data(file)).split("\0") if pid.isdecimal() else [""]
         # The number may be another program's by now.
         return (
             Settings(file, parse_flags(words)) if PurePath(words[0]).name == program else Settings()

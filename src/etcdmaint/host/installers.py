@@ -17,7 +17,6 @@ from pathlib import PurePath
 from etcdmaint.host.configuration import HostConfiguration
 from etcdmaint.host.installer import BYTES, EtcdInstaller, Server
 from etcdmaint.host.profiles import INSTALLERS, Profile
-from etcdmaint.host.root import HostRoot
 from etcdmaint.host.server_files import Service, config_files, settings_in
 from etcdmaint.host.settings import Settings
 
@@ -101,7 +100,7 @@ def _with_settings(
     The service's command line overrides every config file. If it sets the quota, a drop-in would not help.
     """
     config = service.likely_config or host.profile.server_config
-    first, *drop_ins = config_files(HostRoot(host.root.folder), config)
+    first, *drop_ins = config_files(host.root.quiet(), config)
     texts = settings_in(host.root, (first, *drop_ins))
     # Only what follows the last `etcd-arg:` counts, because that replaces all earlier arguments.
     in_effect = _REPLACES_ARGUMENTS.split("\n".join(texts.values()))[-1]

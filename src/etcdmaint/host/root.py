@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from pathlib import Path, PurePath
 from typing import Any
 
 from etcdmaint.errors import InvalidInput
-from etcdmaint.files import read_whole
+from etcdmaint.files import as_text, read_whole
 
 _MAX_LINKS = 40
 
@@ -23,6 +23,11 @@ class HostRoot:
     problems: list[str] = field(default_factory=list)
     denied: list[Path] = field(default_factory=list)
     """The files that this process may not read."""
+    is_quiet: bool = False
+
+    def quiet(self) -> HostRoot:
+        """Return a view that lists no file for being unreadable. It does list one that cannot be decoded."""
+        return replace(self, is_quiet=True)
 
     def path(self, on_host: str | PurePath) -> Path:
         """Return the local path of a host path. Symbolic links and `..` are resolved within the host's root."""
@@ -55,36 +60,45 @@ class HostRoot:
         try:
             names = sorted(each.name for each in self.path(folder).iterdir())
         except PermissionError as error:
-            self.problems.append(f"{self.path(folder)} cannot be read: {error.strerror}")
+            if not self.is_quiet:
+                self.problems.append(f"{self.path(folder)} cannot be read: {error.strerror}")
             return []
         except (OSError, ValueError):
             return []
         return [PurePath(folder, name) for name in names]
 
-    def text(self, on_host: str | PurePath) -> str:
-        """Read a file; "" if that fails."""
+    def data(self, on_host: str | PurePath) -> bytes:
+        """Read a file; b"" if that fails."""
         path = self.path(on_host)
         try:
-            data = read_whole(path, field=str(path)) if exists(path) else b""
+            return read_whole(path, field=str(path)) if exists(path) else b""
+        except InvalidInput as error:
+            if not self.is_quiet:
+                self.problems.append(f"{path} {error.fault}")
+                if isinstance(error.__cause__, PermissionError):
+                    self.denied.append(path)
+            return b""
+
+    def text(self, on_host: str | PurePath) -> str:
+        """Read a text file; "" if that fails."""
+        path = self.path(on_host)
+        try:
+            return as_text(self.data(on_host), field=str(path))
         except InvalidInput as error:
             self.problems.append(f"{path} {error.fault}")
-            if isinstance(error.__cause__, PermissionError):
-                self.denied.append(path)
             return ""
-        is_utf16 = data.startswith((b"\xff\xfe", b"\xfe\xff"))
-        return data.decode("utf-16" if is_utf16 else "utf-8-sig", errors="replace")
 
     def mapping(self, on_host: str | PurePath) -> dict[str, Any]:
         """Read the first document of a YAML or JSON file; empty if that fails."""
-        if not (text := self.text(on_host)):
+        if not (data := self.data(on_host)):
             return {}
         import yaml
 
-        from etcdmaint.yaml_reader import YamlLimitExceeded, load_all
+        from etcdmaint.yaml_reader import UnreadableYaml, load_all
 
         try:
-            document: Any = next(filter(None, load_all(text)), {})
-        except YamlLimitExceeded as error:
+            document: Any = next(filter(None, load_all(data)), {})
+        except UnreadableYaml as error:
             self.problems.append(f"{self.path(on_host)} {error.fault}")
             return {}
         except yaml.YAMLError:

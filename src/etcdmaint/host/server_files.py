@@ -120,7 +120,7 @@ def service_on(root: HostRoot, usual: str) -> Service:
     """Return the service of the usual name, or else the only server that INSTALL_K3S_NAME has renamed."""
     if service := _service(root, usual):
         return service
-    quiet = HostRoot(root.folder)
+    quiet = root.quiet()
     files = (*quiet.files(UNIT_FOLDERS[0], ".service"), *quiet.files(_OPENRC_FOLDER, ""))
     names = {each.name.removesuffix(".service") for each in files}
     renamed = filter(None, (_service(root, each) for each in names if each.startswith(f"{usual}-")))
@@ -130,7 +130,7 @@ def service_on(root: HostRoot, usual: str) -> Service:
 
 def _service(root: HostRoot, name: str) -> Service | None:
     """Read the systemd unit or else the OpenRC script of this name. Return None if there is neither."""
-    quiet = HostRoot(root.folder)
+    quiet = root.quiet()
     if start := start_by_systemd(quiet, name):
         return Service(name, start)
     script = f"{_OPENRC_FOLDER}/{name}"
@@ -148,8 +148,7 @@ def config_files(root: HostRoot, first: str) -> list[PurePath]:
 
 def settings_in(root: HostRoot, files: Iterable[str | PurePath]) -> dict[PurePath, str]:
     """Return the text of those files that have any, without comments."""
-    # A new HostRoot keeps read errors out of `root.problems`. A user who may not read these files can still
-    # reach etcd, and needs no warning.
-    quiet = HostRoot(root.folder)
+    # A user who may not read these files can still reach etcd, and needs no warning.
+    quiet = root.quiet()
     texts = {PurePath(each): quiet.text(each) for each in files}
     return {file: _COMMENT.sub("", text) for file, text in texts.items() if text}

@@ -69,9 +69,8 @@ def test_an_error_names_the_file(tmp_path, read, text):
     assert str(raised.value).count(str(path)) == 1
 
 
-@pytest.mark.parametrize("encoding", ["utf-8-sig", "utf-16"])
-def test_an_address_map_may_come_from_windows(tmp_path, encoding):
-    (path := tmp_path / "map").write_bytes("a:1 b:2\r\n".encode(encoding))
+def test_an_address_map_may_come_from_windows(tmp_path):
+    (path := tmp_path / "map").write_bytes("a:1 b:2\r\n".encode("utf-8-sig"))
     assert read_address_map(str(path)).targets == {"a:1": "b:2"}
 
 

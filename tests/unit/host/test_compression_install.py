@@ -103,7 +103,8 @@ def test_a_copy_that_the_kubelet_would_start_is_found(path):
 def test_another_file_is_refused_by_name(path, data):
     path.write_bytes(data)
     with pytest.raises(
-        InvalidInput, match=r"kube-apiserver\.yaml: is not (the manifest|valid YAML at line 2)"
+        InvalidInput,
+        match=r"kube-apiserver\.yaml: is not (the manifest|valid YAML at line 2|UTF-8 text)",
     ):
         ApiServerManifest.read(path)
 

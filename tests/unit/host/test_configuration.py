@@ -140,7 +140,7 @@ def test_a_damaged_file_is_named_and_stops_nothing(host, text):
     assert "hunter2" not in problem
 
 
-@pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig", "utf-16"])
+@pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig"])
 def test_an_environment_file_is_read_as_people_save_it(host, encoding):
     host.certificates("/etc/ssl/etcd/ssl", "ca.pem", "a", "b")
     text = (

@@ -3,13 +3,12 @@
 from __future__ import annotations
 
 import sys
-from pathlib import Path
 
 import click
 
 from etcdmaint.errors import InvalidInput
 from etcdmaint.etcd.transport.access import Login
-from etcdmaint.files import read_whole
+from etcdmaint.files import read_pem
 
 
 def require_pair(cert: str | None, key: str | None) -> None:
@@ -20,9 +19,9 @@ def require_pair(cert: str | None, key: str | None) -> None:
 
 
 def read_file(option: str, path: str, if_denied: str = "") -> bytes:
-    """Read the file of an option. `if_denied` replaces the advice to be root."""
+    """Read the PEM file of an option. `if_denied` replaces the advice to be root."""
     try:
-        return read_whole(Path(path), field=option, name=path)
+        return read_pem(path, field=option)
     except InvalidInput as error:
         if isinstance(error.__cause__, PermissionError):
             advice = f". {if_denied}" if if_denied else ": run as root"

@@ -18,7 +18,7 @@ from etcdmaint.compression import cbor, protobuf
 from etcdmaint.compression.resources import shown
 from etcdmaint.compression.stored_value import ENCRYPTED_MAGIC, PROTOBUF_MAGIC
 from etcdmaint.errors import InvalidInput
-from etcdmaint.files import as_utf8
+from etcdmaint.files import NOT_TEXT
 
 Pairs = list[tuple[bytes, bytes]]
 """Keys and their values. A key is empty if etcdctl did not print it."""
@@ -29,6 +29,8 @@ _STORED = (*_BINARY, b'{"')
 _KEY_LINE = re.compile(rb"([/\w][^\0-\x1f]*)(\r?)\n")
 _NEXT_KEY = re.compile(rb"\n/[^\0-\x1f]+\n(?=%b)" % b"|".join(map(re.escape, _STORED)))
 _FIELD = re.compile(rb'^"(Key|Value)" : "(.*)"\s*$', re.MULTILINE)
+# Text in UTF-16. As any bytes may be a value, it would pass for one, and -o raw would print its Secret.
+_WIDE_TEXT = re.compile(rb"(?:\xff\xfe|\xfe\xff)?\0?(?:[\t-~]\0){8}")
 _GO_ESCAPE = re.compile(rb'\\(x[0-9a-f]{2}|u[0-9a-f]{4}|U[0-9a-f]{8}|[abfnrtv\\"])')
 
 
@@ -40,8 +42,12 @@ def stored_value(
     It tries the forms that mark where a value ends, and then `simple`. `decoder` only helps to recognize keys
     and whole values. `key` is that of --etcd-key, and `name` is the input's. Raises InvalidInput.
     """
+    if _WIDE_TEXT.match(data):
+        raise InvalidInput(name, f"{NOT_TEXT}. If it is the value itself, use --exact")
     try:
         pairs = _encoded(data)
+    except UnicodeDecodeError:
+        raise InvalidInput(name, NOT_TEXT) from None
     except (ValueError, TypeError, LookupError, RecursionError):
         # Not chained: the cause may quote a Secret.
         raise InvalidInput(name, "is output of etcdctl, but incomplete or altered") from None
@@ -66,14 +72,14 @@ def stored_value(
 
 def _encoded(data: bytes) -> Pairs | None:
     """Read the forms that mark where a value ends; None for other input."""
-    text = as_utf8(data).lstrip()
+    text = data.removeprefix(codecs.BOM_UTF8).lstrip()
     if _is_json_response(text):
         return [
             (base64.b64decode(each["key"]), base64.b64decode(each.get("value", ""), validate=True))
             for each in json.loads(text).get("kvs") or ()
         ]
     if text.startswith(b'"ClusterID" :'):
-        if b'\n"Count" :' not in text:
+        if '\n"Count" :' not in text.decode():
             raise ValueError("the last line is missing")
         return _paired([_GO_ESCAPE.sub(_unescape, each) for _, each in _FIELD.findall(text)])
     if re.fullmatch(rb"\\x[\\x0-9a-f\s]+", text):

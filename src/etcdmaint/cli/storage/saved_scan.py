@@ -8,7 +8,7 @@ from typing import Any
 
 from etcdmaint.compression.resources import stem
 from etcdmaint.errors import InvalidInput
-from etcdmaint.files import read_whole
+from etcdmaint.files import NOT_TEXT, read_whole
 from etcdmaint.storage.groups import By, Group, ValueCount
 
 _MAX_REPORT_BYTES = 64 << 20
@@ -62,6 +62,8 @@ def read_earlier(path: Path, by: By) -> dict[Group, int]:
             resources = document.get("resources", ())
             rows = _top_level(rows, {row["resource"] for row in resources if not row["known"]})
         earlier = By(document["by"])
+    except UnicodeDecodeError:
+        raise InvalidInput("--since", f"{path} {NOT_TEXT}") from None
     except (ValueError, TypeError, LookupError, RecursionError):
         raise InvalidInput("--since", f"{path} is not what `storage scan -o json` writes") from None
     if earlier is not by:

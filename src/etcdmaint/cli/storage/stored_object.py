@@ -23,7 +23,7 @@ from etcdmaint.compression import frame
 from etcdmaint.compression.other_keys import only_looks_framed
 from etcdmaint.compression.stored_value import ENCRYPTED_MAGIC, PROTOBUF_MAGIC, Content, identify
 from etcdmaint.errors import DecryptionFailed, EncryptionKeyMissing, InvalidInput
-from etcdmaint.files import MOST_OF_A_VALUE, as_utf8, read_whole
+from etcdmaint.files import MOST_OF_A_VALUE, as_text, read_whole
 from etcdmaint.objects import decoding
 
 if TYPE_CHECKING:
@@ -207,10 +207,11 @@ def _given(file: str, is_hex: bool, etcd_key: bytes) -> tuple[bytes, bytes]:
     data = read_whole(
         sys.stdin.buffer if file == "-" else Path(file), field=name, most=MOST_OF_A_VALUE
     )
+    if not is_hex:
+        return data, etcd_key
+    digits = as_text(data, field=name).replace("\\x", "")
     try:
-        return bytes.fromhex(
-            as_utf8(data).decode().replace("\\x", "")
-        ) if is_hex else data, etcd_key
+        return bytes.fromhex(digits), etcd_key
     except ValueError:
         # Not quoted: it may be a Secret's.
         raise InvalidInput(name, "must consist of pairs of hex digits") from None

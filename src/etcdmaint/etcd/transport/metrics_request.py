@@ -14,7 +14,6 @@ Streams = tuple[asyncio.StreamReader, asyncio.StreamWriter]
 
 # etcd's /metrics have 0.2 MB; this is a bound for what is not etcd. It applies before and after decompression.
 LARGEST_PAGE = 16 * 1024 * 1024
-_GZIP_MAGIC = b"\x1f\x8b"
 _FIELD = re.compile(rb"\n([\w-]+):([^\r]*)")
 
 
@@ -63,13 +62,11 @@ async def _read_answer(reader: asyncio.StreamReader) -> MetricsResponse:
         while piece := await reader.read(1 << 16):
             body += piece
             _check_size(len(body))
-    # Some proxies drop Content-Encoding, or compress a second time. No text begins as gzip does.
-    return MetricsResponse(_decompressed(_decompressed(bytes(body))), reusable)
+    is_gzip = fields.get(b"content-encoding") == b"gzip"
+    return MetricsResponse(_decompressed(body) if is_gzip else bytes(body), reusable)
 
 
-def _decompressed(body: bytes) -> bytes:
-    if not body.startswith(_GZIP_MAGIC):
-        return body
+def _decompressed(body: bytearray) -> bytes:
     stream = zlib.decompressobj(zlib.MAX_WBITS | 16)
     page = stream.decompress(body, LARGEST_PAGE)
     if not stream.eof or stream.unused_data:

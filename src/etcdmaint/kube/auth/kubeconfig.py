@@ -26,7 +26,7 @@ from pydantic import (
 from etcdmaint.errors import InvalidInput
 from etcdmaint.files import read_whole
 from etcdmaint.kube.auth.proxy import PROXY_SCHEMES, is_host_name, parse_url
-from etcdmaint.yaml_reader import KubectlLoader, YamlLimitExceeded, load
+from etcdmaint.yaml_reader import KubectlLoader, UnreadableYaml, load
 
 
 def _resolve_file(path: str, info: ValidationInfo) -> str:
@@ -173,7 +173,7 @@ def _read(file: Path) -> dict[str, Any]:
     data = read_whole(file, field="", name=str(file))
     try:
         document = load(data, KubectlLoader)
-    except YamlLimitExceeded as error:
+    except UnreadableYaml as error:
         raise InvalidInput("", f"{file} cannot be read: it {error.fault}") from None
     except yaml.YAMLError as error:
         mark = getattr(error, "problem_mark", None)

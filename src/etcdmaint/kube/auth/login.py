@@ -18,7 +18,7 @@ from kubernetes.aio.config.config_exception import ConfigException
 from kubernetes.aio.config.kube_config import FileOrData, load_kube_config_from_dict
 
 from etcdmaint.errors import InvalidInput
-from etcdmaint.files import read_whole
+from etcdmaint.files import as_text, read_pem, read_whole
 from etcdmaint.kube.auth.exec_plugin import ExecCredential, is_interactive, run_plugin
 from etcdmaint.kube.auth.kubeconfig import read_context
 
@@ -141,7 +141,7 @@ class KubeconfigLogin:
             if not user.token:
                 raise
             return user.token
-        if token := data.decode("utf-8-sig", "replace").strip() or user.token:
+        if token := as_text(data, field="tokenFile", name=user.token_file).strip() or user.token:
             return token
         raise InvalidInput("tokenFile", f"{user.token_file} is empty")
 
@@ -193,7 +193,7 @@ def _as_file(field: str, path: str, data: str) -> str | None:
     if not data:
         if path:
             # Read the file only to raise a clear error if it is unreadable.
-            read_whole(Path(path), field=field, name=path)
+            read_pem(path, field=field)
         return path or None
     try:
         return str(FileOrData({f"{field}-data": data}, field).as_file())  # type: ignore[no-untyped-call]  # the library has no types

@@ -67,9 +67,6 @@ async def answered(raw, *, piece=1 << 16, ends=True):
         (b"HTTP/1.0 200 OK\r\nContent-Length: 4\r\n\r\npage", False),
         (OK + b"\r\npage", False),
         (compressed(PACKED), True),
-        pytest.param(OK + b"\r\n" + PACKED, False, id="a proxy drops the field"),
-        pytest.param(compressed(gzip.compress(PACKED)), True, id="a proxy compresses again"),
-        pytest.param(compressed(b"page"), True, id="a proxy unpacks and keeps the field"),
     ],
 )
 async def test_a_page_that_comes_in_small_pieces_is_read_whole(raw, reusable):
@@ -94,6 +91,7 @@ async def test_another_status_is_no_page(status):
         pytest.param(CHUNKED + b"4\r\npage\r\n", id="no last chunk"),
         pytest.param(CHUNKED + b"2\r\npage0\r\n\r\n", id="a chunk of another length"),
         pytest.param(CHUNKED + b"-4\r\npage\r\n0\r\n\r\n", id="a negative chunk"),
+        pytest.param(compressed(b"page"), id="no gzip, although the field says so"),
         pytest.param(compressed(PACKED[:-1]), id="half a gzip"),
         pytest.param(compressed(PACKED * 2), id="more after the gzip"),
     ],
