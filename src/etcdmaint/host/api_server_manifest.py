@@ -100,7 +100,7 @@ class ApiServerManifest:
             if path != self.path and name == self.pod["metadata"]["name"]:
                 yield path
 
-    def with_compression(self, file: Path | None, min_compatibility: str = "") -> Pod:
+    def with_compression(self, file: Path | None, min_compatibility: str) -> Pod:
         """Return a copy of the Pod that loads the compression policy `file`, or none if that is None.
 
         With a file, the Pod also mounts its folder, and connects to etcd directly instead of through this

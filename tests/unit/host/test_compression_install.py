@@ -52,7 +52,7 @@ def test_an_installation_is_repeatable_and_undone_byte_for_byte(path, save):
     assert new.flags == old.flags | added
     assert new.host_path("--storage-compression-config").read_bytes() == b"x"
     assert new.with_compression(file, "1.38") == new.pod
-    assert new.with_compression(None)["spec"]["volumes"] == old.pod["spec"]["volumes"]
+    assert new.with_compression(None, "")["spec"]["volumes"] == old.pod["spec"]["volumes"]
     change.restore()
     assert (path.read_bytes(), path.stat().st_mode & 0o777) == (old.data, 0o640)
     assert list(path.parent.iterdir()) == [path]
@@ -82,7 +82,7 @@ def test_an_api_server_that_compresses_is_connected_past_the_gateway(
 ):
     shutil.copy(GATEWAY, path.parent)
     old = manifest(path, f"--etcd-servers={servers}", f"--etcd-servers-overrides={overrides}")
-    flags = flags_of(old.with_compression(file_beside(path)))
+    flags = flags_of(old.with_compression(file_beside(path), ""))
     assert (flags["--etcd-servers"], flags.get("--etcd-servers-overrides")) == (ETCD, left)
 
 
@@ -130,9 +130,9 @@ def test_an_empty_sub_path_is_none(path):
 @pytest.mark.parametrize("text", ["spec: 1", "spec: {containers: [a]}", "spec: {containers: 1}"])
 def test_a_malformed_pod_beside_it_changes_nothing(path, text):
     old = manifest(path)
-    wanted = old.with_compression(Path("/etc/policy.yaml"))
+    wanted = old.with_compression(Path("/etc/policy.yaml"), "")
     path.with_name("other.yaml").write_text(text)
-    assert old.with_compression(Path("/etc/policy.yaml")) == wanted
+    assert old.with_compression(Path("/etc/policy.yaml"), "") == wanted
 
 
 def test_one_installation_runs_on_a_host_at_a_time(path):
@@ -143,7 +143,7 @@ def test_one_installation_runs_on_a_host_at_a_time(path):
 def installation(path):
     old = manifest(path)
     return Installation.prepare(
-        old, old.with_compression(file_beside(path)), b"x", datetime.now(UTC)
+        old, old.with_compression(file_beside(path), ""), b"x", datetime.now(UTC)
     )
 
 
@@ -192,29 +192,30 @@ def test_only_a_gateway_is_passed_and_only_by_an_api_server_that_compresses(path
     old = manifest(path, f"--etcd-servers={THROUGH}", f"--etcd-servers-overrides=/events#{THROUGH}")
     proxy = {"command": ["proxy", f"--listen={THROUGH}", f"--endpoints={ETCD}"]}
     path.with_name("proxy.yaml").write_text(dump(old.pod | {"spec": {"containers": [proxy]}}))
-    assert flags_of(old.with_compression(file_beside(path))).items() > old.flags.items()
+    assert flags_of(old.with_compression(file_beside(path), "")).items() > old.flags.items()
     shutil.copy(GATEWAY, path.parent)
-    assert old.with_compression(None) == old.pod
+    assert old.with_compression(None, "") == old.pod
 
 
 def test_an_api_server_stays_behind_its_proxy(path):
     path.with_name("haproxy.yaml").write_text(haproxy.manifest(["192.0.2.2", "192.0.2.3"]))
     old = manifest(path, f"--etcd-servers={haproxy.URL}")
-    assert flags_of(old.with_compression(file_beside(path)))["--etcd-servers"] == haproxy.URL
+    assert flags_of(old.with_compression(file_beside(path), ""))["--etcd-servers"] == haproxy.URL
 
 
 def test_the_way_back_removes_the_file_flag_and_keeps_the_compatibility_version(path):
     old = manifest(path, "--min-compatibility-version=1.38", "--storage-compression-config=/a")
-    assert old.flags.keys() - flags_of(old.with_compression(None)) == {
+    assert old.flags.keys() - flags_of(old.with_compression(None, "")) == {
         "--storage-compression-config"
     }
 
 
 def test_a_sidecar_stays_and_no_volume_is_added_twice(path):
-    pod, sidecar = manifest(path).with_compression(Path("/elsewhere/file")), {"command": ["kms"]}
+    pod = manifest(path).with_compression(Path("/elsewhere/file"), "")
+    sidecar = {"command": ["kms"]}
     pod["spec"]["containers"].insert(0, sidecar)
     for file in (file_beside(path), Path(kubeadm.PKI, "file")):
-        spec = ApiServerManifest(path, b"", pod).with_compression(file)["spec"]
+        spec = ApiServerManifest(path, b"", pod).with_compression(file, "")["spec"]
         mounts = [each["mountPath"] for each in spec["containers"][1]["volumeMounts"]]
         assert (spec["containers"][0], mounts.count(str(file.parent))) == (sidecar, 1)
         assert len(spec["volumes"]) == len(pod["spec"]["volumes"])
