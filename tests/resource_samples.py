@@ -5,10 +5,10 @@ from etcdmaint.storage.sampling.estimate import ResourceSample
 from etcdmaint.storage.sampling.live_sample import sample_live
 
 
-async def sample(client, keyspace, decrypt_for):
+async def sample(client, object_reader):
     """Return the counted sample of each resource, the largest first."""
-    grouper = Grouper(keyspace, By.WRITER, decrypt_for)
-    live = await sample_live(client, keyspace, keep_values=True)
+    grouper = Grouper(object_reader, By.WRITER)
+    live = await sample_live(client, object_reader.keyspace, keep_values=True)
     resources = [ResourceSample.of(grouper, *each) for each in live.resources.items()]
     resources = [await each.counted(client) for each in resources]
     return sorted(resources, key=lambda each: -each.bytes)

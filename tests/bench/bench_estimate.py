@@ -14,6 +14,7 @@ from collections.abc import Callable
 from etcdmaint.compression.frame import encode
 from etcdmaint.compression.resources import Keyspace
 from etcdmaint.etcd.types import KeyValue
+from etcdmaint.storage.object_reader import ObjectReader
 from etcdmaint.storage.savings import Estimator
 from etcdmaint.storage.statistics import StorageStatistics
 
@@ -51,9 +52,11 @@ def main() -> None:
         found = entries(size)
         total = sum(len(entry.value) for entry in found)
         works: dict[str, Callable[[], object]] = {
-            "estimate": lambda found=found: Estimator(Keyspace()).add(found),
+            "estimate": lambda found=found: Estimator(ObjectReader(Keyspace())).add(found),
             "encode alone": lambda found=found: [encode(each.value) for each in found],
-            "scan's statistics": lambda found=found: StorageStatistics(Keyspace()).add(found),
+            "scan's statistics": lambda found=found: StorageStatistics(
+                ObjectReader(Keyspace())
+            ).add(found),
         }
         speeds: dict[str, list[float]] = {name: [] for name in works}
         for _ in range(RUNS):

@@ -10,10 +10,11 @@ import pytest
 import yaml
 
 from etcdmaint.compression.resources import Keyspace
-from etcdmaint.diagnosis.measuring.file_examination import facts_of_member
+from etcdmaint.diagnosis.measuring.file_examination import facts_of_file, facts_of_member
 from etcdmaint.errors import InvalidInput
 from etcdmaint.host.known_places import known_place
 from etcdmaint.quantities import format_size
+from etcdmaint.storage.object_reader import ObjectReader
 from tests.controlplane.processes import wait_until
 from tests.controlplane.quota import fill_exactly
 
@@ -197,16 +198,17 @@ def test_a_full_member_of_kubeadm_is_started_and_rescued(host, etcdmaint, diagno
 
 
 class Meddler:
-    """Stands for `decrypt_for`, which each reading asks once about Secrets, when it has opened the file."""
+    """Acts in the first readings, when each has opened the file and has not read its keys yet."""
 
-    def __init__(self, act, times):
+    def __init__(self, monkeypatch, act, times):
         self.act, self.times, self.readings = act, times, 0
+        monkeypatch.setattr("etcdmaint.diagnosis.measuring.file_examination.facts_of_file", self)
 
-    def __call__(self, _, resource):
-        if resource == "secrets":
-            self.readings += 1
-            if self.readings <= self.times:
-                self.act()
+    def __call__(self, *arguments, **options):
+        self.readings += 1
+        if self.readings <= self.times:
+            self.act()
+        return facts_of_file(*arguments, **options)
 
 
 @pytest.fixture
@@ -228,16 +230,16 @@ def rewrite(cluster, size=100_000):
 def test_a_file_is_read_beside_its_etcd_and_again_if_that_has_rewritten_it(running, monkeypatch):
     monkeypatch.delattr("etcdmaint.etcd.snapshot.database_file.fcntl")  # It takes no lock.
     # The values no longer fit into the old pages. Otherwise those can form a whole tree again, by chance.
-    meddler = Meddler(lambda: rewrite(running, size=400_000), 1)
-    facts = facts_of_member(running.members[0].db_file, Keyspace(), meddler, None)
+    meddler = Meddler(monkeypatch, lambda: rewrite(running, size=400_000), 1)
+    facts = facts_of_member(running.members[0].db_file, ObjectReader(Keyspace()), None)
     assert (meddler.readings, facts.file_fault, facts.largest[0].objects) == (2, "", 20)
 
 
-def test_a_replaced_file_is_read_again_and_then_refused(running):
+def test_a_replaced_file_is_read_again_and_then_refused(running, monkeypatch):
     path = running.members[0].db_file
-    meddler = Meddler(lambda: running.etcdctl("defrag"), 1)
-    facts = facts_of_member(path, Keyspace(), meddler, None)
+    meddler = Meddler(monkeypatch, lambda: running.etcdctl("defrag"), 1)
+    facts = facts_of_member(path, ObjectReader(Keyspace()), None)
     assert (meddler.readings, facts.members[0].db_size < 2_500_000) == (2, True)
     meddler.times = 100
     with pytest.raises(InvalidInput, match="changed each time that it was read"):
-        facts_of_member(path, Keyspace(), meddler, None)
+        facts_of_member(path, ObjectReader(Keyspace()), None)

@@ -13,6 +13,7 @@ from etcdmaint.diagnosis.facts import Facts
 from etcdmaint.diagnosis.measuring.contents import ContentsReader
 from etcdmaint.etcd.link import Link
 from etcdmaint.etcd.types import DeleteOp, PutOp
+from etcdmaint.storage.object_reader import ObjectReader
 from tests.workloads import MIB, SHAPES, Workload, Writer, drawn
 
 from .planting import client_of
@@ -81,8 +82,8 @@ async def examine(cluster, workload, meanwhile=None):
             range=interrupted, watch=client.watch, lease_count=client.lease_count, read_timeout=10
         )
         link = await Link.measured(client)
-        reading = Keyspace(), lambda *_: None
-        reader = ContentsReader(member, status.db_size_in_use, *reading, HOUR, [], link)
+        object_reader = ObjectReader(Keyspace())
+        reader = ContentsReader(member, status.db_size_in_use, object_reader, HOUR, [], link)
         history = SimpleNamespace(compacted_revision=compacted, revision=status.header.revision)
         facts = await reader.add_to(Facts(members=()), history, None)
     return workload.verdict(facts.rewritten), " ".join(reader.unknown)

@@ -8,6 +8,7 @@ from typing import Any
 import pytest
 
 from etcdmaint.compression.resources import Keyspace
+from etcdmaint.storage.object_reader import ObjectReader
 from tests.controlplane.fixtures import EtcdClusterFactory
 from tests.resource_samples import sample
 
@@ -42,7 +43,7 @@ async def test_many_reports_behind_many_other_resources_are_counted_a_few_times(
             return answer
 
         reader: Any = SimpleNamespace(range=counting)
-        found = await sample(reader, Keyspace(), lambda _group, _resource: None)
+        found = await sample(reader, ObjectReader(Keyspace()))
     assert sum(each.values for each in found) == len(planted)
     assert (found[0].group.resource, found[0].values) == ("policyreports.wgpolicyk8s.io", 5_000)
     assert found[0].group.by == "kyverno"

@@ -26,6 +26,7 @@ from etcdmaint.errors import MessageTooLarge
 from etcdmaint.etcd.client import MemberClient
 from etcdmaint.etcd.types import Compare, KeyValue, PutOp, prefix_end
 from etcdmaint.rollout.verification import judge
+from etcdmaint.storage.object_reader import ObjectReader
 from etcdmaint.storage.statistics import StorageStatistics
 from tests.controlplane.etcd import EtcdCluster
 from tests.unit.compression import objects
@@ -155,8 +156,7 @@ class Etcd:
 
     async def verified(self) -> bool:
         """What `storage verify-downgrade` says where the API server lists all that was created."""
-        chain = self._encryption.for_resource("", "configmaps")
-        statistics = StorageStatistics(Keyspace(), decrypt_for=lambda *_: chain.decrypt)
+        statistics = StorageStatistics(ObjectReader(Keyspace(), self._encryption))
         statistics.add(await self.entries())
         return all(finding.verified for finding in judge(statistics, {"configmaps": len(OBJECTS)}))
 

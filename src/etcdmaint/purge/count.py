@@ -221,7 +221,7 @@ class Count:
         while block := list(islice(rows, _ROWS_AT_ONCE)):
             disposable = []
             for row in block:
-                at = self.matcher.filter.keyspace.locate(row[1])
+                at = self.matcher.filter.object_reader.keyspace.locate(row[1])
                 assert at is not None
                 objection = self.relatives.helm_releases.objection(at)
                 if objection := objection or self.relatives.objection_of_dependents(at):

@@ -7,15 +7,15 @@ that is a custom resource. A purge and `diagnose` look up owners to see whether 
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Callable, Iterable
+from collections.abc import Iterable
 from typing import Final, NamedTuple, Protocol
 
-from etcdmaint.compression.resources import Keyspace, Location, named
-from etcdmaint.compression.stored_value import Decrypt, examine
+from etcdmaint.compression.resources import Location, named
 from etcdmaint.etcd.cluster import ClusterClient, ask_any
 from etcdmaint.etcd.types import RangeResult, prefix_end
 from etcdmaint.purge.outline import Outline, Owner, outline_of
 from etcdmaint.storage.attribution import document_of
+from etcdmaint.storage.object_reader import ObjectReader
 
 DEFINITIONS: Final = ("apiextensions.k8s.io", "customresourcedefinitions")
 _LOOKUPS_AT_ONCE = 16
@@ -64,15 +64,10 @@ class DefinitionSummary(NamedTuple):
 class CustomResources:
     """Looks up definitions and owners in one cluster's keys. Its methods raise EtcdError and KmsUnavailable."""
 
-    def __init__(
-        self,
-        read: ReadRange,
-        keyspace: Keyspace,
-        decrypt_for: Callable[[str, str], Decrypt | None],
-    ) -> None:
+    def __init__(self, read: ReadRange, object_reader: ObjectReader) -> None:
         self._read = read
-        self._keyspace = keyspace
-        self._decrypt_for = decrypt_for
+        self._keyspace = object_reader.keyspace
+        self._object_reader = object_reader
         # By API group and kind.
         self._kinds: dict[str, dict[str, DefinitionSummary]] = {}
         # By namespace and owner.
@@ -156,6 +151,5 @@ class CustomResources:
     async def _value(self, at: Location) -> tuple[bool, bytes | None]:
         """Return whether an object exists, and its plaintext if that can be read."""
         for entry in (await self._read(self._keyspace.key(at))).kvs:
-            decrypt = self._decrypt_for(at.group, at.resource)
-            return True, (await asyncio.to_thread(examine, entry.value, entry.key, decrypt))[1]
+            return True, await asyncio.to_thread(self._object_reader.plaintext, entry)
         return False, None

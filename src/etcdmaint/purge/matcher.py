@@ -3,14 +3,13 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Callable, Iterable
+from collections.abc import Iterable
 
-from etcdmaint.compression.resources import Keyspace
-from etcdmaint.compression.stored_value import Decrypt
 from etcdmaint.etcd.cluster import ClusterClient
 from etcdmaint.etcd.types import KeyValue
 from etcdmaint.purge.definitions import CustomResources, read_from_any
 from etcdmaint.purge.selection import PurgeFilter, PurgeMatch, Selection
+from etcdmaint.storage.object_reader import ObjectReader
 
 
 class Matcher:
@@ -25,14 +24,13 @@ class Matcher:
         self,
         cluster: ClusterClient,
         timeout: float,
-        keyspace: Keyspace,
-        decrypt_for: Callable[[str, str], Decrypt | None],
+        object_reader: ObjectReader,
         selection: Selection,
     ) -> None:
-        self.filter = PurgeFilter(selection, keyspace, decrypt_for)
+        self.filter = PurgeFilter(selection, object_reader)
         self.spared = 0
         self.owners_of_unfinished = set[tuple[str, str]]()
-        self._custom = CustomResources(read_from_any(cluster, timeout), keyspace, decrypt_for)
+        self._custom = CustomResources(read_from_any(cluster, timeout), object_reader)
 
     async def matches(self, entries: Iterable[KeyValue]) -> list[PurgeMatch]:
         """Return the selected objects. Raises EtcdError and KmsUnavailable."""

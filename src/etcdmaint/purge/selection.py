@@ -17,12 +17,13 @@ from datetime import UTC, datetime
 from functools import cache
 from typing import Any, Final
 
-from etcdmaint.compression.resources import Keyspace, Location
-from etcdmaint.compression.stored_value import Content, Decrypt, examine
+from etcdmaint.compression.resources import Location
+from etcdmaint.compression.stored_value import Content
 from etcdmaint.etcd.types import KeyValue
 from etcdmaint.purge.field_selector import FieldCondition, has_fields
 from etcdmaint.purge.last_write import WRITTEN_EARLIER, last_write
 from etcdmaint.purge.outline import Outline, outline_of
+from etcdmaint.storage.object_reader import ObjectReader
 from etcdmaint.storage.usage import file_bytes, size_of
 
 _DOTS: Final = frozenset({".", ".."})
@@ -177,8 +178,7 @@ class PurgeFilter:
     """
 
     selection: Selection
-    keyspace: Keyspace
-    decrypt_for: Callable[[str, str], Decrypt | None]
+    object_reader: ObjectReader
     encrypted: int = 0
     damaged: int = 0
     unmet: Counter[str] = field(default_factory=Counter)
@@ -199,22 +199,22 @@ class PurgeFilter:
         )
         at: Location | None = None
         last_folder = b""
-        decrypt = None
+        keyspace = self.object_reader.keyspace
         for entry in entries:
             # This runs for millions of keys, and most are in the folder of the one before.
             folder, _, name = entry.key.rpartition(b"/")
             if at and at.namespace and name and folder == last_folder:
                 text = name.decode("utf-8", "surrogateescape")
                 at = Location(at.group, at.resource, at.namespace, text)
-            elif at := self.keyspace.locate(entry.key):
+            elif at := keyspace.locate(entry.key):
                 last_folder = folder
-                decrypt = self.decrypt_for(at.group, at.resource)
+                examine = self.object_reader.examiner_for(at.group, at.resource)
             else:
                 continue
             content = Content.EMPTY
             plaintext = None
             if entry.value:
-                (content, _, _), plaintext, _ = examine(entry.value, entry.key, decrypt)
+                (content, _, _), plaintext, _ = examine(entry.value, entry.key)
             outline = outline_of(at, plaintext)
             if self.on_read:
                 self.on_read(at, entry, outline)

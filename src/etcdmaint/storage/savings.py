@@ -24,12 +24,12 @@ from typing import Final
 
 from etcdmaint.compression.frame import MAX_PLAINTEXT_BYTES
 from etcdmaint.compression.frame_size import api_server_frame_size
-from etcdmaint.compression.resources import INTERNAL, Keyspace, ResourceTable
-from etcdmaint.compression.stored_value import FRAMED, Decrypt, examine
+from etcdmaint.compression.resources import INTERNAL, ResourceTable
+from etcdmaint.compression.stored_value import FRAMED, examine
 from etcdmaint.etcd.types import KeyValue
 from etcdmaint.health.room.fit import PAGE, QuotaUsage, ValueSizes, has_room
 from etcdmaint.health.room.pages import Packer
-from etcdmaint.storage.statistics import none_for
+from etcdmaint.storage.object_reader import Examiner, ObjectReader
 
 MIN_SIZES: Final = (256, 512, 1024, 2048, 4096, 8192, 16384)
 SECRETS: Final = "secrets"
@@ -62,7 +62,7 @@ class ResourceEstimate:
     name: str
     included: bool
     savings: dict[int, Saving]
-    decrypt: Decrypt | None = None
+    examine: Examiner = examine
     sizes: array[int] = field(default_factory=lambda: array("I"))
     values: int = 0
     bytes: int = 0
@@ -89,9 +89,8 @@ class Estimator:
 
     def __init__(
         self,
-        keyspace: Keyspace,
+        object_reader: ObjectReader,
         *,
-        decrypt_for: Callable[[str, str], Decrypt | None] = none_for,
         min_size: int = 1024,
         include_secrets: bool = False,
         frame_size: Callable[[bytes], int] = api_server_frame_size,
@@ -102,7 +101,12 @@ class Estimator:
             # INTERNAL has the API server's own records, which no policy can select.
             if resource is None or resource in INTERNAL or secret:
                 return ResourceEstimate(name, False, {})
-            return ResourceEstimate(name, True, self._no_savings(), decrypt_for(*resource))
+            return ResourceEstimate(
+                name,
+                included=True,
+                savings=self._no_savings(),
+                examine=object_reader.examiner_for(*resource),
+            )
 
         self.live = Packer()
         self.written = Packer()
@@ -114,7 +118,7 @@ class Estimator:
         self._on_frame = on_frame
         self._min_sizes = sorted({*MIN_SIZES, min_size})
         # `_table.row(key)` returns the counts of the key's resource, which `make` creates at its first key.
-        self._table = ResourceTable(keyspace, make)
+        self._table = ResourceTable(object_reader.keyspace, make)
 
     def _no_savings(self) -> dict[int, Saving]:
         return {min_size: Saving() for min_size in self._min_sizes}
@@ -176,7 +180,7 @@ class Estimator:
 
     def _plaintext(self, row: ResourceEstimate, key: bytes, value: bytes) -> bytes | None:
         """Count a value in its row. Return its plaintext if it could be framed, else None."""
-        form, plaintext, _ = examine(value, key, row.decrypt)
+        form, plaintext, _ = row.examine(value, key)
         if plaintext is None:
             row.unread += 1
             return None

@@ -12,11 +12,12 @@ from dataclasses import dataclass, field
 from typing import Final, NamedTuple
 
 from etcdmaint.compression.other_keys import only_looks_framed
-from etcdmaint.compression.resources import Keyspace, ResourceTable
+from etcdmaint.compression.resources import ResourceTable
 from etcdmaint.compression.rule import CompressionRule
-from etcdmaint.compression.stored_value import DAMAGED, FRAMED, Content, Decrypt, Form, examine
+from etcdmaint.compression.stored_value import DAMAGED, FRAMED, Content, Form, examine
 from etcdmaint.etcd.types import KeyValue
 from etcdmaint.storage.groups import ValueCount
+from etcdmaint.storage.object_reader import Examiner, ObjectReader
 
 # More than any cluster has; hostile values could make up any number.
 _MOST_FORMS: Final = 200
@@ -62,7 +63,7 @@ class ResourceStatistics:
     name: str
     located: bool
     rule: CompressionRule | None = None
-    decrypt: Decrypt | None = None
+    examine: Examiner = examine
     forms: dict[Form, ValueCount] = field(default_factory=dict)
     key_bytes: int = 0
     writes: int = 0
@@ -92,30 +93,34 @@ class ResourceStatistics:
 
 
 def none_for(_group: str, _resource: str) -> None:
-    """Return None: the `rule_for` or `decrypt_for` of a caller without a policy or encryption keys."""
+    """Return None: the `rule_for` of a caller without a policy."""
 
 
 class StorageStatistics:
     """Counts values by resource. One thread at a time may add.
 
-    `rule_for` and `decrypt_for` take an API group and a resource, and return its compression rule and its
-    decryption, or None. `keep` is how many values each of `damaged`, `newer` and `near_limit` remembers.
+    `rule_for` takes an API group and a resource, and returns its compression rule, or None.
+    `keep` is how many values each of `damaged`, `newer` and `near_limit` remembers.
     `top` is how many of the `largest` and of the `busiest`, which were written most often since their creation.
     """
 
     def __init__(
         self,
-        keyspace: Keyspace,
+        object_reader: ObjectReader,
         *,
         rule_for: Callable[[str, str], CompressionRule | None] = none_for,
-        decrypt_for: Callable[[str, str], Decrypt | None] = none_for,
         keep: int = 20,
         top: int = 0,
     ) -> None:
         def make(name: str, resource: tuple[str, str] | None) -> ResourceStatistics:
             if resource is None:
                 return ResourceStatistics(name, located=False)
-            return ResourceStatistics(name, True, rule_for(*resource), decrypt_for(*resource))
+            return ResourceStatistics(
+                name,
+                located=True,
+                rule=rule_for(*resource),
+                examine=object_reader.examiner_for(*resource),
+            )
 
         self.damaged: list[KeyRecord] = []
         self.newer: list[KeyRecord] = []
@@ -124,8 +129,8 @@ class StorageStatistics:
         self.busiest: list[KeyRecord] = []
         self.compressed_away = 0
         """Bytes that etcd would hold more if every frame were stored uncompressed."""
-        self._table = ResourceTable(keyspace, make)
-        self._keyspace = keyspace
+        self._table = ResourceTable(object_reader.keyspace, make)
+        self._keyspace = object_reader.keyspace
         self._keep = keep
         self._top = top
 
@@ -156,7 +161,7 @@ class StorageStatistics:
             size = len(value)
             # Here `stale` says only that the encryption is outdated. `rule.stale` says the same of the
             # compression.
-            form, plaintext, stale = examine(value, key, row.decrypt)
+            form, plaintext, stale = row.examine(value, key)
             # A frame begins with a zero byte, but so may any value of another application.
             if not row.located and only_looks_framed(self._keyspace, key, value):
                 form = Form(Content.OPAQUE)

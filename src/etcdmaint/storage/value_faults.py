@@ -10,14 +10,14 @@ configuration would do it now.
 from __future__ import annotations
 
 import heapq
-from collections.abc import Callable
 from dataclasses import dataclass, field
 from enum import Enum, auto
 from typing import Final, NamedTuple
 
-from etcdmaint.compression.resources import OTHERS, Keyspace, named
-from etcdmaint.compression.stored_value import DAMAGED, FRAMED, Content, Decrypt, Form, examine
+from etcdmaint.compression.resources import OTHERS, named
+from etcdmaint.compression.stored_value import DAMAGED, FRAMED, Content, Form
 from etcdmaint.errors import EncryptionKeyMissing
+from etcdmaint.storage.object_reader import ObjectReader
 from etcdmaint.storage.statistics import NEAR_LIMIT, uncompressed_size
 
 REQUEST_LIMIT: Final = 3 << 19
@@ -96,37 +96,33 @@ class ValueFaults:
     compressed value, and whether such a value is also encrypted.
     """
 
-    def __init__(
-        self, keyspace: Keyspace, decrypt_for: Callable[[str, str], Decrypt | None]
-    ) -> None:
+    def __init__(self, object_reader: ObjectReader) -> None:
         self.groups: dict[FaultGroup, FaultyValues] = {}
         self.no_objects = 0
         self.framed: dict[str, bool] = {}
-        self._keyspace = keyspace
-        self._decrypt_for = decrypt_for
+        self._object_reader = object_reader
 
     def add(self, key: bytes, value: bytes) -> None:
         """Examine one value, if it has the key of a Kubernetes object. Raises KmsUnavailable."""
-        # `owner` is the keyspace of the key's cluster, and `kind` its API group and resource.
-        owner = self._keyspace.owner(key)
-        kind = owner.resource(key)
+        reader = self._object_reader.for_cluster_of(key)
+        is_our_cluster = reader is self._object_reader
+        # `kind` is the key's API group and resource.
+        kind = reader.keyspace.resource(key)
         if kind is None:
             return
-        # The keys of one cluster say nothing of another that shares its etcd.
-        decrypt = self._decrypt_for(*kind) if owner is self._keyspace else None
-        form, plaintext, stale = examine(value, key, decrypt)
+        form, plaintext, stale = reader.examiner_for(*kind)(value, key)
         size = uncompressed_size(value, plaintext)
         if size > LARGE and (too_large := _fault_of_size(size, kind)):
             self._count(FaultGroup(too_large, named(*kind)), key, size)
-        if form.content in FRAMED and owner is self._keyspace and len(self.framed) < _MAX_GROUPS:
+        if form.content in FRAMED and is_our_cluster and len(self.framed) < _MAX_GROUPS:
             self.framed[named(*kind)] = bool(form.provider) or self.framed.get(named(*kind), False)
         # Each KMS v1 value takes a call to the plugin, which only a scan makes.
-        with_keys = decrypt is not None and form.provider != "kms:v1"
+        with_keys = reader.has_encryption_keys and form.provider != "kms:v1"
         fault = fault_of(form, is_object=True, with_keys=with_keys)
         # A plain value where the configuration would encrypt: test whether its providers can read it.
-        if decrypt and stale and not (fault or form.provider):
+        if stale and not (fault or form.provider):
             try:
-                decrypt(value, key)
+                reader.decrypt(value, key)
             except EncryptionKeyMissing:
                 fault = Fault.NO_IDENTITY
         if fault:

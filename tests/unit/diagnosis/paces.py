@@ -7,6 +7,7 @@ from etcdmaint.diagnosis.model.pace import GrowthSigns, TurnoverActivity, pace_o
 from etcdmaint.diagnosis.summary import ClusterSummary
 from etcdmaint.etcd.metrics import MemberMetrics
 from etcdmaint.etcd.types import KeyValue
+from etcdmaint.storage.object_reader import ObjectReader
 from tests.unit.diagnosis.diagnosing import EVENTS, MIB, diagnosed, member
 from tests.unit.members import figures
 
@@ -25,7 +26,7 @@ def seen(
     put=0, rounds=1000, timed=True, defragmented=0, **facts,
 ):  # fmt: skip
     """Diagnose 500 MiB of live data and `old` MiB, while `rate` MiB a second replace values."""
-    now = TurnoverActivity(clock := Stopwatch(), Keyspace(), lambda *_: None)
+    now = TurnoverActivity(clock := Stopwatch(), ObjectReader(Keyspace()))
     value = bytes(int(rate * MIB // 10))
     now.add(KeyValue(b"/a/b", value, 2, 1, 10**6 + n) for n in range(50))
     clock.seconds = 5.0

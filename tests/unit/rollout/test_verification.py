@@ -10,6 +10,7 @@ from etcdmaint.compression.policy import Policy
 from etcdmaint.compression.resources import OTHERS, Keyspace
 from etcdmaint.etcd.types import KeyValue
 from etcdmaint.rollout.verification import ApiServer, DowngradeFinding, fleet_faults, judge
+from etcdmaint.storage.object_reader import ObjectReader
 from etcdmaint.storage.statistics import StorageStatistics
 from tests.unit.compression import objects
 from tests.unit.compression.objects import entry
@@ -24,7 +25,7 @@ LISTED = {"configmaps": 2}
 
 
 def counted_with(*more: KeyValue) -> StorageStatistics:
-    counted = StorageStatistics(Keyspace())
+    counted = StorageStatistics(ObjectReader(Keyspace()))
     counted.add([*GOOD, *more])
     return counted
 
@@ -82,7 +83,7 @@ def test_a_resource_that_cannot_be_listed_is_not_verified() -> None:
 
 def test_an_empty_scan_proves_nothing() -> None:
     """Empty never passes, neither as a whole nor for a resource that was asked for."""
-    assert faults(judge(StorageStatistics(Keyspace()), {})) == {
+    assert faults(judge(StorageStatistics(ObjectReader(Keyspace())), {})) == {
         "all": ("nothing was found at all",)
     }
     found = judge(counted_with(), LISTED, ["configmaps", "pods"])

@@ -10,6 +10,7 @@ from hypothesis import strategies as st
 
 from etcdmaint.compression.resources import Keyspace, Location
 from etcdmaint.storage.groups import Attribution, By, Grouper, Heaviest, attribution_of, metadata_of
+from etcdmaint.storage.object_reader import ObjectReader
 from tests.unit.compression import objects
 from tests.unit.compression.objects import field
 
@@ -54,7 +55,7 @@ def test_an_object_tells_who_is_behind_it(
     assert attribution_of(value, at) == Attribution(owner, writer)
     entry = objects.entry(Keyspace().key(at), value or b"k8s:enc:aesgcm:v1:key:...")
     for by, expected in ((By.OWNER, owner or writer), (By.WRITER, writer or owner)):
-        grouper = Grouper(Keyspace(), by, lambda *_: None)
+        grouper = Grouper(ObjectReader(Keyspace()), by)
         assert [grouper.group(entry).by for _ in range(2)] == [expected] * 2
 
 
@@ -62,7 +63,7 @@ def test_an_object_tells_who_is_behind_it(
 def test_the_group_of_a_key_does_not_depend_on_the_keys_before_it(by):
     names = b"pods/a/p pods/a/ pods/a pods/ pods x.y/z x.y/w x.y/z/n ranges/serviceips ranges/servicenodeports"
     entries = [objects.entry(b"/registry/" + name, objects.JSON) for name in names.split()] * 2
-    used, *fresh = (Grouper(Keyspace(), by, lambda *_: None) for _ in range(len(entries) + 1))
+    used, *fresh = (Grouper(ObjectReader(Keyspace()), by) for _ in range(len(entries) + 1))
     assert list(map(used.group, entries)) == list(map(Grouper.group, fresh, entries))
 
 

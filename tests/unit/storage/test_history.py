@@ -9,8 +9,8 @@ from etcdmaint.errors import ConnectionLost
 from etcdmaint.etcd.types import KeyValue
 from etcdmaint.storage.groups import By, Group, Grouper, ValueCount
 from etcdmaint.storage.history import RevisionHistory, compare, held, oldest_revision
+from etcdmaint.storage.object_reader import ObjectReader
 from etcdmaint.storage.scan import Scanner, ScanProgress
-from etcdmaint.storage.statistics import none_for
 from tests.unit.storage.memory import Alone, MemoryEtcd
 
 KEY = b"/registry/leases/a/l"
@@ -47,7 +47,7 @@ async def history(
     etcd: MemoryEtcd, keep: int = 0, progress: ScanProgress | None = None
 ) -> RevisionHistory:
     scanner = Scanner(etcd, clock=etcd.clock, lock=Alone(), bytes_per_second=None)
-    group_of = Grouper(Keyspace(), By.RESOURCE, none_for).group
+    group_of = Grouper(ObjectReader(Keyspace()), By.RESOURCE).group
     return await compare(scanner, progress or ScanProgress(), group_of, keep=keep)
 
 

@@ -4,6 +4,7 @@ import pytest
 
 from etcdmaint.cli.storage.stored_object import Decoder
 from etcdmaint.compression.resources import Keyspace
+from etcdmaint.storage.object_reader import ObjectReader
 from etcdmaint.storage.statistics import StorageStatistics
 from tests.unit.compression import objects
 
@@ -23,7 +24,7 @@ KEYSPACE = Keyspace(tenants=[b"/tenant/"])
     ids=range(6),
 )
 def test_scan_and_get_call_only_kubernetes_values_damaged(key, value, damaged):
-    statistics = StorageStatistics(KEYSPACE)
+    statistics = StorageStatistics(ObjectReader(KEYSPACE))
     statistics.add([objects.entry(key, value)])
     assert len(statistics.damaged) == sum(row.damaged for row in statistics) == damaged
     assert bool(Decoder(KEYSPACE, None, False).decode(value, key).exit_code) == damaged

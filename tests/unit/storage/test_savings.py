@@ -12,18 +12,20 @@ from hypothesis import strategies as st
 
 from etcdmaint.api.vocabulary import CompressionStage as Stage
 from etcdmaint.compression import frame
+from etcdmaint.compression.encryption.chain import EncryptionChain
 from etcdmaint.compression.frame import MAX_PLAINTEXT_BYTES
 from etcdmaint.compression.frame_size import gateway_frame_size
 from etcdmaint.compression.policy import Policy
 from etcdmaint.compression.resources import Keyspace
-from etcdmaint.compression.stored_value import Decrypted
 from etcdmaint.compression.transformer import Identity, Transformer
 from etcdmaint.etcd.types import KeyValue
 from etcdmaint.health.room.fit import ValueSizes
 from etcdmaint.health.room.pages import Packer
 from etcdmaint.rollout.rewrite.batch_plan import BatchForecast
+from etcdmaint.storage.object_reader import ObjectReader
 from etcdmaint.storage.savings import MIN_SIZES, Estimator, Fill, ResourceEstimate, forecast_file
 from tests.unit.compression import objects
+from tests.unit.compression.encryption.files import configured, keyed
 from tests.unit.compression.objects import entry
 
 PODS = [
@@ -32,8 +34,10 @@ PODS = [
 ]
 
 
-def estimated(entries: list[KeyValue], **options: object) -> Estimator:
-    estimator = Estimator(Keyspace(), frame_size=gateway_frame_size, **options)
+def estimated(entries: list[KeyValue], encryption=None, **options: object) -> Estimator:
+    estimator = Estimator(
+        ObjectReader(Keyspace(), encryption), frame_size=gateway_frame_size, **options
+    )
     estimator.add(entries)
     return estimator
 
@@ -82,12 +86,10 @@ def test_frames_damage_and_giants_are_told_and_not_compressed() -> None:
 def test_an_encrypted_value_keeps_its_envelope() -> None:
     """What is compressed is the plaintext, what counts is what is stored."""
     plaintext = objects.protobuf(size=5000)
-    stored = b"k8s:enc:secretbox:v1:k:" + bytes(40) + plaintext
-
-    def decrypt_for(_group: str, _resource: str):
-        return lambda _stored, _key: Decrypted(plaintext, False, "secretbox", "k", "")
-
-    at = estimated([entry(b"/registry/pods/a/p", stored)], decrypt_for=decrypt_for).savings[256]
+    key = b"/registry/secrets/a/s"
+    encryption = EncryptionChain(configured(keyed("secretbox", "k")))
+    stored = encryption.for_resource("", "secrets").to_storage(plaintext, key)
+    at = estimated([entry(key, stored)], encryption, include_secrets=True).savings[256]
     assert at.bare == len(stored)
     assert at.framed == len(frame.encode(plaintext)) + 63
 

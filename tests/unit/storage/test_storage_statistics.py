@@ -11,15 +11,18 @@ import pytest
 
 from etcdmaint.api.vocabulary import CompressionStage as Stage
 from etcdmaint.compression import resources
+from etcdmaint.compression.encryption.chain import EncryptionChain
 from etcdmaint.compression.policy import Policy
 from etcdmaint.compression.resources import OTHERS, Keyspace
 from etcdmaint.compression.stored_value import Content
 from etcdmaint.etcd.types import Chunk, KeyValue
 from etcdmaint.storage import statistics as module
 from etcdmaint.storage.groups import ValueCount
+from etcdmaint.storage.object_reader import ObjectReader
 from etcdmaint.storage.scan import Scanner, ScanProgress
 from etcdmaint.storage.statistics import StorageStatistics
 from tests.unit.compression import objects
+from tests.unit.compression.encryption.files import configured, keyed
 from tests.unit.compression.objects import entry
 from tests.unit.storage.memory import Alone, MemoryEtcd
 
@@ -57,7 +60,7 @@ ENTRIES = [entry(key, value) for key, value in PLANTED]
 
 
 def counted(entries: list[KeyValue] = ENTRIES, **options: object) -> StorageStatistics:
-    statistics = StorageStatistics(Keyspace(), **options)
+    statistics = StorageStatistics(ObjectReader(Keyspace()), **options)
     statistics.add(entries)
     return statistics
 
@@ -118,14 +121,12 @@ def test_what_the_policy_would_have_stored_otherwise_is_stale() -> None:
 
 
 def test_what_encryption_would_have_written_otherwise_is_stale_without_a_policy() -> None:
-    from etcdmaint.compression.stored_value import Decrypted
-
-    def decrypt_for(_group: str, resource: str):
-        if resource != "configmaps":
-            return None
-        return lambda stored, key: Decrypted(stored, key.endswith(b"2"), "identity", "", "")
-
-    assert counted(decrypt_for=decrypt_for).rows["configmaps"].stale.values == 1
+    encryption = EncryptionChain(configured(keyed("aesgcm", "k"), {"identity": {}}))
+    key = b"/registry/secrets/a/encrypted"
+    encrypted = encryption.for_resource("", "secrets").to_storage(objects.protobuf(), key)
+    statistics = StorageStatistics(ObjectReader(Keyspace(), encryption))
+    statistics.add([entry(key, encrypted), entry(b"/registry/secrets/a/plain", objects.protobuf())])
+    assert statistics.rows["secrets"].stale.bytes == len(objects.protobuf())
 
 
 def test_the_largest_and_the_most_written_are_kept_and_no_more() -> None:
@@ -194,7 +195,7 @@ class Endless(MemoryEtcd):
 async def test_an_audit_of_many_keys_takes_no_more_memory_than_one_of_a_tenth() -> None:
     """By the reader that the command line and the operator share; the keys alone would be 7 MB."""
     etcd = Endless(100_000)
-    statistics, progress = StorageStatistics(Keyspace(), keep=100), ScanProgress()
+    statistics, progress = StorageStatistics(ObjectReader(Keyspace()), keep=100), ScanProgress()
     await Scanner(etcd, clock=etcd.clock, lock=Alone(), bytes_per_second=None).feed(
         progress, statistics.add
     )

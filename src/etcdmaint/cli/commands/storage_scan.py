@@ -112,12 +112,11 @@ def scan(
 
         earlier = read_earlier(since, By(by)) if since else None
         statistics = StorageStatistics(
-            scope.keyspace,
+            scope.object_reader,
             rule_for=policy.rule_for if policy else none_for,
-            decrypt_for=scope.decrypt_for,
             top=top,
         )
-        grouper = Grouper(scope.keyspace, By(by), scope.decrypt_for)
+        grouper = Grouper(scope.object_reader, By(by))
 
         def take(entries: Iterable[KeyValue]) -> None:
             statistics.add(entries)

@@ -118,10 +118,9 @@ class ControlPlane:
         follow the policy.
         """
         plan = MigrationPlan(
-            self.scope.keyspace,
+            self.scope.object_reader,
             policy,
             framed,
-            decrypt_for=self.scope.decrypt_for,
             settled=settled,
             since=since,
             keep=bool(resource or work),

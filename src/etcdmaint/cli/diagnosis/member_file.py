@@ -110,8 +110,7 @@ async def examine_member(
     return await asyncio.to_thread(
         facts_of_member,
         database,
-        scope.keyspace,
-        scope.decrypt_for,
+        scope.object_reader,
         quota,
         by_namespace=by_namespace,
     )

@@ -106,7 +106,7 @@ class PurgeRun(PurgeRoom[Deleter]):
         cluster = self.etcd.cluster
         scope = self.scope
         rows_to_sort = PackedRows()
-        matcher = Matcher(cluster, self.etcd.timeout, scope.keyspace, scope.decrypt_for, selection)
+        matcher = Matcher(cluster, self.etcd.timeout, scope.object_reader, selection)
         async with aclosing(self.etcd.scanner.chunks(ScanProgress(scope.spans))) as chunks:
             async for chunk in chunks:
                 matches = await matcher.matches(chunk.entries)

@@ -123,9 +123,7 @@ async def _resource(request: PurgeRequest, etcd: ClusterReading) -> Resource:
     if not is_custom(group, plural):
         return Resource(group, "v1", plural, _KINDS[plural])
     read = read_from_any(etcd.cluster, etcd.timeout)
-    definition = await CustomResources(read, scope.keyspace, scope.decrypt_for).definition(
-        group, plural
-    )
+    definition = await CustomResources(read, scope.object_reader).definition(group, plural)
     _require_deletable(request, is_defined=definition is not None)
     assert definition is not None
     return Resource(group, "", plural, definition.kind, namespaced=definition.namespaced)
@@ -154,9 +152,7 @@ async def _describe(request: PurgeRequest, etcd: ClusterReading) -> None:
     cluster = etcd.cluster
     scope = request.scope
     read = read_from_any(cluster, etcd.timeout)
-    hooks = await deletion_hooks(
-        read, scope.keyspace, scope.decrypt_for, *request.resource, request.namespace
-    )
+    hooks = await deletion_hooks(read, scope.object_reader, *request.resource, request.namespace)
     members = ", ".join(map(str, cluster.members))
     endpoint = next(iter(voters_of(cluster).values())).endpoint
     where = f"at {endpoint}"

@@ -109,12 +109,11 @@ class PurgeRequest:
                 f"is needed to delete {result.resource}. For every namespace, give --all-namespaces. "
                 "--dry-run shows which namespaces have them",
             )
-        matcher = Matcher(etcd.cluster, etcd.timeout, scope.keyspace, scope.decrypt_for, selection)
+        matcher = Matcher(etcd.cluster, etcd.timeout, scope.object_reader, selection)
         relatives = Relatives(
             kind,
             self.namespace,
-            scope.keyspace,
-            scope.decrypt_for,
+            scope.object_reader,
             read_from_any(etcd.cluster, etcd.timeout),
             namespaced=selection.namespaced,
             creator=selection.creator,

@@ -141,7 +141,7 @@ class PurgeRoom(ABC, Generic[Deleter]):
         """
         if resource.plural != EVENTS:
             scope = self.scope
-            dependents = Dependents(resource.kind, namespace, scope.keyspace, scope.decrypt_for)
+            dependents = Dependents(resource.kind, namespace, scope.object_reader)
             await self.use_dependents(resource, dependents, dependents.spans)
 
     async def use_dependents(

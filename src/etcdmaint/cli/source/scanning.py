@@ -31,12 +31,12 @@ if TYPE_CHECKING:
     from etcdmaint.compression.encryption.chain import EncryptionChain
     from etcdmaint.compression.policy import Policy
     from etcdmaint.compression.resources import Keyspace
-    from etcdmaint.compression.stored_value import Decrypt
     from etcdmaint.etcd.cluster import ClusterClient
     from etcdmaint.etcd.snapshot.database_file import DatabaseFile
     from etcdmaint.etcd.types import KeyValue
     from etcdmaint.storage.groups import Group
     from etcdmaint.storage.history import RevisionHistory
+    from etcdmaint.storage.object_reader import ObjectReader
     from etcdmaint.storage.scan import Scanner, ScanProgress, Span
 
 storage_prefix = option(
@@ -106,9 +106,12 @@ class Scope:
         """This scope, limited to Kubernetes' key prefix if it names no resources."""
         return self if self.resources else replace(self, resources=(self.keyspace.root,))
 
-    def decrypt_for(self, group: str, resource: str) -> Decrypt | None:
-        """Return what decrypts the values of a resource, or None."""
-        return self.chain.for_stored(group, resource).decrypt if self.chain else None
+    @property
+    def object_reader(self) -> ObjectReader:
+        """The reader of the scanned values, with the encryption keys."""
+        from etcdmaint.storage.object_reader import ObjectReader
+
+        return ObjectReader(self.keyspace, self.chain)
 
 
 def _scope(kms_rate: float, **values: Any) -> Scope:

@@ -14,13 +14,11 @@ from __future__ import annotations
 
 import asyncio
 import re
-from collections.abc import AsyncIterator, Callable, Iterable
+from collections.abc import AsyncIterator, Iterable
 from contextlib import asynccontextmanager, suppress
 from dataclasses import dataclass, field, replace
 
 from etcdmaint.compaction.manual import History
-from etcdmaint.compression.resources import Keyspace
-from etcdmaint.compression.stored_value import Decrypt
 from etcdmaint.diagnosis.analysis.groups import (
     may_be_deleted,
     sample_to_judge,
@@ -45,6 +43,7 @@ from etcdmaint.purge.candidates.submitters import MAX_OWNER_DEPTH
 from etcdmaint.purge.candidates.undeletable import orphaned_keys, waiting_for_finalizers
 from etcdmaint.quantities import format_list, format_size
 from etcdmaint.storage.account import LEASE_BYTES, LEASES, may_hold_leases
+from etcdmaint.storage.object_reader import ObjectReader
 from etcdmaint.storage.writes.activity import common_name
 
 _WHOSE_HISTORY = "Who wrote the old revisions"
@@ -72,8 +71,7 @@ class ContentsReader:
 
     client: MemberClient
     in_use: int
-    keyspace: Keyspace
-    decrypt_for: Callable[[str, str], Decrypt | None]
+    object_reader: ObjectReader
     seconds: float
     unknown: list[str]
     link: Link = field(default_factory=Link)
@@ -81,8 +79,7 @@ class ContentsReader:
     async def add_to(self, facts: Facts, history: History | None, put_bytes: int | None) -> Facts:
         """Add live data, old revisions and leases. `put_bytes` were written since the member's start."""
         compacted = history.compacted_revision if history else 0
-        reading = self.keyspace, self.decrypt_for
-        inventory = Inventory(self.client, self.in_use, *reading, self.link, compacted)
+        inventory = Inventory(self.client, self.in_use, self.object_reader, self.link, compacted)
         # Only the deadline should end a read: it may count millions of keys, or share a narrow link.
         usual_timeout = self.client.read_timeout
         self.client.read_timeout = self.seconds + 1
@@ -98,11 +95,13 @@ class ContentsReader:
 
     async def with_submitters(self, facts: Facts) -> Facts:
         """Read the runs that own the largest or the most written objects. A failure leaves them unknown."""
-        reading = self.client, self.link, self.keyspace, self.decrypt_for
         async with best_effort(self.unknown, "Who submits the runs", self.seconds / 2):
             for _ in range(MAX_OWNER_DEPTH):
                 if wanted := owners.unread_runs(facts):
-                    facts = owners.with_runs(facts, await owners.read_from_member(*reading, wanted))
+                    runs = await owners.read_from_member(
+                        self.client, self.link, self.object_reader, wanted
+                    )
+                    facts = owners.with_runs(facts, runs)
         return facts
 
     async def _measure(
@@ -223,8 +222,7 @@ class ContentsReader:
             async with best_effort(
                 self.unknown, "Whether `storage purge --in-etcd` is safe", self.seconds
             ):
-                reading = self.client, self.keyspace, self.decrypt_for
-                facts = await with_deletion_in_etcd(facts, *reading)
+                facts = await with_deletion_in_etcd(facts, self.client, self.object_reader)
         if member.usage > NEARLY_FULL:
             async with best_effort(
                 self.unknown, "Whether the largest objects can be deleted", half
@@ -261,8 +259,8 @@ class ContentsReader:
         sample = sample_to_judge(group, picks)
         if not sample:
             return group
-        keyspace, decrypt_for = picks.cluster_of(group.resource)
-        disposal = await disposal_in(self.client, keyspace, decrypt_for, sample, self.seconds / 5)
+        object_reader = picks.object_reader_for(group.resource)
+        disposal = await disposal_in(self.client, object_reader, sample, self.seconds / 5)
         return with_disposal(group, disposal)
 
     def _with_old(self, facts: Facts, inventory: Inventory, uncompacted_bytes: int | None) -> Facts:
@@ -278,13 +276,13 @@ class ContentsReader:
         if uncompacted_bytes and not inventory.estimated:
             old = max(old, min(uncompacted_bytes - live, non_live_bytes))
         if 2 * attributed > old:
-            reading = self.keyspace, self.decrypt_for
             rewritten = evidence.of_old(
-                inventory.old, attributed, *reading, inventory.deletions.have_left
+                inventory.old, attributed, self.object_reader, inventory.deletions.have_left
             )
             rewritten = tuple(replace(each, sampled=inventory.old_sampled) for each in rewritten)
             if inventory.old_sampled:
-                names = {common_name([key], self.keyspace) for key in inventory.stand_ins}
+                keyspace = self.object_reader.keyspace
+                names = {common_name([key], keyspace) for key in inventory.stand_ins}
                 rewritten = _without_stand_ins(map(_without_serial, rewritten), names)
             facts = replace(facts, rewritten=rewritten)
         return replace(facts, old=old, old_is_partial=inventory.has_skipped_keys)

@@ -15,8 +15,6 @@ from collections.abc import Callable, Iterable, Sequence
 from dataclasses import replace
 
 from etcdmaint.clock import SystemClock
-from etcdmaint.compression.resources import Keyspace
-from etcdmaint.compression.stored_value import Decrypt
 from etcdmaint.diagnosis.analysis.top_writers import (
     MAX_ROWS,
     significant,
@@ -29,6 +27,7 @@ from etcdmaint.diagnosis.summary import ClusterSummary
 from etcdmaint.etcd.types import KeyValue
 from etcdmaint.storage.footprint import ByteRange
 from etcdmaint.storage.groups import Group
+from etcdmaint.storage.object_reader import ObjectReader
 from etcdmaint.storage.sampling.estimate import ResourceSample
 from etcdmaint.storage.usage import Usage, size_of
 from etcdmaint.storage.writes.activity import Activity, GroupWrites, Writes
@@ -130,8 +129,7 @@ def with_writers(facts: Facts, now: Activity) -> Facts:
 def of_old(
     revisions: Iterable[tuple[KeyValue, float]],
     size: int,
-    keyspace: Keyspace,
-    decrypt_for: Callable[[str, str], Decrypt | None],
+    object_reader: ObjectReader,
     is_of_deletion: Callable[[KeyValue], bool],
 ) -> tuple[Evidence, ...]:
     """Return the groups that have most of the `size` bytes of old revisions.
@@ -140,7 +138,7 @@ def of_old(
     says whether an entry was left behind by a deletion.
     """
     deleted_bytes = Counter[Group]()
-    history = ActivityWithTies(SystemClock(), keyspace, decrypt_for)
+    history = ActivityWithTies(SystemClock(), object_reader)
     last_values: dict[bytes, tuple[Group, bool]] = {}
     for entry, weight in revisions:
         # The record of a deletion names no writer. It counts as the value before it does.

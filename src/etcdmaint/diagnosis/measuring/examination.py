@@ -21,8 +21,7 @@ from statistics import median_low
 
 from etcdmaint.api.names import ETCDMAINT_GROUP
 from etcdmaint.clock import SystemClock
-from etcdmaint.compression.resources import Keyspace, Location
-from etcdmaint.compression.stored_value import Decrypt
+from etcdmaint.compression.resources import Location
 from etcdmaint.defrag.locking.tickets import TICKETS_KEY, read_tickets
 from etcdmaint.defrag.member.turns import read_turns_for_advice
 from etcdmaint.diagnosis.analysis.missed_writes import (
@@ -65,6 +64,7 @@ from etcdmaint.health.room.quota import NEARLY_FULL
 from etcdmaint.health.survey import Scrape, Survey, scrape
 from etcdmaint.health.timed_reads import EVERY, time_member, time_reads
 from etcdmaint.quantities import format_size
+from etcdmaint.storage.object_reader import ObjectReader
 from etcdmaint.storage.source import ClusterSource, choose
 from etcdmaint.storage.writes.activity import Activity, follow
 from etcdmaint.task_group import TaskGroup
@@ -80,8 +80,6 @@ _TICKET_HELD = "Another client holds the lock that a rescue takes."
 _CONNECTION_CRD = Location(
     "apiextensions.k8s.io", "customresourcedefinitions", "", f"etcdconnections.{ETCDMAINT_GROUP}"
 )
-
-DecryptFor = Callable[[str, str], Decrypt | None]
 
 
 class _OneMember(ClusterSource):
@@ -107,8 +105,7 @@ class Examination:
     cluster: ClusterClient
     survey: Survey
     report: ClusterSummary
-    keyspace: Keyspace
-    decrypt_for: DecryptFor
+    object_reader: ObjectReader
     counting_seconds: float
     watching_seconds: float
     _unknown: list[str] = field(default_factory=list)
@@ -204,8 +201,14 @@ class Examination:
         sampler = LeaseSampler(SystemClock(), self.counting_seconds)
         facts = await self._with_leases(facts, sampler)
         metrics = self.survey.latest.members.get(member_id) or MemberMetrics()
-        reading = self.keyspace, self.decrypt_for, self.counting_seconds, self._unknown
-        contents = ContentsReader(client, status.db_size_in_use, *reading, link)
+        contents = ContentsReader(
+            client,
+            status.db_size_in_use,
+            self.object_reader,
+            self.counting_seconds,
+            self._unknown,
+            link,
+        )
         facts = await contents.add_to(facts, self.report.history, metrics.put_bytes)
         if facts.kubernetes:
             facts = await self._with_installed(facts, client)
@@ -229,12 +232,13 @@ class Examination:
 
     async def _with_installed(self, facts: Facts, client: MemberClient) -> Facts:
         """Add which parts of etcdmaint the Kubernetes of this etcd has."""
+        keyspace = self.object_reader.keyspace
         async with self._best_effort("What gateways have compressed", self.counting_seconds / 2):
-            prefix = self.keyspace.root.decode("utf-8", "replace")
+            prefix = keyspace.root.decode("utf-8", "replace")
             facts = await with_gateways(facts, client, prefix)
         async with self._best_effort("Whether brakes are installed", self.counting_seconds / 2):
-            facts = replace(facts, brake_policy=await has_brake_policy(client, self.keyspace))
-            key = self.keyspace.key(_CONNECTION_CRD)
+            facts = replace(facts, brake_policy=await has_brake_policy(client, keyspace))
+            key = keyspace.key(_CONNECTION_CRD)
             defined = await client.range(key, count_only=True, serializable=True)
             return replace(facts, has_operator=bool(defined.count))
         return facts
@@ -267,7 +271,7 @@ class Examination:
                 leader = self.cluster.client(observation.leader)
                 if facts.lease_sample:
                     return replace(facts, lease_sample=await sampler.check_renewals(leader))
-                prefix = self.keyspace.root.decode("utf-8", "replace")
+                prefix = self.object_reader.keyspace.root.decode("utf-8", "replace")
                 return replace(
                     facts, lease_sample=await sampler.sample(leader, observation, prefix)
                 )
@@ -320,7 +324,7 @@ class Examination:
 
     async def _watch_writes(self, facts: Facts, member_id: int) -> Activity:
         """Watch the writes for `watching_seconds`. A failure is listed as unknown, and the rest is kept."""
-        activity = TurnoverActivity(SystemClock(), self.keyspace, self.decrypt_for)
+        activity = TurnoverActivity(SystemClock(), self.object_reader)
         try:
             with suppress(TimeoutError):
                 async with asyncio.timeout(self.watching_seconds):

@@ -18,7 +18,6 @@ from collections import Counter
 from collections.abc import Iterator
 from dataclasses import replace
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 from etcdmaint.clock import SystemClock
 from etcdmaint.compression.resources import Keyspace, named
@@ -43,10 +42,8 @@ from etcdmaint.purge.safety.helm_releases import releases_of
 from etcdmaint.quantities import format_count
 from etcdmaint.storage.account import parts_of_buckets
 from etcdmaint.storage.footprint import Footprint
+from etcdmaint.storage.object_reader import ObjectReader
 from etcdmaint.storage.usage import Usage, size_of
-
-if TYPE_CHECKING:
-    from etcdmaint.diagnosis.measuring.examination import DecryptFor
 
 # How a compressed value begins. "k8s" is included, so that a value that damage has zeroed does not count.
 _FRAME = b"\x00k8s"
@@ -55,19 +52,19 @@ _TRIES = 3
 
 def facts_of_file(
     file: DatabaseFile,
-    keyspace: Keyspace,
-    decrypt_for: DecryptFor,
+    object_reader: ObjectReader,
     quota: int | None,
     *,
     by_namespace: bool,
 ) -> Facts:
     """Read a file whole, with every bucket. `by_namespace` fills `Facts.stored`. Raises InvalidInput."""
-    live_usage = Usage(keyspace, decrypt_for)
+    keyspace = object_reader.keyspace
+    live_usage = Usage(object_reader)
     footprint = Footprint()
-    old_writes = ActivityWithTies(SystemClock(), keyspace, decrypt_for)
+    old_writes = ActivityWithTies(SystemClock(), object_reader)
     old_bytes = 0
     frames = Counter[str]()
-    picks = ValueSample(file.size, keyspace, decrypt_for)
+    picks = ValueSample(file.size, object_reader)
     for revisions in file.revisions():
         picks.add(revisions.current)
         live_usage.add_all(revisions.current)
@@ -136,15 +133,14 @@ def facts_of_file(
     # Follow the owners of workflow runs upwards, one level in each pass, to find who submits them.
     for _ in range(MAX_OWNER_DEPTH):
         if wanted := owners.unread_runs(facts):
-            read = owners.read_from_file(file, keyspace, decrypt_for, wanted)
+            read = owners.read_from_file(file, object_reader, wanted)
             facts = owners.with_runs(facts, read)
     return facts
 
 
 def facts_of_member(
     database: Path,
-    keyspace: Keyspace,
-    decrypt_for: DecryptFor,
+    object_reader: ObjectReader,
     quota: int | None,
     *,
     by_namespace: bool = True,
@@ -155,7 +151,7 @@ def facts_of_member(
     """
     for _ in range(_TRIES):
         with DatabaseFile.open(database, may_change=True) as file:
-            facts = facts_of_file(file, keyspace, decrypt_for, quota, by_namespace=by_namespace)
+            facts = facts_of_file(file, object_reader, quota, by_namespace=by_namespace)
             looks_damaged = facts.file_fault or file.fault()
             if not (file.is_replaced() or (looks_damaged and file.has_changed())):
                 return facts
@@ -174,12 +170,11 @@ def _with_kin(group: Evidence, picks: ValueSample, file: DatabaseFile) -> Eviden
     sample = sample_to_judge(group, picks)
     if not sample:
         return group
+    object_reader = picks.object_reader_for(group.resource)
     wanted = certificates_of(sample)
-    certificates = owners.read_from_file(file, *picks.cluster_of(group.resource), wanted)
+    certificates = owners.read_from_file(file, object_reader, wanted)
     wanted_releases = releases_of(each.at for each in sample)
-    releases = owners.read_releases_from_file(
-        file, *picks.cluster_of(group.resource), wanted_releases
-    )
+    releases = owners.read_releases_from_file(file, object_reader, wanted_releases)
     return with_disposal(group, disposal_by_references(sample, certificates, releases))
 
 

@@ -7,13 +7,11 @@ adds the result to the facts, and `remedies/purge_steps.py` uses it.
 
 from __future__ import annotations
 
-from collections.abc import Callable
 from dataclasses import dataclass, replace
 from datetime import UTC, datetime, timedelta
 from functools import partial
 
 from etcdmaint.compression.resources import Keyspace
-from etcdmaint.compression.stored_value import Decrypt, examine
 from etcdmaint.diagnosis.analysis.groups import namespace_of, resource_of, selection_of
 from etcdmaint.diagnosis.facts import Evidence, Facts
 from etcdmaint.etcd.client import MemberClient
@@ -23,27 +21,25 @@ from etcdmaint.purge.definitions import CustomResources
 from etcdmaint.purge.outline import is_custom
 from etcdmaint.purge.safety.admission import deletion_hooks
 from etcdmaint.purge.safety.deletable import skipped_in_etcd
+from etcdmaint.storage.object_reader import ObjectReader
 
 # An API server renews its Lease every ten seconds.
 _SILENCE = timedelta(minutes=1)
 
 
 async def with_deletion_in_etcd(
-    facts: Facts,
-    client: MemberClient,
-    keyspace: Keyspace,
-    decrypt_for: Callable[[str, str], Decrypt | None],
+    facts: Facts, client: MemberClient, object_reader: ObjectReader
 ) -> Facts:
     """Add `api_servers_down` and `deletable_in_etcd`. Raises EtcdError and KmsUnavailable."""
     if prefix := facts.largest[0].resource.rpartition("/")[0]:  # Another cluster shares this etcd.
-        keyspace, decrypt_for = Keyspace(prefix.encode()), lambda *_: None
-    cluster = _Cluster(client, keyspace, decrypt_for)
+        object_reader = ObjectReader(Keyspace(prefix.encode()))
+    cluster = _Cluster(client, object_reader)
     # Under NOSPACE no Lease can be renewed, so they tell nothing of the time after a rescue.
     if AlarmKind.NOSPACE not in facts.alarms:
         if not await cluster.has_stopped():
             return facts
         facts = replace(facts, api_servers_down=True)
-    root = _root_of(keyspace)
+    root = _root_of(object_reader.keyspace)
     same_cluster = (each for each in facts.largest if each.resource.rpartition("/")[0] == prefix)
     # Judge the largest group, and any other of which a subgroup (`kin`) was found, such as its Pods' Jobs.
     deletable = {
@@ -78,8 +74,7 @@ class _Cluster:
     """Reads the objects of one Kubernetes cluster from an etcd member."""
 
     client: MemberClient
-    keyspace: Keyspace
-    decrypt_for: Callable[[str, str], Decrypt | None]
+    object_reader: ObjectReader
 
     async def has_stopped(self) -> bool:
         """Return whether the API servers are down.
@@ -87,15 +82,15 @@ class _Cluster:
         That is so if none has its address in etcd, and no Lease of kube-system was renewed for a minute. etcd
         lets an address expire by itself, so this host's clock alone does not decide.
         """
-        addresses = self.keyspace.prefix("", "apiServerIPInfo")
-        leases = self.keyspace.prefix("coordination.k8s.io", "leases") + b"kube-system/"
+        keyspace = self.object_reader.keyspace
+        addresses = keyspace.prefix("", "apiServerIPInfo")
+        leases = keyspace.prefix("coordination.k8s.io", "leases") + b"kube-system/"
         read = partial(self.client.range, serializable=True)
         if (await read(addresses, prefix_end(addresses), count_only=True)).count:
             return False
-        decrypt = self.decrypt_for("coordination.k8s.io", "leases")
         renewed = []
         for entry in (await read(leases, prefix_end(leases))).kvs:
-            lease = decode(examine(entry.value, entry.key, decrypt)[1] or b"")
+            lease = decode(self.object_reader.plaintext(entry) or b"")
             try:
                 time = lease and lease.document["spec"].get("renewTime")
                 renewed += [datetime.fromisoformat(time).astimezone(UTC)] if time else []
@@ -113,8 +108,10 @@ class _Cluster:
         group, plural = resource_of(evidence)
         if not is_custom(group, plural):
             return _is_plain(evidence)
-        reading = partial(self.client.range, serializable=True), self.keyspace, self.decrypt_for
-        if await CustomResources(*reading).definition(group, plural) is None:
+        read = partial(self.client.range, serializable=True)
+        if await CustomResources(read, self.object_reader).definition(group, plural) is None:
             return False
-        hooks = await deletion_hooks(*reading, group, plural, namespace_of(evidence))
+        hooks = await deletion_hooks(
+            read, self.object_reader, group, plural, namespace_of(evidence)
+        )
         return not (hooks.specific or hooks.unread)

@@ -8,13 +8,12 @@ otherwise as a sample. `old_revisions/` then samples the history. `contents.py` 
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Iterable, Sequence
 from contextlib import aclosing, suppress
 from dataclasses import replace
 from random import Random
 
-from etcdmaint.compression.resources import OTHERS, Keyspace
-from etcdmaint.compression.stored_value import Decrypt
+from etcdmaint.compression.resources import OTHERS
 from etcdmaint.diagnosis.model.deletions import DeletionHistory
 from etcdmaint.diagnosis.old_revisions.draws import KeptHistory
 from etcdmaint.diagnosis.old_revisions.estimate import OldRevisionEstimate
@@ -30,6 +29,7 @@ from etcdmaint.etcd.types import KeyValue, prefix_end
 from etcdmaint.purge.candidates.picks import ValueSample
 from etcdmaint.storage.footprint import ByteRange, Footprint
 from etcdmaint.storage.groups import By, Grouper
+from etcdmaint.storage.object_reader import ObjectReader
 from etcdmaint.storage.sampling.estimate import ResourceSample
 from etcdmaint.storage.sampling.live_sample import LiveSample, Sampling
 from etcdmaint.storage.sampling.parts import RangeSampler, SampledRange, add_resource, weighted
@@ -69,22 +69,21 @@ class Inventory:
         self,
         client: MemberClient,
         in_use: int,
-        keyspace: Keyspace,
-        decrypt_for: Callable[[str, str], Decrypt | None],
+        object_reader: ObjectReader,
         link: Link,
         compacted: int,
     ) -> None:
-        self.live = Usage(keyspace, decrypt_for)
+        self.live = Usage(object_reader)
         self.live_size = Footprint().estimate()
         self.samples: list[ResourceSample] = []
         self.live_sample: LiveSample | None = None
         """The sample of the live data, once it is finished."""
-        self.picks = ValueSample(in_use, keyspace, decrypt_for)
+        self.picks = ValueSample(in_use, object_reader)
         self.old: Sample = []
         self.old_bytes = 0
         self.stand_ins = set[bytes]()
         """The keys in `old` that stand for many others, and must not be blamed themselves."""
-        self.deletions = DeletionHistory(keyspace, decrypt_for, compacted)
+        self.deletions = DeletionHistory(object_reader, compacted)
         self.estimated = self.old_sampled = self.cut_short = self.mixed = False
         self.half_recounted = False
         """Whether a recount was cut short, so that a folder may have more keys than `live` gives it."""
@@ -103,7 +102,7 @@ class Inventory:
         self._client = client
         self._in_use = in_use
         self._compacted = compacted
-        self._decoding = keyspace, decrypt_for
+        self._object_reader = object_reader
         self._live_keys = LiveKeys()
         self._with_namespace_count = set[int]()
         self._is_recounted = False
@@ -120,7 +119,7 @@ class Inventory:
                         footprint.add(chunk.entries)
                 self.live_size = footprint.estimate()
                 return
-        await self._sampling.count(self._decoding[0])
+        await self._sampling.count(self._object_reader.keyspace)
         await self._sampling.refine(largest_first=True)
         self.live_sample = LiveSample(self._sampling.resources)
         self._use_sample()
@@ -164,15 +163,14 @@ class Inventory:
 
     def _use_sample(self) -> None:
         """Replace all counts of live data by those that the sample gives."""
-        keyspace, decrypt_for = self._decoding
-        grouper = Grouper(keyspace, By.WRITER, decrypt_for)
+        grouper = Grouper(self._object_reader, By.WRITER)
         footprint = Footprint()
         samples = (ResourceSample.of(grouper, *each) for each in self._sampling.resources.items())
         self.samples = sorted(samples, key=lambda each: -each.bytes)
-        self.live = Usage(*self._decoding)
+        self.live = Usage(self._object_reader)
         self._live_keys = LiveKeys(self.samples)
-        self.picks = ValueSample(self._in_use, *self._decoding)
-        self.deletions = DeletionHistory(*self._decoding, self._compacted)
+        self.picks = ValueSample(self._in_use, self._object_reader)
+        self.deletions = DeletionHistory(self._object_reader, self._compacted)
         for each in self.samples:
             self._add(_add_to_footprint(each, footprint), _unread_span(each))
         self._set_live_size(footprint, self.samples)
@@ -200,7 +198,7 @@ class Inventory:
         """
         if self._is_recounted:
             return
-        live = Usage(*self._decoding)
+        live = Usage(self._object_reader)
         footprint = Footprint()
         remaining = list(self.samples)
         reader = RangeReader(self._client, low_memory=True)
@@ -256,11 +254,10 @@ class Inventory:
         kept = KeptHistory(max(compacted, 1), min(revision, await present_revision(self._client)))
         if kept.length <= 0:
             return
-        keyspace, decrypt_for = self._decoding
         reader = await probed_reader(self._client, self._link, max_stall)
         random = Random(kept.head)  # noqa: S311  # an unchanged etcd gets the same draws
         history = KeyHistory(reader, kept, self.deletions, random)
-        grouper = Grouper(keyspace, By.WRITER, decrypt_for)
+        grouper = Grouper(self._object_reader, By.WRITER)
         estimate = OldRevisionEstimate(self._live_keys, history, grouper, non_live_bytes)
         try:
             await estimate.run()

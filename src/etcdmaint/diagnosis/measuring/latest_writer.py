@@ -17,6 +17,7 @@ from etcdmaint.diagnosis.analysis.top_writers import top_by_bytes
 from etcdmaint.diagnosis.model.ties import ActivityWithTies
 from etcdmaint.errors import EtcdmaintError
 from etcdmaint.etcd.client import MemberClient
+from etcdmaint.storage.object_reader import ObjectReader
 from etcdmaint.storage.writes.activity import Activity
 from etcdmaint.storage.writes.latest_changes import MOST_BYTES, MOST_REVISIONS, latest_changes
 
@@ -31,6 +32,7 @@ async def latest_writer(member: MemberClient, prefix: str) -> IncidentCause | No
 
     It reads for at most two seconds and about 8 MiB. The result has no value and no name of an object.
     """
+    object_reader = ObjectReader(Keyspace(prefix.encode()))
     activity = None
     min_bytes = 0.0
     with suppress(EtcdmaintError, TimeoutError):
@@ -42,9 +44,7 @@ async def latest_writer(member: MemberClient, prefix: str) -> IncidentCause | No
                 latest_changes(member, history.revision, history.kept - 1)
             ) as windows:
                 async for changes in windows:
-                    activity = ActivityWithTies(
-                        SystemClock(), Keyspace(prefix.encode()), lambda _group, _resource: None
-                    )
+                    activity = ActivityWithTies(SystemClock(), object_reader)
                     activity.add(entry for entry in changes if entry.version)
     if activity is None or _written_bytes(activity) <= min_bytes:
         return None

@@ -11,16 +11,15 @@ present writes and old revisions.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Mapping
+from collections.abc import Collection, Mapping
 from dataclasses import replace
 from typing import TYPE_CHECKING
 
-from etcdmaint.compression.resources import Keyspace, Location
-from etcdmaint.compression.stored_value import Decrypt, examine
+from etcdmaint.compression.resources import Location
 from etcdmaint.diagnosis.facts import Evidence, Facts
-from etcdmaint.etcd.types import KeyValue
 from etcdmaint.purge.outline import Outline, outline_of
 from etcdmaint.purge.safety.helm_releases import HelmReleases
+from etcdmaint.storage.object_reader import ObjectReader
 
 if TYPE_CHECKING:
     from etcdmaint.etcd.client import MemberClient
@@ -29,7 +28,6 @@ if TYPE_CHECKING:
 
 Outlines = Mapping[Location, Outline | None]
 """The objects that exist. One that cannot be read has None."""
-_DecryptFor = Callable[[str, str], Decrypt | None]
 
 
 def unread_runs(facts: Facts) -> set[Location]:
@@ -61,32 +59,33 @@ def with_runs(facts: Facts, owners: Outlines) -> Facts:
 async def read_from_member(
     client: MemberClient,
     link: Link,
-    keyspace: Keyspace,
-    decrypt_for: _DecryptFor,
+    object_reader: ObjectReader,
     wanted: Collection[Location],
 ) -> Outlines:
     """Read these objects. Raises EtcdError and KmsUnavailable."""
     outlines = {}
 
     async def read(location: Location) -> None:
-        for entry in (await client.range(keyspace.key(location), serializable=True)).kvs:
-            outlines[location] = _outline(location, entry, decrypt_for)
+        key = object_reader.keyspace.key(location)
+        for entry in (await client.range(key, serializable=True)).kvs:
+            outlines[location] = outline_of(location, object_reader.plaintext(entry))
 
     await link.each(read, sorted(wanted))
     return outlines
 
 
 def read_from_file(
-    file: DatabaseFile, keyspace: Keyspace, decrypt_for: _DecryptFor, wanted: Collection[Location]
+    file: DatabaseFile, object_reader: ObjectReader, wanted: Collection[Location]
 ) -> Outlines:
     """Read these objects in one more pass. Raises InvalidInput and KmsUnavailable."""
+    keyspace = object_reader.keyspace
     keys = {keyspace.key(location): location for location in wanted}
     folders = tuple({keyspace.prefix(location.group, location.resource) for location in wanted})
     # A member that has written meanwhile may have used the pages again, which would look like damage.
     if not keys or (file.may_change and file.has_changed()):
         return dict.fromkeys(wanted)
     outlines = {
-        location: _outline(location, entry, decrypt_for)
+        location: outline_of(location, object_reader.plaintext(entry))
         for revisions in file.revisions(folders)
         for entry in revisions.current
         if (location := keys.get(entry.key))
@@ -96,7 +95,7 @@ def read_from_file(
 
 
 def read_releases_from_file(
-    file: DatabaseFile, keyspace: Keyspace, decrypt_for: _DecryptFor, wanted: Collection[Location]
+    file: DatabaseFile, object_reader: ObjectReader, wanted: Collection[Location]
 ) -> HelmReleases | None:
     """Read the revisions of these Helm releases in one more pass. Return None if the file cannot tell.
 
@@ -104,15 +103,10 @@ def read_releases_from_file(
     """
     if not wanted or (file.may_change and file.has_changed()):
         return None
+    keyspace = object_reader.keyspace
     releases = HelmReleases()
     for revisions in file.revisions(tuple(map(keyspace.key, wanted))):
         for entry in revisions.current:
             if location := keyspace.locate(entry.key):
-                releases.add(location, _outline(location, entry, decrypt_for))
+                releases.add(location, outline_of(location, object_reader.plaintext(entry)))
     return None if file.fault() else releases
-
-
-def _outline(location: Location, entry: KeyValue, decrypt_for: _DecryptFor) -> Outline | None:
-    return outline_of(
-        location, examine(entry.value, entry.key, decrypt_for(location.group, location.resource))[1]
-    )

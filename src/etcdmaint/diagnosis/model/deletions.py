@@ -9,12 +9,12 @@ from __future__ import annotations
 
 import math
 from collections import Counter
-from collections.abc import Callable, Iterable
+from collections.abc import Iterable
 
 from etcdmaint.compression.resources import Keyspace
-from etcdmaint.compression.stored_value import Decrypt, examine
 from etcdmaint.etcd.types import KeyValue
 from etcdmaint.purge.outline import outline_of
+from etcdmaint.storage.object_reader import ObjectReader
 
 Folder = tuple[bytes, ...]
 
@@ -38,11 +38,9 @@ class DeletionHistory:
     kept, or if new ones take the place of most that were deleted in their folder.
     """
 
-    def __init__(
-        self, keyspace: Keyspace, decrypt_for: Callable[[str, str], Decrypt | None], compacted: int
-    ) -> None:
-        self._keyspace = keyspace
-        self._decrypt_for = decrypt_for
+    def __init__(self, object_reader: ObjectReader, compacted: int) -> None:
+        self._keyspace = object_reader.keyspace
+        self._object_reader = object_reader
         self._compacted = compacted
         self._new_keys = Counter[bytes]()
         self._deleted_keys = Counter[bytes]()
@@ -107,8 +105,5 @@ class DeletionHistory:
         """Return whether the object is marked as being deleted, by a deletionTimestamp."""
         if (location := self._keyspace.locate(entry.key)) is None:
             return False
-        plaintext = examine(
-            entry.value, entry.key, self._decrypt_for(location.group, location.resource)
-        )[1]
-        outline = outline_of(location, plaintext)
+        outline = outline_of(location, self._object_reader.plaintext(entry))
         return bool(outline and outline.is_deleted)

@@ -11,17 +11,16 @@ diagnosis needs.
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Callable, Iterable
+from collections.abc import Iterable
 
 from etcdmaint.clock import Clock
-from etcdmaint.compression.resources import Keyspace
-from etcdmaint.compression.stored_value import Decrypt, examine
 from etcdmaint.etcd.types import KeyValue
 from etcdmaint.purge.candidates.kin import Kin, SampledObject, kin_of
 from etcdmaint.purge.candidates.submitters import WorkflowRuns, runs_written_by
 from etcdmaint.purge.outline import outline_of
 from etcdmaint.storage.attribution import escaped
 from etcdmaint.storage.groups import Group, metadata_of
+from etcdmaint.storage.object_reader import ObjectReader
 from etcdmaint.storage.writes.activity import Activity
 
 # The gap between two parsed values grows by one every 32 values, so that a few hundred represent a million.
@@ -31,11 +30,9 @@ _DENSITY = 32
 class ActivityWithTies(Activity):
     """An Activity that also samples who else wrote in the same second as the writer of a group."""
 
-    def __init__(
-        self, clock: Clock, keyspace: Keyspace, decrypt_for: Callable[[str, str], Decrypt | None]
-    ) -> None:
-        super().__init__(clock, keyspace, decrypt_for)
-        self._decrypt_for = decrypt_for
+    def __init__(self, clock: Clock, object_reader: ObjectReader) -> None:
+        super().__init__(clock, object_reader)
+        self._object_reader = object_reader
         self._managers: dict[tuple[str, str], Counter[str]] = {}
         self._sampled_objects: dict[str, list[SampledObject]] = {}
         self._entries_seen = self._next_sampled = 0
@@ -57,9 +54,7 @@ class ActivityWithTies(Activity):
         group = self._grouper.group(entry)
         # `by` is the writer. Only a key of Kubernetes has a location, and so field managers.
         if group.by and (location := self.keyspace.locate(entry.key)):
-            plaintext = examine(
-                entry.value, entry.key, self._decrypt_for(location.group, location.resource)
-            )[1]
+            plaintext = self._object_reader.plaintext(entry)
             latest = _latest_managers(plaintext)
             names = latest if group.by in latest else {group.by}
             counts = self._managers.setdefault((group.resource, group.by), Counter())

@@ -35,6 +35,7 @@ from etcdmaint.protection.brakes.flood import STEP, Change, Flood, Inflow, with_
 from etcdmaint.protection.reasons import NotProtected
 from etcdmaint.storage.footprint import ByteRange
 from etcdmaint.storage.groups import By, Grouper
+from etcdmaint.storage.object_reader import ObjectReader
 from etcdmaint.storage.room.value_sizes import ValueSizeSampler
 from etcdmaint.storage.usage import file_bytes, size_of
 from etcdmaint.storage.writes.latest_changes import MOST_REVISIONS, latest_changes
@@ -67,7 +68,7 @@ def changes_by_prefix(
     entries: Iterable[KeyValue], keyspace: Keyspace
 ) -> dict[bytes, ResourceChanges]:
     """Sort creations and deletions by the prefix of their resource. Updates are left out."""
-    grouper = Grouper(keyspace, By.WRITER, lambda _group, _resource: None)
+    grouper = Grouper(ObjectReader(keyspace), By.WRITER)
     changes: dict[bytes, ResourceChanges] = {}
     # A key's version is 1 when it is created, and 0 in the record of its deletion.
     for entry in (each for each in entries if each.version <= 1):

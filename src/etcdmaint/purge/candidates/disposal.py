@@ -12,14 +12,13 @@ from __future__ import annotations
 
 import asyncio
 from collections import Counter
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from contextlib import aclosing, suppress
 from dataclasses import dataclass, field
 from functools import partial
 from typing import TYPE_CHECKING, Final
 
 from etcdmaint.compression.resources import Keyspace, Location
-from etcdmaint.compression.stored_value import Decrypt
 from etcdmaint.etcd.ranges import RangeReader
 from etcdmaint.etcd.types import prefix_end
 from etcdmaint.purge.candidates.kin import SampledObject
@@ -38,6 +37,7 @@ from etcdmaint.purge.safety.disposable import (
 from etcdmaint.purge.safety.helm_releases import HelmReleases, release_of, releases_of
 from etcdmaint.purge.safety.relatives import Relatives
 from etcdmaint.storage.attribution import escaped
+from etcdmaint.storage.object_reader import ObjectReader
 
 if TYPE_CHECKING:
     from etcdmaint.etcd.client import MemberClient
@@ -109,8 +109,7 @@ def disposal_by_references(
 
 async def disposal_in(
     member: MemberClient,
-    keyspace: Keyspace,
-    decrypt_for: Callable[[str, str], Decrypt | None],
+    object_reader: ObjectReader,
     sample: Sequence[SampledObject],
     seconds: float,
 ) -> Disposal:
@@ -123,11 +122,11 @@ async def disposal_in(
     resource = (first.group, first.resource)
     has_one_namespace = all(each.at.namespace == first.namespace for each in sample)
     namespace = first.namespace if has_one_namespace else ""
+    keyspace = object_reader.keyspace
     relatives = Relatives(
         KINDS[resource],
         namespace,
-        keyspace,
-        decrypt_for,
+        object_reader,
         partial(member.range, serializable=True),
         namespaced=bool(first.namespace),
         creator=_creator_of_most(sample),

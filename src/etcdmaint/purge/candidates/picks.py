@@ -18,8 +18,7 @@ from functools import partial
 from statistics import harmonic_mean
 from typing import TYPE_CHECKING, NamedTuple
 
-from etcdmaint.compression.resources import Keyspace, Location
-from etcdmaint.compression.stored_value import Decrypt, examine
+from etcdmaint.compression.resources import Location
 from etcdmaint.etcd.types import KeyValue
 from etcdmaint.purge.candidates.kin import Kin, SampledObject, filter_by_selection, kin_of
 from etcdmaint.purge.candidates.submitters import WorkflowRuns, runs_behind
@@ -27,6 +26,7 @@ from etcdmaint.purge.definitions import CustomResources
 from etcdmaint.purge.outline import is_custom, outline_of
 from etcdmaint.purge.selection import Selection
 from etcdmaint.storage.groups import By, Grouper
+from etcdmaint.storage.object_reader import ObjectReader
 
 if TYPE_CHECKING:
     from etcdmaint.etcd.client import MemberClient
@@ -45,13 +45,11 @@ class Pick(NamedTuple):
 class ValueSample:
     """A sample of the values in a store that has `in_use` bytes: one for each hundredth of them."""
 
-    def __init__(
-        self, in_use: int, keyspace: Keyspace, decrypt_for: Callable[[str, str], Decrypt | None]
-    ) -> None:
+    def __init__(self, in_use: int, object_reader: ObjectReader) -> None:
         self.are_neighbors = False
         """Set by the reader if it has read only a few ranges of keys, in which names are alike."""
-        self.keyspace = keyspace
-        self._decrypt_for = decrypt_for
+        self.keyspace = object_reader.keyspace
+        self._object_reader = object_reader
         self._step_bytes = max(in_use // _PICKS, 1)
         self._bytes_since_pick = 0
         self._weighted_entries: list[tuple[KeyValue, int]] = []
@@ -72,7 +70,7 @@ class ValueSample:
 
     def of_resource(self, resource: str, namespace: str = "") -> list[Pick]:
         """Return the picks of a resource, in one namespace or in all."""
-        grouper = Grouper(self.keyspace, By.RESOURCE, self._decrypt_for)
+        grouper = Grouper(self._object_reader, By.RESOURCE)
         return [
             Pick(entry, weight, location)
             for entry, weight in self._weighted_entries
@@ -83,11 +81,7 @@ class ValueSample:
 
     def plaintext(self, pick: Pick) -> bytes | None:
         """Return the decrypted and decompressed value, or None if it cannot be read. Raises KmsUnavailable."""
-        # The keys for decryption are those of one cluster, and an etcd may store several.
-        is_our_cluster = self.keyspace.owner(pick.entry.key) is self.keyspace
-        location = pick.location
-        decrypt = self._decrypt_for(location.group, location.resource) if is_our_cluster else None
-        return examine(pick.entry.value, pick.entry.key, decrypt)[1]
+        return self._object_reader.for_cluster_of(pick.entry.key).plaintext(pick.entry)
 
     def kin(self, resource: str, namespace: str, writer: str) -> Kin | None:
         """Return the subgroup with most bytes of a resource, in a namespace or in all. Raises KmsUnavailable.
@@ -108,10 +102,9 @@ class ValueSample:
         """Return the picks that a purge with this selection would consider. Raises KmsUnavailable."""
         return filter_by_selection(self._traits(resource, namespace), selection)
 
-    def cluster_of(self, resource: str) -> tuple[Keyspace, Callable[[str, str], Decrypt | None]]:
-        """Return the keyspace of the cluster that has a picked resource, and what decrypts its values."""
-        keyspace = self.keyspace.owner(self.of_resource(resource)[0].entry.key)
-        return keyspace, self._decrypt_for if keyspace is self.keyspace else lambda *_: None
+    def object_reader_for(self, resource: str) -> ObjectReader:
+        """Return the reader of the cluster that has a picked resource."""
+        return self._object_reader.for_cluster_of(self.of_resource(resource)[0].entry.key)
 
     def may_have_finalizers(self, resource: str, kin: Kin | None) -> bool:
         """Return whether over a tenth of the subgroup's bytes have a finalizer, or cannot be read.
@@ -132,7 +125,7 @@ class ValueSample:
         outlines = ((each.at, each.outline) for each in self._traits(resource, ""))
         if finished := [(at, outline) for at, outline in outlines if outline and outline.ending]:
             custom_resources = CustomResources(
-                partial(member.range, serializable=True), *self.cluster_of(resource)
+                partial(member.range, serializable=True), self.object_reader_for(resource)
             )
             self._with_running_controller |= await custom_resources.at_work(finished)
 

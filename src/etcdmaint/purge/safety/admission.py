@@ -10,17 +10,17 @@ A MutatingAdmissionPolicy never applies to a deletion. Source: k8s.io/apiserver/
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Callable, Mapping
+from collections.abc import Mapping
 from dataclasses import dataclass
 from enum import IntEnum
 from typing import Any, Final
 
-from etcdmaint.compression.resources import Keyspace, Location
-from etcdmaint.compression.stored_value import Decrypt, examine
-from etcdmaint.etcd.types import prefix_end
+from etcdmaint.compression.resources import Location
+from etcdmaint.etcd.types import KeyValue, prefix_end
 from etcdmaint.objects.decoding import decode
 from etcdmaint.purge.definitions import ReadRange
 from etcdmaint.storage.attribution import escaped
+from etcdmaint.storage.object_reader import ObjectReader
 
 Document = Mapping[str, Any]
 _GROUP: Final = "admissionregistration.k8s.io"
@@ -114,8 +114,7 @@ class _Deletion:
 
 async def deletion_hooks(
     read: ReadRange,
-    keyspace: Keyspace,
-    decrypt_for: Callable[[str, str], Decrypt | None],
+    object_reader: ObjectReader,
     group: str,
     resource: str,
     namespace: str,
@@ -127,10 +126,9 @@ async def deletion_hooks(
 
     async def stored(group: str, plural: str, name: str = "") -> list[Document]:
         """Read the named object, or all of a resource. An object that cannot be decoded is returned as {}."""
-        key = keyspace.key(Location(group, plural, "", name))
+        key = object_reader.keyspace.key(Location(group, plural, "", name))
         entries = (await read(key, b"" if name else prefix_end(key))).kvs
-        decrypt = decrypt_for(group, plural)
-        return [await asyncio.to_thread(_document, e.key, e.value, decrypt) for e in entries]
+        return [await asyncio.to_thread(_document, object_reader, entry) for entry in entries]
 
     namespaces = await stored("", "namespaces", namespace or "kube-system")
     labels = None
@@ -162,9 +160,9 @@ async def deletion_hooks(
     return DeletionHooks(specific, general, unread, not stores_hooks)
 
 
-def _document(key: bytes, value: bytes, decrypt: Decrypt | None) -> Document:
+def _document(object_reader: ObjectReader, entry: KeyValue) -> Document:
     """Decode a stored object. Return {} if it cannot be read."""
-    decoded = decode(examine(value, key, decrypt)[1] or b"")
+    decoded = decode(object_reader.plaintext(entry) or b"")
     return (
         decoded.document if decoded and isinstance(decoded.document.get("metadata"), dict) else {}
     )

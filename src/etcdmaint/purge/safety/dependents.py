@@ -9,14 +9,14 @@ Source: attemptToDeleteItem in k8s.io/kubernetes/pkg/controller/garbagecollector
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Iterable, Sequence
 from typing import NamedTuple
 
-from etcdmaint.compression.resources import INTERNAL, Keyspace, Location
-from etcdmaint.compression.stored_value import Decrypt, examine
+from etcdmaint.compression.resources import INTERNAL, Location
 from etcdmaint.etcd.types import KeyValue, prefix_end
 from etcdmaint.purge.outline import Outline, Owner, outline_of
 from etcdmaint.purge.selection import is_written_on_deletion
+from etcdmaint.storage.object_reader import ObjectReader
 from etcdmaint.storage.scan import Span, spans_of
 from etcdmaint.storage.usage import size_of
 
@@ -42,8 +42,7 @@ class Dependents:
         self,
         kind: str,
         namespace: str,
-        keyspace: Keyspace,
-        decrypt_for: Callable[[str, str], Decrypt | None],
+        object_reader: ObjectReader,
         *,
         namespaced: bool | None = None,
     ) -> None:
@@ -54,8 +53,8 @@ class Dependents:
         # The garbage collector accepts both (NewDiscoveryRESTMapper in k8s.io/client-go/restmapper).
         self._spellings = (kind, kind.lower())
         self._namespace = namespace
-        self._keyspace = keyspace
-        self._decrypt_for = decrypt_for
+        self._keyspace = object_reader.keyspace
+        self._object_reader = object_reader
         self._running_keys = set[bytes]()
         self._by_uid: defaultdict[str, list[Dependent]] = defaultdict(list)
         # By namespace and name, because the UID of an encrypted owner is not known.
@@ -81,8 +80,7 @@ class Dependents:
             if at is None or (at.group, at.resource) in INTERNAL:
                 continue
             if self._namespace in ("", at.namespace):
-                decrypt = self._decrypt_for(at.group, at.resource)
-                self.add(at, entry, outline_of(at, examine(entry.value, entry.key, decrypt)[1]))
+                self.add(at, entry, outline_of(at, self._object_reader.plaintext(entry)))
 
     def add(self, at: Location, entry: KeyValue, outline: Outline | None) -> None:
         """Index a decoded object by its owners. `outline` is None if it could not be read."""

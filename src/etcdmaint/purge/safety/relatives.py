@@ -10,12 +10,11 @@ from __future__ import annotations
 
 import asyncio
 from collections import Counter, defaultdict
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Iterable, Sequence
 from functools import lru_cache
 from typing import Final
 
-from etcdmaint.compression.resources import Keyspace, Location
-from etcdmaint.compression.stored_value import Decrypt
+from etcdmaint.compression.resources import Location
 from etcdmaint.etcd.types import KeyValue, prefix_end
 from etcdmaint.objects.finished import PODS
 from etcdmaint.purge.definitions import DEFINITIONS, CustomResources, ReadRange
@@ -24,6 +23,7 @@ from etcdmaint.purge.safety import disposable
 from etcdmaint.purge.safety.dependents import Dependent, Dependents
 from etcdmaint.purge.safety.disposable import Ancestor, MissingOwner, Objection, Resource
 from etcdmaint.purge.safety.helm_releases import HelmReleases
+from etcdmaint.storage.object_reader import ObjectReader
 from etcdmaint.storage.packed_rows import PackedRows
 from etcdmaint.storage.scan import Span
 
@@ -50,19 +50,18 @@ class Relatives(Dependents):
         self,
         kind: str,
         namespace: str,
-        keyspace: Keyspace,
-        decrypt_for: Callable[[str, str], Decrypt | None],
+        object_reader: ObjectReader,
         read: ReadRange,
         *,
         namespaced: bool,
         creator: str,
     ) -> None:
-        super().__init__(kind, namespace, keyspace, decrypt_for, namespaced=namespaced)
+        super().__init__(kind, namespace, object_reader, namespaced=namespaced)
         self.creator = creator
         # A name prefix can leave the deployed revision among the other keys, so `add` feeds this too.
         self.helm_releases = HelmReleases()
         self._read = read
-        self._custom_resources = CustomResources(read, keyspace, decrypt_for)
+        self._custom_resources = CustomResources(read, object_reader)
         self._keys_that_must_stay = set[bytes]()
         # By namespace: how many objects of each resource could not be read.
         self._unreadable: defaultdict[str, Counter[Resource]] = defaultdict(Counter)

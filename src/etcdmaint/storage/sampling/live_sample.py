@@ -22,6 +22,7 @@ from etcdmaint.etcd.link import Link
 from etcdmaint.etcd.types import prefix_end
 from etcdmaint.storage.footprint import ByteRange, Footprint
 from etcdmaint.storage.groups import HELM_KEY
+from etcdmaint.storage.object_reader import ObjectReader
 from etcdmaint.storage.sampling.every_nth import every_nth
 from etcdmaint.storage.sampling.folders import (
     is_mixed,
@@ -93,7 +94,7 @@ class LiveSample:
 
         A few keys can have nearly all writes, so a sample cannot estimate them.
         """
-        estimate = StorageStatistics(keyspace)
+        estimate = StorageStatistics(ObjectReader(keyspace))
         for span, parts in self.resources.items():
             is_whole = not any(part.unread for part in parts)
             for entry, number in (row for part in parts for row in weighted(part.read, part.count)):

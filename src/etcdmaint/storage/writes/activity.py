@@ -18,10 +18,10 @@ from typing import Final
 
 from etcdmaint.clock import Clock
 from etcdmaint.compression.resources import OTHERS, Keyspace, shown
-from etcdmaint.compression.stored_value import Decrypt
 from etcdmaint.etcd.client import MemberClient
 from etcdmaint.etcd.types import KeyValue, WatchBatch, common_prefix
 from etcdmaint.storage.groups import By, Group, Grouper
+from etcdmaint.storage.object_reader import ObjectReader
 from etcdmaint.storage.scan import EVERYTHING, MOST_FAILURES, PASSING
 from etcdmaint.storage.source import ClusterSource
 from etcdmaint.storage.writes.watch_cost import affordable_revisions, present_revision
@@ -85,13 +85,8 @@ class Activity:
     watch is interrupted, or is "".
     """
 
-    def __init__(
-        self,
-        clock: Clock,
-        keyspace: Keyspace,
-        decrypt_for: Callable[[str, str], Decrypt | None],
-    ) -> None:
-        self.keyspace = keyspace
+    def __init__(self, clock: Clock, object_reader: ObjectReader) -> None:
+        self.keyspace = object_reader.keyspace
         self.groups: dict[Group, GroupWrites] = {}
         self.fault = ""
         self.grown = 0.0
@@ -104,7 +99,7 @@ class Activity:
         self._mean_size = 0.0
         # `_revisions` are all that were written meanwhile, seen or skipped.
         self.counted = self._revisions = 0.0
-        self._grouper = Grouper(keyspace, By.WRITER, decrypt_for)
+        self._grouper = Grouper(object_reader, By.WRITER)
 
     @property
     def seconds(self) -> float:

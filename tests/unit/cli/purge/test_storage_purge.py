@@ -21,6 +21,7 @@ from etcdmaint.purge.deletion.api_deleter import Deleter
 from etcdmaint.purge.outline import outline_of
 from etcdmaint.purge.safety.dependents import Dependents
 from etcdmaint.purge.selection import PurgeFilter, PurgeMatch, Selection, is_written_on_deletion
+from etcdmaint.storage.object_reader import ObjectReader
 from tests.unit.clock import START, FakeClock
 from tests.unit.compression.objects import DAMAGED_CHECKSUM, entry
 
@@ -99,7 +100,7 @@ def test_what_cannot_be_read_is_counted_only_if_a_condition_needs_it() -> None:
     values = (b'{"metadata":{}}', b"k8s:enc:aesgcm:v1:k:xxxx", DAMAGED_CHECKSUM)
     entries = [entry(b"/registry/configmaps/shop/a", value) for value in values]
     for selection, counts in ((Selection(), (3, 0, 0)), (Selection(writer="w"), (0, 1, 1))):
-        chosen = PurgeFilter(selection, Keyspace(), lambda *_: None)
+        chosen = PurgeFilter(selection, ObjectReader(Keyspace()))
         assert (len(list(chosen.matches(entries))), chosen.encrypted, chosen.damaged) == counts
 
 
@@ -231,7 +232,7 @@ def test_the_dependents_that_are_written_are_found_through_any_number_of_owners(
         metadata |= {"uid": path.rpartition("/")[2], "ownerReferences": references}
         return entry(f"/registry/{path}".encode(), json.dumps({"metadata": metadata}).encode())
 
-    found = Dependents("CronJob", "", Keyspace(), lambda *_: None)
+    found = Dependents("CronJob", "", ObjectReader(Keyspace()))
     found.take(
         [
             stored("jobs/shop/job", "CronJob/nightly"),

@@ -15,6 +15,7 @@ from etcdmaint.diagnosis.measuring.counts import with_writers
 from etcdmaint.diagnosis.model.growth import MemberGrowth
 from etcdmaint.diagnosis.model.pace import Pace, RetentionEstimate, TurnoverActivity
 from etcdmaint.etcd.types import KeyValue
+from etcdmaint.storage.object_reader import ObjectReader
 from tests.unit.diagnosis.diagnosing import MIB, etcd
 from tests.unit.diagnosis.paces import Stopwatch
 
@@ -24,7 +25,7 @@ SIZE = 1000
 
 def watched(*, skipped, put, in_use, **facts):
     """Watch 1,000 writes of agents in five seconds. `put` and `in_use` are the measured MiB."""
-    watch = TurnoverActivity(clock := Stopwatch(), Keyspace(), lambda *_: None)
+    watch = TurnoverActivity(clock := Stopwatch(), ObjectReader(Keyspace()))
     keys = (b"/fleet/%d" % (n % 10) for n in range(1000))
     watch.add(KeyValue(key, bytes(SIZE - 8), 2, 1, n) for n, key in enumerate(keys, start=2))
     watch.skip_to(watch.last + skipped)

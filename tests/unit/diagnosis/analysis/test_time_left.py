@@ -9,6 +9,7 @@ from etcdmaint.compression.resources import Keyspace
 from etcdmaint.diagnosis.analysis.time_left import BY_OPERATOR, time_left
 from etcdmaint.diagnosis.model.pace import GrowthSigns, pace_of
 from etcdmaint.diagnosis.summary import ClusterSummary
+from etcdmaint.storage.object_reader import ObjectReader
 from etcdmaint.storage.writes.activity import Activity
 from tests.unit.diagnosis.diagnosing import member
 from tests.unit.diagnosis.paces import Stopwatch
@@ -22,7 +23,7 @@ def left(size, in_use, **hours):
         cluster_id=1, members=(member(size=size, in_use=in_use),), alarms=(), lock=None, lock_error=None,
         read_error=None, history=None, compacted_at=None, compaction="", forecast=forecast,
     )  # fmt: skip
-    idle = Activity(Stopwatch(), Keyspace(), lambda *_: None)
+    idle = Activity(Stopwatch(), ObjectReader(Keyspace()))
     return time_left(report, pace_of(report, idle, GrowthSigns()), idle.seconds)
 
 

@@ -13,7 +13,7 @@ from etcdmaint.compression.encryption.configuration import EncryptionConfigurati
 from etcdmaint.compression.resources import Keyspace
 from etcdmaint.diagnosis.facts import Facts, State
 from etcdmaint.diagnosis.measuring.counts import with_live
-from etcdmaint.storage.statistics import none_for
+from etcdmaint.storage.object_reader import ObjectReader
 from etcdmaint.storage.usage import Usage
 from tests.unit.compression import objects
 from tests.unit.diagnosis.diagnosing import FLAGS, MIB, member
@@ -23,8 +23,8 @@ WRITTEN = objects.protobuf(size=300, more=objects.managed("acme"))
 WIDGET = b'{"apiVersion":"a.io/v1","kind":"W","metadata":{"managedFields":[{"manager":"m"}]},"spec":{}}\n'
 
 
-def diagnosed(values, decrypt_for=none_for, *, beside=WRITTEN, **facts):
-    usage = Usage(Keyspace(), decrypt_for)
+def diagnosed(values, encryption=None, *, beside=WRITTEN, **facts):
+    usage = Usage(ObjectReader(Keyspace(), encryption))
     for key, value in {b"/registry/pods/shop/other": beside, **values}.items():
         usage.add(objects.entry(key, value))
     return conclude(
@@ -34,15 +34,15 @@ def diagnosed(values, decrypt_for=none_for, *, beside=WRITTEN, **facts):
 
 @pytest.fixture
 def keys(tmp_path):
-    def decrypt_for(name, secret=b"1", provider="aescbc", *more):
+    def chains(name, secret=b"1", provider="aescbc", *more):
         key = {"name": name, "secret": base64.b64encode(secret * 32).decode()}
         resources = [{"resources": ["secrets"], "providers": [{provider: {"keys": [key]}}, *more]}]
         head = {"apiVersion": "apiserver.config.k8s.io/v1", "kind": "EncryptionConfiguration"}
         (tmp_path / "keys").write_text(json.dumps(head | {"resources": resources}))
         chain = EncryptionChain(EncryptionConfiguration.read(tmp_path / "keys"))
-        return chain.for_resource("", "secrets"), lambda *kind: chain.for_resource(*kind).decrypt
+        return chain.for_resource("", "secrets"), chain
 
-    return decrypt_for
+    return chains
 
 
 def sized(size):

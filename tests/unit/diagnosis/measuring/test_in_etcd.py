@@ -9,6 +9,7 @@ from etcdmaint.compression.resources import Keyspace
 from etcdmaint.diagnosis.facts import Evidence, Facts
 from etcdmaint.diagnosis.measuring.in_etcd import with_deletion_in_etcd
 from etcdmaint.purge.candidates.kin import Kin
+from etcdmaint.storage.object_reader import ObjectReader
 from tests.unit.diagnosis.diagnosing import FULL
 from tests.unit.storage.fake_etcd import FakeEtcd
 
@@ -28,7 +29,7 @@ async def examined(most, objects, alarms=FULL):
         obj = {"apiVersion": "v1", "kind": "Any", "metadata": {"name": key}} | fields
         etcd.write(f"/registry/{key}".encode(), json.dumps(obj, default=before_now).encode())
     facts = Facts(members=(), alarms=alarms, largest=(most,))
-    return await with_deletion_in_etcd(facts, etcd, Keyspace(), lambda *_: None)
+    return await with_deletion_in_etcd(facts, etcd, ObjectReader(Keyspace()))
 
 
 def lease(name, seconds_ago):

@@ -14,6 +14,7 @@ from etcdmaint.diagnosis.measuring.reported import GROWS, TOO_LARGE, with_report
 from etcdmaint.health.checks.checklist import run_checks
 from etcdmaint.health.checks.latency import slowest_disk
 from etcdmaint.protection.reasons import NotProtected
+from etcdmaint.storage.object_reader import ObjectReader
 from etcdmaint.storage.usage import file_bytes
 from tests.unit.diagnosis.diagnosing import EVENTS, FULL, MIB, diagnosed, member
 from tests.unit.health.surveys import FAST, SLOW, WELL, survey, took
@@ -42,7 +43,7 @@ async def cut_everywhere(values, in_use):
 
     async def read():
         store.load.clear()
-        reader = ContentsReader(store, in_use, Keyspace(), lambda *_: None, 60, [])
+        reader = ContentsReader(store, in_use, ObjectReader(Keyspace()), 60, [])
         return await reader.add_to(FACTS, None, None), " ".join(reader.unknown)
 
     await read()
@@ -82,7 +83,7 @@ async def test_one_slow_count_may_use_the_whole_deadline():
 
     values = [(b"/registry/events/ci/e-%d" % n, 40_000) for n in range(5000)] + OTHERS
     store = Slow(values)
-    reader = ContentsReader(store, size(values), Keyspace(), lambda *_: None, 10, [])
+    reader = ContentsReader(store, size(values), ObjectReader(Keyspace()), 10, [])
     facts = await reader.add_to(FACTS, None, None)
     assert [each.resource for each in facts.largest[:1]] == ["events"]
     assert store.read_timeout == 5

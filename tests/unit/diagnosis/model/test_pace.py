@@ -22,6 +22,7 @@ from etcdmaint.errors import RPCTimeout
 from etcdmaint.etcd.types import KeyValue
 from etcdmaint.health.check_result import CheckName
 from etcdmaint.health.compacted import judge_history
+from etcdmaint.storage.object_reader import ObjectReader
 from tests.unit.diagnosis.diagnosing import EVENTS, FULL, MIB, commands, diagnosed, down, member
 from tests.unit.diagnosis.paces import DAY, Stopwatch, seen
 
@@ -201,7 +202,7 @@ def test_new_keys_alone_leave_no_history():
         history=None, compacted_at=None, compaction="",
     )  # fmt: skip
     for count in range(90, 110):
-        now = TurnoverActivity(clock := Stopwatch(), Keyspace(), lambda *_: None)
+        now = TurnoverActivity(clock := Stopwatch(), ObjectReader(Keyspace()))
         now.add(KeyValue(b"/a/%d" % n, b"x" * 900, 1, n, n) for n in range(1, count))
         clock.seconds = 5.003
         pace = pace_of(report, now, GrowthSigns())
@@ -214,7 +215,7 @@ def watched(entries):
         cluster_id=1, members=(member(size=1024, in_use=1024),), alarms=(), lock=None, lock_error=None,
         read_error=None, history=None, compacted_at=None, compaction="",
     )  # fmt: skip
-    now = TurnoverActivity(clock := Stopwatch(), Keyspace(), lambda *_: None)
+    now = TurnoverActivity(clock := Stopwatch(), ObjectReader(Keyspace()))
     now.add(
         KeyValue(key, bytes(size), version, n, n, lease)
         for n, (key, size, version, lease) in enumerate(entries, 1)

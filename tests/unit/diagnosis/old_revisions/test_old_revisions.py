@@ -25,6 +25,7 @@ from etcdmaint.etcd.link import Link
 from etcdmaint.etcd.types import KeyValue
 from etcdmaint.health.compacted import judge_history
 from etcdmaint.storage.groups import By, Grouper
+from etcdmaint.storage.object_reader import ObjectReader
 from tests.sampling import soak
 from tests.unit.compression import objects
 from tests.unit.defrag.pretended import now, timeless
@@ -56,9 +57,7 @@ def examine(member, *, seconds=0.004, round_trip=0.001, hidden_bytes=0, known=NO
     async def read():
         link = Link(round_trip)
         began = now()
-        reader = ContentsReader(
-            member, in_use, Keyspace(), lambda *_: None, link.allow(10), [], link
-        )
+        reader = ContentsReader(member, in_use, ObjectReader(Keyspace()), link.allow(10), [], link)
         facts = await reader.add_to(known, history, None)
         return SimpleNamespace(
             facts=facts,
@@ -583,9 +582,7 @@ def test_a_recount_that_is_cut_short_gives_no_namespace_the_keys_of_others(
 def test_a_second_recount_keeps_what_the_first_has_read():
     member = replaced(12_000, 0)
     member.apply((b"/registry/secrets/web/%d" % n, bytes(100_000)) for n in range(50))
-    inventory = Inventory(
-        member, member.in_use, Keyspace(), lambda *_: None, link=Link(), compacted=0
-    )
+    inventory = Inventory(member, member.in_use, ObjectReader(Keyspace()), link=Link(), compacted=0)
 
     async def count_often():
         await inventory.count_live()
@@ -600,10 +597,12 @@ def test_a_deletion_counts_for_the_writer_of_the_deleted_value():
     key = b"/registry/configmaps/web/flag"
     value = KeyValue(key, objects.protobuf(size=20, more=objects.managed("amber")), 1, 2, 2)
     deletion = KeyValue(key, b"", 0, 0, 3)
-    reading = Keyspace(), lambda *_: None
-    rounds = Rounds(Grouper(reading[0], By.WRITER, reading[1]))
+    object_reader = ObjectReader(Keyspace())
+    rounds = Rounds(Grouper(object_reader, By.WRITER))
     rounds.add([(value, 10), (deletion, 10)])
-    rows = evidence.of_old(rounds.sample, rounds.bytes, *reading, is_of_deletion=lambda _: False)
+    rows = evidence.of_old(
+        rounds.sample, rounds.bytes, object_reader, is_of_deletion=lambda _: False
+    )
     assert [(each.writer, each.percent) for each in rows] == [("amber", 100)]
     assert rounds._bytes_by_writer[0].keys() == {"amber"}
 

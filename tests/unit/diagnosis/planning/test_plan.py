@@ -39,6 +39,7 @@ from etcdmaint.purge.candidates.disposal import Disposal
 from etcdmaint.purge.candidates.kin import Kin
 from etcdmaint.purge.candidates.submitters import ARGO, TEKTON, Submitter, WorkflowRuns
 from etcdmaint.purge.candidates.undeletable import Undeletable
+from etcdmaint.storage.object_reader import ObjectReader
 from tests.unit.diagnosis.diagnosing import FULL, MIB, down, member
 from tests.unit.diagnosis.volumes import on
 from tests.unit.health.surveys import survey
@@ -413,9 +414,9 @@ def test_of_two_writers_within_one_second_neither_is_known_to_be_the_last(source
         return KeyValue(b"/registry/example.com/mills/shop/a", value, 2, 1, 2)
 
     old = [(revision(1), 10), (revision(second), 990)]
-    found = evidence.of_old(old, MIB, Keyspace(), lambda *_: None, is_of_deletion=lambda _: False)
+    found = evidence.of_old(old, MIB, ObjectReader(Keyspace()), is_of_deletion=lambda _: False)
     if source != "old revisions":
-        now = TurnoverActivity(SystemClock(), Keyspace(), lambda *_: None)
+        now = TurnoverActivity(SystemClock(), ObjectReader(Keyspace()))
         for entry, number in old:
             now.add([entry] * number)
         found = evidence.top_by_writes(now)

@@ -13,6 +13,7 @@ from etcdmaint.diagnosis.measuring.contents import ContentsReader
 from etcdmaint.purge.candidates.disposal import disposal_by_references
 from etcdmaint.purge.candidates.kin import Kin, SampledObject
 from etcdmaint.purge.outline import outline_of
+from etcdmaint.storage.object_reader import ObjectReader
 from tests.unit.diagnosis.diagnosing import FULL, MIB, member
 from tests.unit.storage.versioned_etcd import VersionedEtcd
 
@@ -71,7 +72,7 @@ async def told(changes, key=b"/registry/a.io/reports/etl/r-%d", **facts):
     etcd.write(b"/registry/namespaces/etl", b"{}")
     for change, numbers in changes:
         getattr(etcd, change)(numbers)
-    reader = ContentsReader(etcd, etcd.in_use, Keyspace(), lambda *_: None, 10, unknown)
+    reader = ContentsReader(etcd, etcd.in_use, ObjectReader(Keyspace()), 10, unknown)
     history = SimpleNamespace(compacted_revision=etcd.compacted, revision=etcd.revision)
     found = await reader.add_to(NEARLY_FULL, history, None)
     assert unknown == []

@@ -15,6 +15,7 @@ from etcdmaint.compression.resources import Keyspace
 from etcdmaint.diagnosis.facts import Facts, Role
 from etcdmaint.diagnosis.measuring.contents import ContentsReader
 from etcdmaint.diagnosis.remedies.purge_steps import deletion_steps
+from etcdmaint.storage.object_reader import ObjectReader
 from tests.sampling import soak
 from tests.unit.cli import fake_plane
 from tests.unit.cli.conftest import _expected_prefix as _expected_prefix
@@ -80,7 +81,7 @@ def store(plane, each, **more):
 def printed_steps(plane, *, is_full):
     """What `diagnose` advises if a third of the data has to go."""
     plane.etcd.nospace, plane.etcd.read_timeout, unknown = is_full, 5, []
-    reader = ContentsReader(plane.etcd, plane.etcd.in_use, Keyspace(), lambda *_: None, 10, unknown)
+    reader = ContentsReader(plane.etcd, plane.etcd.in_use, ObjectReader(Keyspace()), 10, unknown)
     members = (member(size=95, in_use=95, quota=100),)
     facts = Facts(members=members, alarms=FULL if is_full else frozenset())
     facts = plane.loop.run_until_complete(reader.add_to(facts, None, None))

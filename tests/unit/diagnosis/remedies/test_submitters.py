@@ -20,6 +20,7 @@ from etcdmaint.diagnosis.model.pace import Pace, RetentionEstimate, TurnoverActi
 from etcdmaint.etcd.types import KeyValue
 from etcdmaint.health.identity import ClusterIdentity
 from etcdmaint.purge.candidates.kin import Kin
+from etcdmaint.storage.object_reader import ObjectReader
 from tests.unit.cli.conftest import _expected_prefix as _expected_prefix
 from tests.unit.cli.conftest import etcdmaint as etcdmaint
 from tests.unit.cli.fake_plane import ENCRYPTED, FakePlane
@@ -36,7 +37,7 @@ GROUPS = {
     "Job": "batch",
     "Pod": "",
 }
-READING = Keyspace(), lambda *_: None
+OBJECT_READER = ObjectReader(Keyspace())
 FACTS = Facts(members=(member(size=100, in_use=100, quota=100),), identity=ClusterIdentity.OWN)
 FLOOD = range(40)
 LEAVE = r" Leave (Argo|Tekton)'s controller running: it only runs what others submit\.$"
@@ -100,13 +101,13 @@ def examined(etcdmaint, monkeypatch):
         for each in entries:
             plane.etcd.write(each.key, each.value)
         unknown = []
-        reader = ContentsReader(plane.etcd, plane.etcd.in_use, *READING, 10, unknown)
+        reader = ContentsReader(plane.etcd, plane.etcd.in_use, OBJECT_READER, 10, unknown)
         found = replace(FACTS, alarms=FULL, **facts)
         found = plane.loop.run_until_complete(reader.add_to(found, None, None))
         largest = (replace(each, bytes=each.percent * MIB) for each in found.largest)
         found = replace(found, live=99 * MIB, live_range=None, old=0, largest=tuple(largest))
         if written:
-            watch = TurnoverActivity(SystemClock(), *READING)
+            watch = TurnoverActivity(SystemClock(), OBJECT_READER)
             watch.add(written)
             found = replace(
                 found,
@@ -385,7 +386,7 @@ def test_two_runs_that_are_rewritten_for_ever_are_not_blamed_on_their_submission
     runs = flood(creator="importer", writer=writer, is_over=False)[:2]
     old = [(each, 10) for each in runs * 50]
     assert stop_in(
-        with_history(*evidence.of_old(old, 90 * MIB, *READING, is_of_deletion=lambda _: False))
+        with_history(*evidence.of_old(old, 90 * MIB, OBJECT_READER, is_of_deletion=lambda _: False))
     ).startswith(words)
 
 
@@ -438,7 +439,7 @@ def test_a_client_that_keeps_changing_its_one_run_is_stopped():
     run = stored("Workflow", "run-1", writer="importer")
     old = [(run._replace(value=run.value.replace(b"f:status", b"f:spec")), 1000)]
     text = stop_in(
-        with_history(*evidence.of_old(old, 90 * MIB, *READING, is_of_deletion=lambda _: False))
+        with_history(*evidence.of_old(old, 90 * MIB, OBJECT_READER, is_of_deletion=lambda _: False))
     )
     assert text == "Stop importer, or etcd fills again."
 
@@ -456,7 +457,7 @@ def with_history(*rewritten):
 def test_runs_that_only_leave_history_are_slowed_down():
     old = [(each, 10) for each in flood(creator="importer", is_over=False)]
     text = stop_in(
-        with_history(*evidence.of_old(old, 90 * MIB, *READING, is_of_deletion=lambda _: False))
+        with_history(*evidence.of_old(old, 90 * MIB, OBJECT_READER, is_of_deletion=lambda _: False))
     )
     assert text.startswith(
         "Slow down the client that creates workflows in namespace etl as importer,"

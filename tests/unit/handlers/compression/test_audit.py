@@ -25,6 +25,7 @@ from etcdmaint.etcd.types import KeyValue
 from etcdmaint.handlers.compression.audit import count_stored, summarize
 from etcdmaint.rollout.reconcile.report import audited, damaged
 from etcdmaint.storage.frames.count import FrameCount
+from etcdmaint.storage.object_reader import ObjectReader
 from etcdmaint.storage.scan import ScanProgress
 from etcdmaint.storage.statistics import StorageStatistics
 from tests.unit.api.compression_cases import PODS, policy
@@ -44,7 +45,7 @@ def counted(
     values: dict[str, bytes], revisions: tuple[int, ...] = (7,), finished: bool = True
 ) -> AuditStatus:
     """The summary of an audit of these keys below /registry/."""
-    statistics = StorageStatistics(Keyspace(), keep=0)
+    statistics = StorageStatistics(ObjectReader(Keyspace()), keep=0)
     statistics.add(
         KeyValue(f"/registry/{key}".encode("utf-8", "surrogateescape"), value, 1, 1, 7, 0)
         for key, value in sorted(values.items())
@@ -131,7 +132,7 @@ def test_no_key_and_no_name_of_an_object_is_told() -> None:
 def test_a_prefix_that_is_too_long_does_not_make_names_into_resources() -> None:
     """Below /registry/secrets/ns every key is the name of a Secret."""
     for prefix in (b"/registry/secrets/ns", b"/registry/secrets"):
-        statistics = StorageStatistics(Keyspace(prefix), keep=0)
+        statistics = StorageStatistics(ObjectReader(Keyspace(prefix)), keep=0)
         statistics.add(
             KeyValue(b"/registry/secrets/ns/" + name, BARE, 1, 1, 7, 0)
             for name in (b"hunter2", b"my.hunter2")

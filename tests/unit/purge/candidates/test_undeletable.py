@@ -7,6 +7,7 @@ import pytest
 from etcdmaint.compression.resources import Keyspace
 from etcdmaint.purge.candidates.picks import ValueSample
 from etcdmaint.purge.candidates.undeletable import Undeletable, orphaned_keys
+from etcdmaint.storage.object_reader import ObjectReader
 from tests.unit.storage.fake_etcd import FakeEtcd
 
 ORPHANED = Undeletable(orphaned=True, prefix="/registry/example.com/reports/")
@@ -19,7 +20,7 @@ async def verdict(services, definitions=()):
     """Judge the reports in an etcd that also has these APIServices and CRDs."""
     etcd = FakeEtcd()
     etcd.write(b"/registry/example.com/reports/shop/a", b'{"kind": "Report"}')
-    picks = ValueSample(etcd.in_use, Keyspace(), lambda *_: None)
+    picks = ValueSample(etcd.in_use, ObjectReader(Keyspace()))
     picks.add(etcd.entries.values())
     for name, service in services.items():
         key = f"/registry/apiregistration.k8s.io/apiservices/{name}"

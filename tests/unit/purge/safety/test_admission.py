@@ -6,6 +6,7 @@ import pytest
 
 from etcdmaint.compression.resources import Keyspace
 from etcdmaint.purge.safety.admission import DeletionHooks, deletion_hooks
+from etcdmaint.storage.object_reader import ObjectReader
 from tests.unit.storage.fake_etcd import FakeEtcd
 
 WEBHOOKS = "validatingwebhookconfigurations"
@@ -37,7 +38,7 @@ async def found(objects, resource=("example.com", "reports"), namespace="shop", 
             named = {"metadata": {"name": path.rpartition("/")[2]}} | obj
         value = obj if isinstance(obj, bytes) else json.dumps(named).encode()
         etcd.write(f"/registry/{path}".encode(), value)
-    return await deletion_hooks(etcd.range, Keyspace(), lambda *_: None, *resource, namespace)
+    return await deletion_hooks(etcd.range, ObjectReader(Keyspace()), *resource, namespace)
 
 
 @pytest.mark.parametrize("plural", [WEBHOOKS, "mutatingwebhookconfigurations"])

@@ -9,6 +9,7 @@ from etcdmaint.etcd.types import KeyValue, RangeResult
 from etcdmaint.purge.definitions import CustomResources
 from etcdmaint.purge.safety.disposable import Reason
 from etcdmaint.purge.safety.relatives import Relatives
+from etcdmaint.storage.object_reader import ObjectReader
 from tests.unit.purge.safety.objects import stored
 
 DEFINITION = b"/registry/apiextensions.k8s.io/customresourcedefinitions/charts.a.io"
@@ -36,13 +37,9 @@ def reading(values):
     return read
 
 
-def no_keys(_group, _resource):
-    return None
-
-
 async def why_a_finished_pod_stays(owner, values):
     relatives = Relatives(
-        "Pod", "shop", Keyspace(), no_keys, reading(values), namespaced=True, creator=""
+        "Pod", "shop", ObjectReader(Keyspace()), reading(values), namespaced=True, creator=""
     )
     (found,) = await relatives.objections([stored("pods", owner=owner)], in_etcd=False)
     return found and found.reason
@@ -65,5 +62,7 @@ async def test_a_job_that_cannot_be_read_keeps_its_pod(values, why):
 @pytest.mark.parametrize(("values", "why"), CUSTOM_OWNERS)
 async def test_a_custom_owner_that_may_exist_counts_as_at_work(values, why):
     at, outline = stored("pods", owner="a.io/Chart")
-    at_work = await CustomResources(reading(values), Keyspace(), no_keys).at_work([(at, outline)])
+    at_work = await CustomResources(reading(values), ObjectReader(Keyspace())).at_work(
+        [(at, outline)]
+    )
     assert at_work == ({at} if why else set())

@@ -21,6 +21,7 @@ from etcdmaint.rollout.reconcile.observation import NOT_READ
 from etcdmaint.rollout.selected import selects_less
 from etcdmaint.rollout.servers.fleet import Fleet, FleetServer, LoadedPolicy, converged
 from etcdmaint.rollout.servers.readers import readable_condition
+from etcdmaint.storage.object_reader import ObjectReader
 from tests.unit.compression import objects
 from tests.unit.handlers.compression.world import V1_38
 from tests.unit.kube.fakes import EPOCH
@@ -198,7 +199,7 @@ def test_an_encrypted_resource_is_rewritten_if_a_loaded_policy_may_have_selected
     for step in history:
         status = decided(SETTLED | step | stored(status)).report.status.migration
     last = history[-1]["file"].policy
-    plan = MigrationPlan(Keyspace(), last, (), selected=status.selected)
+    plan = MigrationPlan(ObjectReader(Keyspace()), last, (), selected=status.selected)
     plan.add(
         objects.entry(f"/registry/{n}/a/b".encode(), b"k8s:enc:aesgcm:v1:k:x") for n in ENCRYPTED
     )

@@ -8,6 +8,7 @@ from etcdmaint.compression.resources import Keyspace
 from etcdmaint.diagnosis.facts import Facts
 from etcdmaint.diagnosis.measuring import inventory
 from etcdmaint.diagnosis.measuring.contents import ContentsReader
+from etcdmaint.storage.object_reader import ObjectReader
 from etcdmaint.storage.sampling.live_sample import sample_live
 from tests.unit.defrag.pretended import timeless
 from tests.unit.protection.full_member import FullMember
@@ -15,7 +16,7 @@ from tests.unit.storage.stores import Ranges, drawn_tree, packed
 
 
 async def diagnosed(store, in_use):
-    reader = ContentsReader(store, in_use, Keyspace(), lambda *_: None, 60, [])
+    reader = ContentsReader(store, in_use, ObjectReader(Keyspace()), 60, [])
     return await reader.add_to(Facts(members=()), None, None), reader.unknown
 
 

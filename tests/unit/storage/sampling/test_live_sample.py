@@ -7,6 +7,7 @@ import pytest
 
 from etcdmaint.compression.resources import Keyspace
 from etcdmaint.storage.footprint import ByteRange
+from etcdmaint.storage.object_reader import ObjectReader
 from etcdmaint.storage.sampling.live_sample import sample_live
 from tests.resource_samples import sample
 from tests.sampling import soak
@@ -136,7 +137,7 @@ async def test_a_resource_between_two_built_in_ones_is_not_taken_for_either():
 async def test_diagnose_and_the_operator_read_the_same_values_and_only_diagnose_keeps_them():
     store = Ranges(ordinary_store(0))
     live = await sample_live(store, Keyspace())
-    for each in await sample(store, Keyspace(), lambda *_: None):
+    for each in await sample(store, ObjectReader(Keyspace())):
         parts = live.resources[each.span]
         assert [part.sizes for part in each.parts] == [part.sizes for part in parts]
         assert all(entry.value for entry in each.entries)
@@ -189,7 +190,7 @@ async def test_the_namespace_and_the_writer_are_those_of_most_bytes_and_not_of_m
         return entry(store, key)._replace(value=head + b"x" * size + b'"}')
 
     store.entry = written
-    (found,) = await sample(store, Keyspace(), lambda *_: None)
+    (found,) = await sample(store, ObjectReader(Keyspace()))
     assert (found.group.namespace, found.group.by, found.in_group) == ("releases", "releases", 800)
     assert found.group_bytes == pytest.approx(800 * 100_000, rel=0.05)
 

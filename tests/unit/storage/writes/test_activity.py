@@ -7,7 +7,7 @@ import pytest
 from etcdmaint.compression.resources import OTHERS, Keyspace
 from etcdmaint.etcd.types import KeyValue
 from etcdmaint.storage.groups import Group
-from etcdmaint.storage.statistics import none_for
+from etcdmaint.storage.object_reader import ObjectReader
 from etcdmaint.storage.writes import activity as module
 from etcdmaint.storage.writes.activity import DELETED, Activity, common_name
 from tests.unit.clock import FakeClock
@@ -23,7 +23,7 @@ def batch(*revisions: int, key: bytes = b"/registry/pods/a/p", version: int = 2)
 
 @pytest.fixture
 def activity() -> Activity:
-    return Activity(FakeClock(), Keyspace(), none_for)
+    return Activity(FakeClock(), ObjectReader(Keyspace()))
 
 
 def test_revisions_that_are_missing_were_not_seen(activity: Activity) -> None:
