@@ -8,6 +8,7 @@ from dataclasses import replace
 
 import pytest
 
+from etcdmaint.defrag.notes import NoteReason
 from etcdmaint.defrag.record import Ending
 from tests.controlplane.gateway import text
 from tests.controlplane.processes import wait_until
@@ -62,7 +63,7 @@ async def test_no_member_is_blocked_behind_a_backup_at_either_listener(
         assert (member.defragmenting(), member.defrag_count()) == (False, 0)
     result = await running
     assert (result.ending, counts(cluster)) == (Ending.DONE, [1, 1, 1]), result.state.message
-    assert not result.state.noted("PossibleBackup"), "a wait has run out"
+    assert not result.state.noted(NoteReason.POSSIBLE_BACKUP), "a wait has run out"
     unsure = "cannot be sure" in result.state.message and "3.6.6" in result.state.message
     assert unsure is (version == "3.6.5")
 

@@ -8,6 +8,6 @@ which repeats the steps in `steps.py` until the run ends. `run.py` has the input
 - Is a member worth it? `rule.py`. Which one comes next? `members.py`. How long may it take? `duration/`.
 - Where is Defragment sent? `defragment.py`. What if its answer is lost? `member/outcome.py`.
 - When is NOSPACE disarmed? `alarms.py`.
-- What is saved and reported of a run? `record.py` and `record_writer.py`.
+- What is saved and reported of a run? `record.py`, `notes.py` and `record_writer.py`.
 - When does an EtcdDefragPolicy create a run, and what does its status say? `scheduling/`.
 """

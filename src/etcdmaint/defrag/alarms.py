@@ -28,6 +28,7 @@ from etcdmaint.defrag.alarm_warning import LAST_SEEN, AlarmLeft, Blocker
 from etcdmaint.defrag.hold import end_hold, find_hold
 from etcdmaint.defrag.locking.run_lock import RunLock
 from etcdmaint.defrag.members import member_sizes
+from etcdmaint.defrag.notes import NoteReason, RunNote
 from etcdmaint.defrag.presence import CUT_OFF, is_running
 from etcdmaint.defrag.record import RunState
 from etcdmaint.defrag.rule import UNKNOWN_QUOTA
@@ -39,8 +40,6 @@ from etcdmaint.health.observation import Observation
 from etcdmaint.health.room.quota import HEADROOM_LIMIT
 from etcdmaint.quantities import format_size
 
-DISARMED = "NOSPACE was disarmed"
-NOT_DISARMED = "NOSPACE could not be disarmed"
 _POLLS = 20
 """How often the alarms are read, a quick interval apart, while a member that was left out applies a write."""
 
@@ -120,10 +119,12 @@ async def settle_alarms(lock: RunLock) -> bool:
         return await _settle(lock)
     except (LockLost, MembersDiffer) as error:
         cause = Blocker.OTHER_CLIENT if isinstance(error, LockLost) else Blocker.DAMAGED
-        _record_still_armed(lock, cause, f"NOSPACE stays armed: {error}".rstrip("."), "AlarmKept")
+        text = f"NOSPACE stays armed: {error}".rstrip(".")
+        _record_still_armed(lock, cause, RunNote(NoteReason.ALARM_KEPT, text))
         return True
     except (EtcdError, ClusterNotHealthy) as error:
-        lock.record.note(f"whether an alarm is armed could not be read at the end: {error}")
+        text = f"whether an alarm is armed could not be read at the end: {error}"
+        lock.record.note(RunNote(NoteReason.OTHER, text))
         lock.record.alarm_left = last_seen(lock, Blocker.NOT_KNOWN)
         return False
 
@@ -135,10 +136,10 @@ def last_seen(lock: RunLock, cause: Blocker) -> AlarmLeft | None:
     return AlarmLeft(Blocker.DAMAGED if AlarmKind.CORRUPT in lock.view.alarms else cause, LAST_SEEN)
 
 
-def _record_still_armed(lock: RunLock, cause: Blocker, sentence: str, reason: str) -> None:
+def _record_still_armed(lock: RunLock, cause: Blocker, note: RunNote) -> None:
     """Add a note that NOSPACE stays armed. Of several causes, the first decides the advice."""
-    lock.record.note(sentence, reason)
-    lock.record.alarm_left = lock.record.alarm_left or AlarmLeft(cause, sentence)
+    lock.record.note(note)
+    lock.record.alarm_left = lock.record.alarm_left or AlarmLeft(cause, note.text)
 
 
 def _blocker_for_advice(obstacle: _Obstacle, run: RunState) -> Blocker:
@@ -224,7 +225,7 @@ async def _settle(lock: RunLock) -> bool:
         _report_obstacles(lock, obstacles)
         return True
     if hold := await find_hold(lock, observed):
-        lock.record.note(f"NOSPACE stays armed: {hold}", "AlarmKept")
+        lock.record.note(RunNote(NoteReason.ALARM_KEPT, f"NOSPACE stays armed: {hold}"))
         lock.record.alarm_left = AlarmLeft(
             Blocker.HOLD, "NOSPACE stays armed: more writes could harm a member"
         )
@@ -267,17 +268,18 @@ def _report_left_out(lock: RunLock, observation: Observation) -> set[int]:
             continue
         running = is_running(observation, member.id)
         if running:
-            lock.record.note(
+            reason = NoteReason.MEMBER_UNREACHABLE
+            text = (
                 f"Member {member} cannot be reached and was left out: it may still run. "
-                "Defragment it when it answers",
-                "MemberUnreachable",
+                "Defragment it when it answers"
             )
         else:
-            lock.record.note(
+            reason = NoteReason.MEMBER_DOWN
+            text = (
                 f"Member {member} is down and was left out: its file was not defragmented, and may raise "
-                "NOSPACE again when it is back. Defragment it then",
-                "MemberDown",
+                "NOSPACE again when it is back. Defragment it then"
             )
+        lock.record.note(RunNote(reason, text, subject=str(member)))
         # None means that no voter's metrics show whether it runs.
         if running is not False:
             may_be_running.add(member.id)
@@ -298,8 +300,9 @@ def _full_size(lock: RunLock, armed: set[int]) -> int:
 def _report_obstacles(lock: RunLock, obstacles: Sequence[_Obstacle]) -> None:
     """Record why NOSPACE stays armed: the first obstacle as a note, and the most urgent for the advice."""
     record = lock.record
-    reason = "LearnerFull" if all(obstacle.of_learner for obstacle in obstacles) else "AlarmKept"
-    record.note(f"NOSPACE stays armed: {obstacles[0].text}", reason)
+    only_learners = all(obstacle.of_learner for obstacle in obstacles)
+    reason = NoteReason.LEARNER_FULL if only_learners else NoteReason.ALARM_KEPT
+    record.note(RunNote(reason, f"NOSPACE stays armed: {obstacles[0].text}"))
     # `Blocker` is ordered: a person deals with the lowest cause first.
     most_urgent = min(obstacles, key=lambda obstacle: obstacle.cause)
     record.alarm_left = AlarmLeft(
@@ -322,13 +325,12 @@ async def _disarm(
         except EtcdError as error:
             # One that fails does not stop the others.
             record.event(Severity.WARNING, "AlarmDisarmFailed", f"member {name}: {error}")
-            _record_still_armed(
-                lock, Blocker.NOT_DISARMED, f"{NOT_DISARMED}: member {name}: {error}", "AlarmArmed"
-            )
+            text = f"NOSPACE could not be disarmed: member {name}: {error}"
+            _record_still_armed(lock, Blocker.NOT_DISARMED, RunNote(NoteReason.DISARM_FAILED, text))
     if disarmed:
         names = ", ".join(disarmed)
         record.event(Severity.NORMAL, "AlarmDisarmed", f"NOSPACE disarmed for {names}")
-        record.note(f"{DISARMED} for {names}", "AlarmDisarmed")
+        record.note(RunNote(NoteReason.ALARM_DISARMED, f"NOSPACE was disarmed for {names}"))
     return len(disarmed) == len(armed)
 
 
@@ -349,27 +351,26 @@ async def _stays_disarmed(
     timeout = lock.deps.timing.rpc_timeout
     if without_quota:
         field = lock.view.target.fields.quota
-        record.note(
-            f"The quota is not known, so the size of the full file stood in for it: set {field}"
-        )
+        text = f"The quota is not known, so the size of the full file stood in for it: set {field}"
+        record.note(RunNote(NoteReason.OTHER, text))
     try:
         for member_id in without_quota:
             await _send_test_write(lock.view.cluster.client(member_id), timeout)
         for member_id in sorted(await _find_cut_off(lock, client, left_out, armed)):
-            record.note(f"Member {observation.name(member_id)} {CUT_OFF}", "MemberCutOff")
+            name = observation.name(member_id)
+            record.note(
+                RunNote(NoteReason.MEMBER_CUT_OFF, f"Member {name} {CUT_OFF}", subject=name)
+            )
         alarms = await client.alarms(timeout=timeout)
     except EtcdError as error:
-        record.note(f"whether NOSPACE is gone is not known: {error}", "AlarmArmed")
+        text = f"whether NOSPACE is gone is not known: {error}"
+        record.note(RunNote(NoteReason.ALARM_ARMED, text))
         record.alarm_left = record.alarm_left or AlarmLeft(
             Blocker.NOT_KNOWN, "NOSPACE may still be armed"
         )
         return False
     names = [observation.name(a.member_id) for a in alarms if a.kind is AlarmKind.NOSPACE]
     if names:
-        _record_still_armed(
-            lock,
-            Blocker.ARMED_AGAIN,
-            f"NOSPACE is still armed for {', '.join(names)}",
-            "AlarmArmed",
-        )
+        text = f"NOSPACE is still armed for {', '.join(names)}"
+        _record_still_armed(lock, Blocker.ARMED_AGAIN, RunNote(NoteReason.ALARM_ARMED, text))
     return not names

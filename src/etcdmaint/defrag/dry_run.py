@@ -15,6 +15,7 @@ from etcdmaint.defrag.alarms import why_kept
 from etcdmaint.defrag.checks.context import CheckContext
 from etcdmaint.defrag.hold import find_hold
 from etcdmaint.defrag.members import member_sizes
+from etcdmaint.defrag.notes import NoteReason, RunNote
 from etcdmaint.defrag.record import WOULD_DEFRAGMENT, MemberRow
 from etcdmaint.defrag.root_role import require_root
 from etcdmaint.errors import AuthenticationRequired, EtcdError, LockHeld, PermissionDenied
@@ -36,7 +37,7 @@ async def predict_obstacles(
         return  # No person reads these. An automatic rescue has its own obstacles.
 
     def add_obstacle(reason: str, what: str, why: str) -> None:
-        record.note_once(what, why)
+        record.note_once(RunNote(NoteReason.OBSTACLE, f"{what}: {why}", subject=reason))
         record.amend(obstacles={**record.state.obstacles, reason: why})
 
     due = {row.member_id for row in rows if row.reason == WOULD_DEFRAGMENT}
@@ -57,7 +58,8 @@ async def predict_obstacles(
     except LockHeld as error:
         add_obstacle(error.reason, "The run could not begin now", str(error))
     except EtcdError as error:
-        record.note_once("The user's role or the lock could not be checked", str(error))
+        text = f"The user's role or the lock could not be checked: {error}"
+        record.note(RunNote(NoteReason.OTHER, text))
     if skipped:
         what = "The run would skip a member that is due, and then fail"
         if is_rescue:
@@ -68,9 +70,8 @@ async def predict_obstacles(
         and not (is_rescue or record.state.obstacles)
         and (why_armed := _why_alarm_stays(context, due))
     ):
-        record.note_once(
-            "By the sizes in use now, NOSPACE would stay armed after the run", why_armed
-        )
+        text = f"By the sizes in use now, NOSPACE would stay armed after the run: {why_armed}"
+        record.note(RunNote(NoteReason.OTHER, text))
 
 
 def _why_alarm_stays(context: CheckContext, due: set[int]) -> str:

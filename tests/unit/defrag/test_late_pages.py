@@ -5,6 +5,7 @@ from dataclasses import replace
 
 import pytest
 
+from etcdmaint.defrag.notes import NoteReason
 from etcdmaint.defrag.presence import Presence
 from etcdmaint.defrag.runner import Sweep
 
@@ -55,7 +56,7 @@ class SlowPages(PretendedCluster):
 
 
 def is_blind(state):
-    return any(BLIND in note for note in state.notes)
+    return any(BLIND in note for note in state.note_texts)
 
 
 @pytest.mark.parametrize("takes", [3.0, 9.0, lambda: math.inf if now() < 40 else 0.0])
@@ -100,7 +101,7 @@ def test_a_page_that_never_comes_costs_about_a_minute_and_only_one_run():
 @pytest.mark.parametrize("was_readable", [True, False])
 def test_a_run_on_a_connection_notes_only_a_page_that_it_has_missed_itself(was_readable):
     state = Slow(math.inf, was_readable=was_readable).run(tell_connection=lambda _: None)
-    assert (is_blind(state), len(state.notes)) == (was_readable, was_readable)
+    assert (is_blind(state), len(state.note_texts)) == (was_readable, was_readable)
 
 
 @pytest.mark.parametrize(
@@ -179,4 +180,4 @@ def test_a_late_page_also_rules_out_a_backup_that_its_release_does_not_count():
     scene = Slow(3.0)
     scene.cluster = Uncounted
     state = scene.run()
-    assert (state.defragmented, state.noted("PossibleBackup")) == (3, [])
+    assert (state.defragmented, state.noted(NoteReason.POSSIBLE_BACKUP)) == (3, [])

@@ -1015,7 +1015,8 @@ class TestTheTimeThatATurnMayTake:
         result, _ = self.run(self.LIVENESS, max_turn=60.0)
         assert result.ending is Ending.DONE
         assert (
-            sum("may restart" in note and "after 11s" in note for note in result.state.notes) == 1
+            sum("may restart" in note and "after 11s" in note for note in result.state.note_texts)
+            == 1
         )
 
     def test_the_second_member_is_predicted_by_the_first_one(self) -> None:
@@ -1043,13 +1044,13 @@ class TestTheTimeThatATurnMayTake:
         result = timeless(Process(world, "1", liveness=Probes()).sweep().run())
         assert result.ending is Ending.DONE
         for field in ("--metrics-port", "--volume-size", "--max-turn"):
-            assert sum(field in note for note in result.state.notes) == 1
+            assert sum(field in note for note in result.state.note_texts) == 1
 
     def test_where_all_is_known_nothing_is_said(self) -> None:
         world = World([1.0, 1.0])
         process = Process(world, "1")
         process.target = replace(process.target, volume_size=10000 * MIB)
-        assert timeless(process.sweep().run()).state.notes == ()
+        assert timeless(process.sweep().run()).state.note_texts == ()
 
 
 def test_a_member_that_a_person_accepts_as_down_is_left_out() -> None:
@@ -1066,7 +1067,7 @@ def test_a_member_that_a_person_accepts_as_down_is_left_out() -> None:
     done = timeless(main(world.accepted_down))
     assert (done.ending, world.nospace) == (Ending.DONE, False)
     assert [world.members[i].count for i in (1, 2, 3)] == [1, 1, 0]
-    assert any("m3 cannot be reached and was left out" in note for note in done.state.notes)
+    assert any("m3 cannot be reached and was left out" in note for note in done.state.note_texts)
 
 
 def test_a_command_line_does_not_wait_where_no_waiting_mends_the_login() -> None:
@@ -1094,7 +1095,9 @@ def test_an_alarm_that_stays_for_an_unknown_quota_names_the_option_that_states_i
     world.members[1].in_use = 301 * MIB  # more than half of the full file
     result = timeless(Process(world, "1").sweep().run())
     assert result.ending is Ending.ALARM_LEFT
-    assert any("is not known: set --quota-backend-bytes" in note for note in result.state.notes)
+    assert any(
+        "is not known: set --quota-backend-bytes" in note for note in result.state.note_texts
+    )
 
 
 def test_with_an_unknown_quota_the_alarm_of_a_removed_member_is_disarmed_too(monkeypatch):

@@ -14,10 +14,8 @@ async def defragment_members(connection: ConnectionOptions) -> str:
 
     Raises ClickException unless it is complete.
     """
-    from etcdmaint.api.vocabulary import Phase
-
     async with connection.kubernetes.api(REQUEST_TIMEOUT) as api:
-        outcome = await CompressionObject(api, connection.object_name).defragment()
-    if not outcome.endswith(Phase.COMPLETE):
+        is_complete, outcome = await CompressionObject(api, connection.object_name).defragment()
+    if not is_complete:
         raise click.ClickException(f"{outcome}; see `kubectl describe edf -A`, and run this again")
     return outcome

@@ -163,13 +163,15 @@ class CompressionObject:
                         "set its spec.clusterRef"
                     ) from None
 
-    async def defragment(self) -> str:
-        """Create an EtcdDefrag for every member, wait for its end, and return its name and phase as text.
+    async def defragment(self) -> tuple[bool, str]:
+        """Create an EtcdDefrag for every member, and wait for its end.
 
+        Return whether it is complete, and its name and phase as text.
         Prints once each reason for which it waits.
         """
         from etcdmaint.api.conditions import find_condition
         from etcdmaint.api.defrag import ETCD_DEFRAGS, DefragCondition, EtcdDefragStatus
+        from etcdmaint.api.vocabulary import Phase
         from etcdmaint.defrag.record import AT_WORK
         from etcdmaint.rollout.migration.by_api import defragmentation
 
@@ -182,12 +184,12 @@ class CompressionObject:
         async for current in self.newest(ETCD_DEFRAGS, created):
             status = EtcdDefragStatus.of(current or {})
             if status.phase and status.phase.terminal:
-                return f"EtcdDefrag {name}: {status.phase}"
+                return status.phase is Phase.COMPLETE, f"EtcdDefrag {name}: {status.phase}"
             ready = find_condition(status.conditions, DefragCondition.READY) or {}
             if (reason := ready.get("reason", "")) not in skipped_reasons:
                 skipped_reasons.add(reason)
                 console.print_note(f"the defragmentation waits: {ready.get('message')}")
-        return ""
+        return False, ""
 
     async def newest(self, kind: Resource, obj: Json) -> AsyncIterator[Json | None]:
         """Poll the object without end, and yield it each time. Yield None while the API is unavailable."""

@@ -20,6 +20,7 @@ from etcdmaint.cli.defrag.refusals import BREAK_LOCK, next_step
 from etcdmaint.cli.defrag.run import took
 from etcdmaint.cli.exits import ExitCode, advice_for
 from etcdmaint.cli.source_flag_advice import another_user_advice, is_source_flag
+from etcdmaint.defrag.notes import NoteReason
 from etcdmaint.defrag.record import (
     WOULD_DEFRAGMENT,
     Ending,
@@ -110,6 +111,7 @@ class DefragResult(CommandResult):
             "ending": ending.value,
             **document_of(state),
             "reason": REASONS.get(ending, state.reason),
+            "notes": list(state.note_texts),
             "defragmented": state.defragmented,
             "reclaimedBytes": state.reclaimed_bytes,
             "blockedSeconds": state.blocked_seconds,
@@ -146,8 +148,8 @@ class DefragResult(CommandResult):
             print_line()
         if state.phase is Phase.COMPLETE:
             # The message ends with the notes. Cut them off, to print only those that are new.
-            summary = state.message.removesuffix("".join(f". {note}" for note in state.notes))
-            notes = [n for n in state.notes if n not in known and n not in summary]
+            summary = state.message.removesuffix("".join(f". {note}" for note in state.note_texts))
+            notes = [n for n in state.note_texts if n not in known and n not in summary]
             summary += reclaim_clause(state)
             # In a pipe this is one line, so that a script finds the total in the last line.
             for line in (
@@ -257,7 +259,7 @@ def _not_due(result: RunResult, rule: Rule) -> str:
     rows = result.state.rows
     if not rows or not _none_is_due(rows):
         return ""
-    if result.state.noted("Compacting"):
+    if result.state.noted(NoteReason.COMPACTING):
         return (
             "how much there is to give back is known only after the compaction; a run without --dry-run "
             "waits for it, for a limited time"

@@ -158,10 +158,10 @@ async def prepare_late_brake(
     from etcdmaint.health.room.members import quota_of
     from etcdmaint.health.room.quota import HEADROOM_LIMIT
     from etcdmaint.protection.brakes.late_brake import (
-        NOT_BRAKED,
+        BrakeOutcome,
         LateBrake,
-        NotBraked,
         disarm_limit,
+        not_braked,
         read_flood_size,
     )
 
@@ -193,7 +193,7 @@ async def prepare_late_brake(
         if limit == HEADROOM_LIMIT:
             step += ". The other clients write so much that etcd needs the usual room"
 
-    async def set_late() -> str:
+    async def set_late() -> BrakeOutcome:
         async with connection.kubernetes.api() as api:
             brake = replace(request.brake(api), after_rescue=True)
             try:
@@ -201,11 +201,10 @@ async def prepare_late_brake(
                 confirmed = await is_in_force(api, brake, SystemClock(), CONFIRM_SECONDS)
             except KubeError as error:
                 command = with_api(request.api_flags, *shlex.split(request.scope.command))
-                return NotBraked(f"{NOT_BRAKED}: {error}. Run `{command}` now.")
+                return not_braked(f"{error}. Run `{command}` now.")
         if not confirmed:
-            return NotBraked(
-                f"{NOT_BRAKED}: the API server does not enforce EtcdBrake {brake.name}."
-            )
-        return f"EtcdBrake {brake.name} denies new {brake.scope} until {brake.ends}."
+            return not_braked(f"the API server does not enforce EtcdBrake {brake.name}.")
+        message = f"EtcdBrake {brake.name} denies new {brake.scope} until {brake.ends}."
+        return BrakeOutcome(is_in_force=True, message=message)
 
     return LateBrake(limit, set_late), step

@@ -15,7 +15,6 @@ from dataclasses import dataclass, field, replace
 from fractions import Fraction
 from typing import TYPE_CHECKING, Any
 
-from etcdmaint.api import stored_text
 from etcdmaint.cli.console import (
     CommandResult,
     print_line,
@@ -25,6 +24,7 @@ from etcdmaint.cli.console import (
 from etcdmaint.cli.defrag.outcome import for_wrong_name
 from etcdmaint.cli.defrag.refusals import BREAK_LOCK, next_step
 from etcdmaint.cli.exits import ExitCode, advice_for
+from etcdmaint.defrag.notes import STAYS_ARMED, NoteReason
 from etcdmaint.diagnosis.analysis.quotas import Files, raised_quota, shared_has_room, shared_quota
 from etcdmaint.diagnosis.remedies.cures import where_flags_are
 from etcdmaint.errors import NoDiskSpace
@@ -91,7 +91,6 @@ class RescueResult(CommandResult):
     def tell(self, *, wide: bool) -> None:
         """Print the result, each run, what fills the database, and what to do next."""
         from etcdmaint.cli.storage.scan_report import told_apart
-        from etcdmaint.defrag.record import ALARM_KEPT
 
         is_brief = sys.stdout.isatty() and not wide
         if self.runs and sys.stdout.isatty():
@@ -113,13 +112,15 @@ class RescueResult(CommandResult):
                 # it.
                 notes_to_skip = [
                     *self.known,
-                    *(state.noted(*ALARM_KEPT) if number < len(self.runs) else ()),
+                    *(state.noted(*STAYS_ARMED) if number < len(self.runs) else ()),
                 ]
                 if is_brief:
                     # The rescue's own message says these.
-                    notes_to_skip += [note for note in state.notes if note in self.message]
+                    notes_to_skip += [note for note in state.note_texts if note in self.message]
                     notes_to_skip += (
-                        state.noted("AlarmDisarmed") if self.exit_code == ExitCode.DONE else ()
+                        state.noted(NoteReason.ALARM_DISARMED)
+                        if self.exit_code == ExitCode.DONE
+                        else ()
                     )
                 # The progress has shown each member that was defragmented. So a terminal gets the table only
                 # if a row has a reason, such as why its member was skipped.
@@ -182,8 +183,6 @@ def refused(
         unsafe = refused_releases((each.version for each in statuses), "")
         step = _unsafe_advice(tuple(unsafe))
     advice = f"nothing was touched; {step}" if step else "nothing was touched"
-    # A run's message may end with "nothing was touched". Cut that off, because the advice says it.
-    why = stored_text.cause_of_refusal(why)
     return RescueResult(CODES[refusal.ending], refusal.reason, f"not now: {why}", advice)
 
 
@@ -251,7 +250,7 @@ def result_of(
         rescued.compacted,
         tuple(map(DefragResult, rescued.sweeps)),
         largest,
-        brake=str(rescued.braked),
+        brake=rescued.braked.message if rescued.braked else "",
         blames_live_data=blames_live_data,
     )
 
@@ -318,7 +317,7 @@ def _other_cause_advice(rescued: Rescued) -> str:
         return f"{CUT_OFF_REMEDY.lower()}, then run this again"
     full = _full_files(rescued)
     if rescued.sweeps and (last := rescued.sweeps[-1].state).rows and not full:
-        if last.noted("LearnerFull"):
+        if last.noted(NoteReason.LEARNER_FULL):
             return (
                 f"etcd does not defragment a learner: stop it, run `{offline_commands.DEFRAGMENT}` as root on "
                 "its host and start it, then run this again"

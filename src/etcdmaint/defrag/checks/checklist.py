@@ -104,5 +104,5 @@ async def check_member(candidate: Candidate, row: MemberRow) -> RunCheckResult:
     if ready.verdict is Verdict.WAIT:
         return ready
     for warning in ready.warnings:
-        candidate.record.warn(*warning)
+        candidate.record.warn(warning)
     return ready if due.verdict is Verdict.GO else due

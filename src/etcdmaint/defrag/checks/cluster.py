@@ -22,6 +22,7 @@ from etcdmaint.defrag.checks.context import CheckContext
 from etcdmaint.defrag.checks.result import GO, BoundedWait, RunCheckResult, Verdict, fail, wait
 from etcdmaint.defrag.hold import find_hold
 from etcdmaint.defrag.members import judge_member
+from etcdmaint.defrag.notes import NoteReason, RunNote
 from etcdmaint.defrag.record import Ending, MemberRow, RunOver
 from etcdmaint.errors import ClusterNotHealthy, ClusterNotReady, UnsafeEtcdVersion
 from etcdmaint.etcd.types import AlarmKind
@@ -90,8 +91,7 @@ def safe_release(context: CheckContext) -> RunCheckResult:
         return fail(RunOver(Ending.UNSAFE, UnsafeEtcdVersion.reason, message))
     for version in versions:
         for _, sentence in find_hazards(version):
-            if sentence not in context.record.state.notes:
-                context.record.note(sentence)
+            if context.record.note(RunNote(NoteReason.OTHER, sentence)):
                 context.record.event(Severity.WARNING, UnsafeEtcdVersion.reason, sentence)
     return GO
 

@@ -24,6 +24,7 @@ from etcdmaint.defrag.checks.unchecked import unchecked, without_metrics
 from etcdmaint.defrag.duration import turn_limit
 from etcdmaint.defrag.duration.turn_limit import Budget, Prediction, unread
 from etcdmaint.defrag.member.control_plane import GUIDE
+from etcdmaint.defrag.notes import NoteReason, RunNote
 from etcdmaint.health.control_plane.probes import Probes
 from etcdmaint.quantities import rough_duration
 
@@ -65,7 +66,8 @@ async def within_time_limit(candidate: Candidate) -> RunCheckResult:
     _warn_of_blocked_member(candidate, probes, budget)
     if not turns.full:
         await _warn_of_controllers(candidate, probes, prediction)
-    candidate.row = replace(candidate.row, message=f"{candidate.row.message}; {prediction}")
+    message = f"{candidate.row.message}; {prediction}"
+    candidate.row = replace(candidate.row, message=message, prediction=str(prediction))
     return GO
 
 
@@ -80,8 +82,8 @@ def _note_unchecked(candidate: Candidate, budget: Budget) -> None:
     else:
         members = [member.id for member in seen.members]
         notes = unchecked(target, seen, members, lacks_limit=budget.seconds is None)
-    for what, why in notes:
-        candidate.record.note_once(what, why)
+    for note in notes:
+        candidate.record.note_once(note)
 
 
 def _warn_of_blocked_member(candidate: Candidate, probes: Probes, budget: Budget) -> None:
@@ -90,22 +92,25 @@ def _warn_of_blocked_member(candidate: Candidate, probes: Probes, budget: Budget
     expected = candidate.expected
     shortest = probes.shortest
     if budget.seconds is not None and shortest is not None and budget.seconds > shortest.budget:
-        candidate.record.note_once(
-            f"{budget.source} is longer than a liveness probe allows",
-            f"the kubelet may restart {name} after {rough_duration(shortest.budget)}",
+        text = (
+            f"{budget.source} is longer than a liveness probe allows: "
+            f"the kubelet may restart {name} after {rough_duration(shortest.budget)}"
         )
+        candidate.record.note_once(RunNote(NoteReason.LIMIT_EXCEEDS_PROBE, text, budget.source))
     is_plan_of_rescue = candidate.deps.is_rescue and candidate.deps.request.dry_run
     blocked = turn_limit.time_blocked(max(expected, 1), before_compaction=is_plan_of_rescue)
     if probes.api_server and expected > turn_limit.LONG_FOR_API_SERVER:
-        why = f"the one beside {name} does not answer for {blocked}"
-        candidate.record.warn(
-            "LongTurn", "Nodes that use one API server alone may become NotReady", why
+        text = (
+            "Nodes that use one API server alone may become NotReady: "
+            f"the one beside {name} does not answer for {blocked}"
         )
+        candidate.record.warn(RunNote(NoteReason.NODES_MAY_BE_NOT_READY, text))
     if sum(not member.is_learner for member in candidate.seen.members) == 1:
-        candidate.record.note_once(
-            "Every client stops during the defragmentation",
-            f"{name} is the only member, and does not answer for {blocked}",
+        text = (
+            "Every client stops during the defragmentation: "
+            f"{name} is the only member, and does not answer for {blocked}"
         )
+        candidate.record.note_once(RunNote(NoteReason.CLIENTS_WILL_WAIT, text))
 
 
 async def _warn_of_controllers(
@@ -134,8 +139,8 @@ async def _warn_of_controllers(
         why = f"API servers keep sending requests to {name}. It does not answer {times} by default"
     else:
         return
-    what = "Controllers may lose their leader election and exit"
-    candidate.record.warn("ControllersMayRestart", what, f"{why}. See {GUIDE}")
+    text = f"Controllers may lose their leader election and exit: {why}. See {GUIDE}"
+    candidate.record.warn(RunNote(NoteReason.CONTROLLERS_MAY_EXIT, text))
 
 
 async def _note_assumed_rate(candidate: Candidate, deadline: float, *, known: bool) -> None:
@@ -148,8 +153,9 @@ async def _note_assumed_rate(candidate: Candidate, deadline: float, *, known: bo
     if size < turn_limit.TELLING_SIZE or deadline == math.inf:
         return
     if known or await candidate.control_plane.is_stored():
-        candidate.record.note_once(
-            "The disk is not measured yet",
+        text = (
+            "The disk is not measured yet: "
             f"below {size / deadline / 1e6:.0f} MB/s, {candidate.row.name} is blocked for more than "
-            f"{rough_duration(deadline)}, and kube-controller-manager may exit",
+            f"{rough_duration(deadline)}, and kube-controller-manager may exit"
         )
+        candidate.record.note_once(RunNote(NoteReason.DISK_RATE_UNKNOWN, text))

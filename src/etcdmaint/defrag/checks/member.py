@@ -26,6 +26,7 @@ from etcdmaint.defrag.copy_room import why_copy_does_not_fit
 from etcdmaint.defrag.duration.turn_limit import RUNBOOK, restart_of
 from etcdmaint.defrag.member.turns import TURNS_KEY
 from etcdmaint.defrag.members import judge_member, member_sizes, why_leadership_stays
+from etcdmaint.defrag.notes import NoteReason, RunNote
 from etcdmaint.errors import NoDiskSpace
 from etcdmaint.etcd.metrics import MemberMetrics
 from etcdmaint.health.backups import BackupState, backup_of
@@ -199,10 +200,11 @@ async def no_uncounted_backup(candidate: Candidate) -> RunCheckResult:
         if can_check
         else "End any backup first, or its member answers nothing until it ends. 3.6.6 counts them"
     )
-    candidate.record.note_once(
-        "The run cannot be sure that no backup runs",
-        f"etcd {status.version} may not count one in its metrics. {advice}",
+    text = (
+        "The run cannot be sure that no backup runs: "
+        f"etcd {status.version} may not count one in its metrics. {advice}"
     )
+    candidate.record.note_once(RunNote(NoteReason.BACKUPS_UNCOUNTED, text))
     if inputs.dry_run or not can_check:
         return GO
     wait_left = await candidate.backups.wait_left(candidate.seen, member_id)
@@ -237,7 +239,9 @@ async def leadership_may_move(candidate: Candidate) -> RunCheckResult:
         return result
     expiry = candidate.deps.clock.now() + timedelta(seconds=result.keys_expire_in)
     candidate.row = replace(candidate.row, keys_expire_at=expiry)
-    warning = (result.reason, f"The leader {candidate.row.name} is skipped", result.message)
+    name = candidate.row.name
+    text = f"The leader {name} is skipped: {result.message}"
+    warning = RunNote(NoteReason.LEADER_SKIPPED, text, subject=name)
     return replace(candidate.skip(result.reason, result.message), warnings=(warning,))
 
 
@@ -254,7 +258,7 @@ async def warn_of_transfer(candidate: Candidate) -> None:
             candidate, inputs, candidate.seen.metrics.get(row.member_id)
         )
         for warning in result.warnings:
-            candidate.record.warn(*warning)
+            candidate.record.warn(warning)
 
 
 async def _observe_transfer(

@@ -27,6 +27,7 @@ from etcdmaint.api.names import WAIT_FOR_WRITES_ANNOTATION
 from etcdmaint.defrag.checks.result import GO, BoundedWait, NoRoom, RunCheckResult, Verdict, wait
 from etcdmaint.defrag.cluster.inputs import MemberInputs, TransferInputs
 from etcdmaint.defrag.duration.turn_limit import RESERVE
+from etcdmaint.defrag.notes import NoteReason, RunNote
 from etcdmaint.health.leadership.leases import LeaseSample
 from etcdmaint.health.room.fit import QuotaUsage, file_room
 from etcdmaint.health.room.quota import HEADROOM_LIMIT, NEARLY_FULL
@@ -43,7 +44,6 @@ _WATCH_FILE = 10.0
 _WATCH_LEASES = 30.0
 # Expiring keys can grow this many times as fast as the measured writes, which vary and fill pages in part.
 _KEY_GROWTH_FACTOR: Final = 3
-_MAY_FILL: Final = "etcd may fill up during the defragmentation"
 # Heavy writes can be an etcd's usual state. Only a person knows that.
 _BEGIN_ANYWAY: Final = (
     "To begin although etcd may fill up, annotate the EtcdDefrag with "
@@ -63,7 +63,8 @@ def check_writes(inputs: MemberInputs) -> RunCheckResult:
         reason, why = risk
         message = why if inputs.of_policy else f"{why}. {_BEGIN_ANYWAY}"
         return wait(NoRoom(reason, message, inputs.member_id, inputs.expected))
-    return replace(GO, warnings=(("NoRoomForWrites", _MAY_FILL, risk[1]),))
+    text = f"etcd may fill up during the defragmentation: {risk[1]}"
+    return replace(GO, warnings=(RunNote(NoteReason.MAY_FILL_UP, text),))
 
 
 def check_compaction(inputs: MemberInputs) -> RunCheckResult:
@@ -75,7 +76,8 @@ def check_compaction(inputs: MemberInputs) -> RunCheckResult:
         inputs.dry_run or _waiting_is_worse(inputs, _COMPACTION_LASTS)
     ):
         return wait(BoundedWait("Compacting", why))
-    return replace(GO, warnings=(("Compacting", "A later run may give back more", why),))
+    warning = RunNote(NoteReason.COMPACTING, f"A later run may give back more: {why}")
+    return replace(GO, warnings=(warning,))
 
 
 def check_open_read(
@@ -95,8 +97,8 @@ def check_open_read(
     if wait_left > 0 and not _waiting_is_worse(inputs, wait_left):
         then = "The run goes on within minutes. A backup that still runs then blocks that member"
         return wait(BoundedWait("PossibleBackup", f"{why}. {then}"))
-    warning = ("PossibleBackup", "A member's turn began although a backup may have run", why)
-    return replace(GO, warnings=(warning,))
+    text = f"A member's turn began although a backup may have run: {why}"
+    return replace(GO, warnings=(RunNote(NoteReason.POSSIBLE_BACKUP, text),))
 
 
 def read_fits(inputs: MemberInputs) -> bool:
@@ -194,7 +196,8 @@ def check_leader(inputs: MemberInputs, transfer: TransferInputs) -> RunCheckResu
             return RunCheckResult(Verdict.GO, EXPIRING_KEYS, f"leadership stays: {why}")
         why += f". To defragment this leader in place, set {inputs.fields.auto_transfer}"
     if not inputs.of_policy or _skipping_fills_sooner(inputs, transfer, leases):
-        warning = (EXPIRING_KEYS, "Keys may pile up after leadership has moved", why)
+        text = f"Keys may pile up after leadership has moved: {why}"
+        warning = RunNote(NoteReason.KEYS_MAY_PILE_UP, text)
         return RunCheckResult(Verdict.GO, EXPIRING_KEYS, why, (warning,), move_leader=True)
     watch_seconds = max(_WATCH_FILE, min(_WATCH_LEASES, leases.renewal_within))
     if transfer.watched < watch_seconds and not (inputs.dry_run or inputs.full):

@@ -5,6 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 from enum import Enum, auto
 
+from etcdmaint.defrag.notes import RunNote
 from etcdmaint.errors import ClusterNotReady, EtcdmaintError
 
 
@@ -21,13 +22,13 @@ class Verdict(Enum):
 class RunCheckResult:
     """A check's verdict, with its reason and message.
 
-    Each of the `warnings` is the arguments of `RecordWriter.warn`: a reason, what may happen, and why.
+    Each of the `warnings` becomes a note of the run, and an event.
     """
 
     verdict: Verdict
     reason: str = ""
     message: str = ""
-    warnings: tuple[tuple[str, str, str], ...] = ()
+    warnings: tuple[RunNote, ...] = ()
     error: EtcdmaintError | None = None
     """Its class tells `Sweep` how to wait or fail. After a WAIT without one, the checks restart at once."""
     move_leader: bool = False

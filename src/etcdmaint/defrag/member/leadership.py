@@ -15,6 +15,7 @@ from etcdmaint.clock import wait_for_event
 from etcdmaint.defrag.cluster.inputs import TransferInputs
 from etcdmaint.defrag.locking.run_lock import RunLock
 from etcdmaint.defrag.members import transferee
+from etcdmaint.defrag.notes import NoteReason, RunNote
 from etcdmaint.defrag.record import MemberRow
 from etcdmaint.errors import ConnectionLost, EtcdError, MemberUnreachable
 from etcdmaint.etcd.client import MemberClient
@@ -98,7 +99,8 @@ class Leadership:
                 leader, observation, self._view.target.kubernetes_prefix, self._lock.leases
             )
         except EtcdError as error:
-            self._record.note_once("Room for expiring keys is not checked", str(error))
+            text = f"Room for expiring keys is not checked: {error}"
+            self._record.note_once(RunNote(NoteReason.LEASES_UNREADABLE, text))
 
     async def move(self, observation: Observation, row: MemberRow) -> None:
         """Ask the leader to hand over, once. An EtcdError is only recorded, and `confirm` judges the result."""

@@ -15,12 +15,12 @@ import math
 from contextlib import suppress
 from dataclasses import dataclass
 
-from etcdmaint.api.stored_text import CONTROLLERS_FORECAST
 from etcdmaint.api.vocabulary import Outcome, Severity
 from etcdmaint.defrag.duration import turn_limit
 from etcdmaint.defrag.locking.run_lock import RunLock
 from etcdmaint.defrag.member.control_plane import GUIDE, ControlPlaneFinder
 from etcdmaint.defrag.member.turns import Turns
+from etcdmaint.defrag.notes import EVENT_REASONS, NoteReason, RunNote
 from etcdmaint.defrag.record import MemberRow
 from etcdmaint.errors import EtcdmaintError
 from etcdmaint.health.control_plane.probes import Probes
@@ -63,8 +63,10 @@ class TurnReport:
         self._view = lock.view
         self._turns = turns
         self._control_plane = ControlPlaneFinder(lock)
-        self._longest: dict[str, float] = {}
-        self._warned: set[tuple[int, str]] = set()
+        self._longest: dict[NoteReason, float] = {}
+        self._warned: set[tuple[int, NoteReason]] = set()
+        self._time_told_of: int | None = None
+        """The ID of the last member for which a note says how long it was blocked."""
 
     def report_at_once(self, turn: FinishedTurn, *, has_controllers: bool = False) -> None:
         """Report what needs no request. Call it before the notes that predicted this turn are dropped.
@@ -78,17 +80,19 @@ class TurnReport:
         stated = self._view.target.controllers
         if sum(not member.is_learner for member in self._view.cluster.members) == 1:
             # Without its answer, the member may only have been cut off from this process.
-            what = (
-                "Every client had to wait"
-                if turn.is_answered
-                else "Every client may have had to wait"
-            )
-            self._record.note_once(what, str(turn))
+            if turn.is_answered:
+                note = RunNote(NoteReason.CLIENTS_WAITED, f"Every client had to wait: {turn}")
+            else:
+                text = f"Every client may have had to wait: {turn}"
+                note = RunNote(NoteReason.CLIENTS_MAY_HAVE_WAITED, text)
+            if self._record.note_once(note):
+                self._time_told_of = turn.row.member_id
         elif not seconds:
-            self._record.note(str(turn))
+            self._record.note(RunNote(NoteReason.OTHER, str(turn)))
+            self._time_told_of = turn.row.member_id
         deadline = turn_limit.deadline_of(probes, stated)
         is_known = stated or probes.api_server
-        was_forecast = any(n.startswith(CONTROLLERS_FORECAST) for n in self._record.state.notes)
+        was_forecast = bool(self._record.state.noted(NoteReason.CONTROLLERS_MAY_EXIT))
         # If a late turn was predicted, an incomplete measurement does not withdraw the warning.
         is_late = seconds >= deadline or (was_forecast and turn.is_open_ended)
         # Under NOSPACE, controllers had lost their Leases before.
@@ -96,7 +100,7 @@ class TurnReport:
             waits = f"waits {rough_duration(deadline)}{'' if is_known else ' by default'}"
             what = "Controllers may have lost their leader election and exited"
             self._warn(
-                "ControllersMayRestart",
+                NoteReason.CONTROLLERS_MAY_HAVE_EXITED,
                 what,
                 turn,
                 f"kube-controller-manager {waits}. See {GUIDE}",
@@ -104,12 +108,13 @@ class TurnReport:
         if probes.api_server and seconds > turn_limit.LONG_FOR_API_SERVER:
             what = "Nodes that use one API server alone may have become NotReady"
             why = f"that can happen after {rough_duration(turn_limit.LONG_FOR_API_SERVER)}"
-            self._warn("LongTurn", what, turn, why)
+            self._warn(NoteReason.NODES_MAY_HAVE_BEEN_NOT_READY, what, turn, why)
         # A probe comes first, because a longer maxTurn does not stop the kubelet.
         for limit in (turn_limit.budget_of(probes, None, ""), self._turns.budget(probes)):
             if limit.seconds and seconds > limit.seconds and limit.source != turn_limit.CONTROLLERS:
                 why = f"{limit.source} allows {rough_duration(limit.seconds)}"
-                self._warn("LongTurn", "A defragmentation passed its time limit", turn, why)
+                what = "A defragmentation passed its time limit"
+                self._warn(NoteReason.TURN_PASSED_LIMIT, what, turn, why)
                 break
 
     async def complete(self, turn: FinishedTurn) -> None:
@@ -132,16 +137,19 @@ class TurnReport:
     def _probes(self, turn: FinishedTurn) -> Probes:
         return self._turns.last_probes.get(turn.row.member_id, Probes())
 
-    def _warn(self, reason: str, what: str, turn: FinishedTurn, why: str) -> None:
-        """Send a warning once for each member and `what`, and keep the longest such turn in the run's notes."""
-        if (turn.row.member_id, what) in self._warned:
+    def _warn(self, reason: NoteReason, what: str, turn: FinishedTurn, why: str) -> None:
+        """Send a warning once for each member and reason, and keep the longest such turn in the run's notes."""
+        member_id = turn.row.member_id
+        if (member_id, reason) in self._warned:
             return
-        self._warned.add((turn.row.member_id, what))
+        self._warned.add((member_id, reason))
         record = self._record
-        record.event(Severity.WARNING, reason, f"{what}: {turn}, and {why}")
+        with_time = f"{what}: {turn}, and {why}"
+        record.event(Severity.WARNING, EVENT_REASONS[reason], with_time)
         # The note of an earlier process stays, because its time is not known here.
-        if turn.seconds > self._longest.get(what, math.inf):
-            record.amend(notes=tuple(n for n in record.state.notes if not n.startswith(what)))
-        has_time = any(str(turn) in note for note in record.state.notes)
-        if record.note_once(what, why if has_time else f"{turn}, and {why}", reason):
-            self._longest[what] = turn.seconds
+        if turn.seconds > self._longest.get(reason, math.inf):
+            record.drop_notes(reason)
+        is_time_told = member_id == self._time_told_of
+        if record.note_once(RunNote(reason, f"{what}: {why}" if is_time_told else with_time)):
+            self._longest[reason] = turn.seconds
+            self._time_told_of = member_id

@@ -37,6 +37,7 @@ from etcdmaint.defrag.duration.turn_limit import (
     within,
 )
 from etcdmaint.defrag.locking.run_lock import RunLock
+from etcdmaint.defrag.notes import NoteReason, RunNote
 from etcdmaint.defrag.record import MemberRow
 from etcdmaint.errors import EtcdError, LockLost, SpaceExceeded
 from etcdmaint.etcd.client import MemberClient
@@ -231,10 +232,11 @@ class Turns:
         try:
             await self._store(turn)
         except (SpaceExceeded, LockLost) as error:
-            self._record.note(
+            text = (
                 f"Later runs do not know that {member_name} restarted ({error}): to limit their "
                 f"time, set {self._view.target.fields.max_turn}"
             )
+            self._record.note(RunNote(NoteReason.OTHER, text))
 
     async def _store(self, turn: Turn) -> None:
         """Add a turn to the history in etcd. Raises EtcdError or LockLost."""

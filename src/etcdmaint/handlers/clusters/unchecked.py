@@ -25,7 +25,7 @@ def describe_unchecked(target: Target, observation: Observation, *, probes_unkno
     ]
     lacks_limit = probes_unknown and target.max_turn is None
     found = unchecked(target, observation, blind, lacks_limit=lacks_limit)
-    return " ".join(f"{what}: {why}." for what, why in found)
+    return " ".join(f"{note.text}." for note in found)
 
 
 def says_probes_unknown(connection: Json) -> bool:

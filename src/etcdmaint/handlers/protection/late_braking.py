@@ -38,11 +38,11 @@ from etcdmaint.protection.brakes.decision import BrakeAction, BrakeInputs, decid
 from etcdmaint.protection.brakes.flood import Flood, Source
 from etcdmaint.protection.brakes.flood_watch import fullest, read_changes
 from etcdmaint.protection.brakes.late_brake import (
-    NOT_BRAKED,
+    BrakeOutcome,
     LateBrake,
-    NotBraked,
     disarm_limit,
     latest_source,
+    not_braked,
     read_flood_size,
 )
 from etcdmaint.storage.room.value_sizes import ValueSizeSampler
@@ -182,9 +182,9 @@ class LateBraking:
             log.info(message, extra={"object": str(self._ref)})
 
 
-async def _set_brake(brakes: AutomaticBrakes, scope: BrakeScope) -> str:
-    """Set the brake, and return the sentences that report it, or why it could not be set."""
+async def _set_brake(brakes: AutomaticBrakes, scope: BrakeScope) -> BrakeOutcome:
+    """Set the brake, and return what became of it."""
     try:
-        return await brakes.set(scope, after_rescue=True)
+        return BrakeOutcome(is_in_force=True, message=await brakes.set(scope, after_rescue=True))
     except KubeError as error:
-        return NotBraked(f"{NOT_BRAKED}: {error}.")
+        return not_braked(f"{error}.")

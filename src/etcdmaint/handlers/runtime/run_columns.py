@@ -6,7 +6,8 @@ A CRD's column can only name one field, so these fields repeat other parts of th
 from __future__ import annotations
 
 from etcdmaint.api.vocabulary import Outcome, Phase
-from etcdmaint.defrag.record import ALARM_KEPT, WOULD_DEFRAGMENT, RunState, plan_of
+from etcdmaint.defrag.notes import STAYS_ARMED
+from etcdmaint.defrag.record import WOULD_DEFRAGMENT, RunState, plan_of
 from etcdmaint.quantities import format_part, rough_duration
 
 _NOT_WITHHELD = frozenset({"BelowThreshold", "Learner", "NotSelected", WOULD_DEFRAGMENT})
@@ -44,7 +45,7 @@ def _results(state: RunState, *, is_dry: bool) -> list[str]:
     ]
     if is_dry:
         return [plan_of(state), *withheld]
-    if state.noted(*ALARM_KEPT):
+    if state.noted(*STAYS_ARMED):
         return ["NOSPACE stays armed", *withheld]
     if state.defragmented:
         return withheld or [

@@ -3,12 +3,13 @@
 `read_state` lets a new process resume a run, and `write_state` builds the status that
 `handlers/defrag/environment.py` writes. Nothing here sends a request. The older CRD of Cozystack's
 etcd-operator prunes some of our fields, so a run must be resumable from the fields that both CRDs have.
+
+Where the status has only a sentence, `read_state` recovers the facts from it, so the run itself reads no text.
 """
 
 from __future__ import annotations
 
 from collections.abc import Mapping
-from dataclasses import asdict
 from datetime import datetime
 from typing import Any
 
@@ -20,6 +21,7 @@ from etcdmaint.api.objects import part_of
 from etcdmaint.api.vocabulary import Phase
 from etcdmaint.defrag.record import MemberRow, RunState, plan_of
 from etcdmaint.handlers.runtime.run_columns import blocked_of, summary_of
+from etcdmaint.handlers.runtime.stored_notes import read_note
 from etcdmaint.kube.client import Json
 from etcdmaint.quantities import format_bytes
 
@@ -45,13 +47,14 @@ def read_state(obj: Mapping[str, Any], member_ids: Mapping[str, int] | None = No
         phase=phase,
         reason=str(condition.get("reason") or ""),
         message=message,
-        notes=tuple(notes),
+        notes=tuple(map(read_note, notes)),
         rows=tuple(
             _read_row(row, (member_ids or {}).get(row.name, index))
             for index, row in enumerate(status.members, start=1)
         ),
         started_at=status.started_at,
         completed_at=status.completed_at,
+        dry_run=phase is Phase.COMPLETE and stored_text.is_dry_run(message),
     )
 
 
@@ -93,7 +96,7 @@ def write_state(obj: Mapping[str, Any], state: RunState, now: datetime) -> Json:
 def _is_dry(obj: Mapping[str, Any], state: RunState) -> bool:
     """Return whether to show the run as a dry run. An annotation added after its start does not count."""
     if state.phase is Phase.COMPLETE:
-        return state.dry_run or stored_text.is_dry_run(state.message)
+        return state.dry_run
     return asks_for_dry_run(obj) and state.started_at is None
 
 
@@ -105,7 +108,7 @@ def _conditions(state: RunState) -> dict[DefragCondition, Condition]:
     message = (
         state.message
         if is_finished
-        else "\n".join((_line(state.message), *map(_line, state.notes)))
+        else "\n".join((_line(state.message), *map(_line, state.note_texts)))
     )
     conditions = {
         DefragCondition.PROGRESSING: Condition(state.phase is Phase.RUNNING, reason, message),
@@ -127,10 +130,14 @@ def _line(sentence: str) -> str:
 
 def _read_row(row: StatusRow, fallback_id: int) -> MemberRow:
     fields = {name: value for name, value in row if value is not None}
+    message = row.message or ""
     return MemberRow(
-        **{"member_id": fallback_id, **fields, "blocked_seconds": row.measured_seconds}
+        **{"member_id": fallback_id, **fields, "blocked_seconds": row.measured_seconds},
+        prediction=stored_text.prediction_of(message),
+        is_answered=stored_text.seconds_of_turn(message) is not None,
     )
 
 
 def _write_row(row: MemberRow) -> StatusRow:
-    return StatusRow(**{name: value for name, value in asdict(row).items() if value != ""})
+    fields = {name: getattr(row, name) for name in StatusRow.model_fields}
+    return StatusRow(**{name: value for name, value in fields.items() if value != ""})

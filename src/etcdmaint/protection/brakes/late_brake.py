@@ -27,9 +27,6 @@ from etcdmaint.storage.footprint import ByteRange
 from etcdmaint.storage.sampling.live_sample import sample_live
 from etcdmaint.storage.usage import file_bytes, size_of
 
-NOT_BRAKED: Final = "The flood is not braked"
-"""How `LateBrake.set` begins its answer if it has failed."""
-
 _OTHER_WRITES_SECONDS: Final = 600
 # Shares of the quota for those writes: the least, and what is assumed where they are not known.
 _MIN_ROOM = 0.01
@@ -40,21 +37,28 @@ _LARGEST_WRITE = 10_000
 _TIMEOUT_SECONDS: Final = 30.0
 
 
-class NotBraked(str):
-    """The answer of `LateBrake.set` if the brake is not in force."""
+@dataclass(frozen=True, slots=True)
+class BrakeOutcome:
+    """What became of a late brake. `message` says it in sentences."""
 
-    __slots__ = ()
+    is_in_force: bool
+    message: str
+
+
+def not_braked(why: str) -> BrakeOutcome:
+    """Return the outcome of a brake that is not in force."""
+    return BrakeOutcome(is_in_force=False, message=f"The flood is not braked: {why}")
 
 
 @dataclass(frozen=True, slots=True)
 class LateBrake:
     """A brake to `set` right after NOSPACE is disarmed, which allows files of up to `limit` of the quota.
 
-    `set` returns sentences that say what became of the brake, and raises nothing.
+    `set` raises nothing.
     """
 
     limit: Fraction
-    set: Callable[[], Awaitable[str]]
+    set: Callable[[], Awaitable[BrakeOutcome]]
 
 
 @dataclass(frozen=True, slots=True)

@@ -399,4 +399,5 @@ def _describe_rescue(rescued: Rescued) -> str:
         steps.append(f"defragmented {members} member{'s' * (members > 1)} ({reclaimed} reclaimed)")
     left_out = (f"{note}." for note in rescued.left_out)
     done = f"{RESCUED}: {', '.join([*steps, 'disarmed NOSPACE'])}."
-    return " ".join(filter(None, (done, *left_out, rescued.braked)))
+    braked = rescued.braked.message if rescued.braked else ""
+    return " ".join(filter(None, (done, *left_out, braked)))

@@ -25,16 +25,15 @@ from fractions import Fraction
 from functools import partial
 from typing import Any, TypeVar
 
-from etcdmaint.api import stored_text
 from etcdmaint.api.vocabulary import Outcome, Role
 from etcdmaint.clock import wait_for_event
-from etcdmaint.defrag.alarms import NOT_DISARMED
 from etcdmaint.defrag.cluster.view import PAUSED, ClusterConnection, Connect
 from etcdmaint.defrag.locking.lock import age, blocked_by, read_lock, shown
 from etcdmaint.defrag.locking.retry import Retry
 from etcdmaint.defrag.locking.tickets import TicketLock
+from etcdmaint.defrag.notes import ABOUT_ALARM, NoteReason
 from etcdmaint.defrag.presence import Presence
-from etcdmaint.defrag.record import ABOUT_ALARM, Ending, MemberRow, RunOver, RunResult
+from etcdmaint.defrag.record import Ending, MemberRow, RunOver, RunResult
 from etcdmaint.defrag.rule import Rule
 from etcdmaint.defrag.run import RunDependencies
 from etcdmaint.defrag.runner import Sweep
@@ -61,7 +60,7 @@ from etcdmaint.health.room.disk import Disk, disk_of
 from etcdmaint.health.room.fit import disk_need, largest_copy, wal_of_history
 from etcdmaint.health.room.quota import HEADROOM_LIMIT, NEARLY_FULL
 from etcdmaint.health.versions import refused_releases
-from etcdmaint.protection.brakes.late_brake import LateBrake, NotBraked
+from etcdmaint.protection.brakes.late_brake import BrakeOutcome, LateBrake
 from etcdmaint.protection.rescue.history_cut import (
     HistoryCompactor,
     ProgressReporter,
@@ -123,7 +122,7 @@ class Rescued:
     sweeps: tuple[RunResult, ...] = ()
     compacted: int = 0
     unsafe_versions: tuple[str, ...] = ()
-    braked: str = ""
+    braked: BrakeOutcome | None = None
     """What became of the brake, if one was to be set."""
 
     @property
@@ -134,7 +133,7 @@ class Rescued:
     @property
     def brake_failed(self) -> bool:
         """Whether a brake was to be set, and is not in force."""
-        return isinstance(self.braked, NotBraked) or stored_text.is_not_braked(self.braked)
+        return self.braked is not None and not self.braked.is_in_force
 
     @property
     def left_out(self) -> list[str]:
@@ -144,7 +143,7 @@ class Rescued:
     @property
     def cut_off(self) -> bool:
         """Whether the last run found a member that cannot be reached, and arms NOSPACE again."""
-        return bool(_last_notes(self.sweeps, "MemberCutOff"))
+        return bool(_last_notes(self.sweeps, NoteReason.MEMBER_CUT_OFF))
 
 
 @dataclass(slots=True)
@@ -180,7 +179,7 @@ class Rescue:
     """Whether to compact and defragment also if NOSPACE is not armed, or could be disarmed without that."""
     before_compaction: Callable[[ClusterClient], Awaitable[None]] | None = None
     """It is called right before history is dropped, and raises RunOver if that is not safe."""
-    _braked: str = field(default="", init=False)
+    _braked: BrakeOutcome | None = field(default=None, init=False)
     _runs: list[RunResult] = field(default_factory=list, init=False)
     _unsafe: dict[str, str] = field(default_factory=dict, init=False)
     _presence: Presence = field(init=False)
@@ -281,11 +280,12 @@ class Rescue:
     async def _warnings(self) -> tuple[str, ...]:
         """Return the notes of a dry run over all members, except those about the alarm."""
         dry_run = await self._run(dry_run=True, patience=0.0, defragment=True, rule=Rule(all=True))
-        about_alarm = dry_run.state.noted(*ABOUT_ALARM)
-        # With `without_alarm`, `before_compaction` counts the live data, and refuses if a disk lacks room.
-        counted = self.without_alarm and dry_run.state.obstacles.get(NoDiskSpace.reason)
-        notes = (note for note in dry_run.state.notes if note not in about_alarm)
-        return tuple(note for note in notes if not (counted and counted in note))
+        notes = [note for note in dry_run.state.notes if note.reason not in ABOUT_ALARM]
+        if self.without_alarm:
+            # `before_compaction` counts the live data, and refuses if a disk lacks room.
+            lack_of_room = (NoteReason.OBSTACLE, NoDiskSpace.reason)
+            notes = [note for note in notes if note.topic != lack_of_room]
+        return tuple(note.text for note in notes)
 
     async def carry_out(self, keep: float) -> Rescued:
         """Run the rescue, and return how it ended. It waits `keep` seconds before it drops history.
@@ -455,7 +455,7 @@ class Rescue:
                 raise RunOver(Ending.UNSAFE, UnsafeEtcdVersion.reason, message)
             await self._defragment(connection)
         # A member runs out of this client's reach, and its full file arms NOSPACE again.
-        if cut_off := _last_notes(self._runs, "MemberCutOff"):
+        if cut_off := _last_notes(self._runs, NoteReason.MEMBER_CUT_OFF):
             return self._ended(Ending.ALARM_LEFT, "AlarmArmed", ". ".join(cut_off))
         if still_full := await self._members_with_nospace(connection):
             # The last run skipped a member that needed a defragmentation, as for lack of disk space.
@@ -605,10 +605,10 @@ class Rescue:
         result = await self._run(break_lock=break_lock, uid=uid, **changes)
         self._runs.append(result)
         # etcd cannot store a brake until the last of its alarms is disarmed.
-        is_braked = self._braked and not isinstance(self._braked, NotBraked)
+        is_braked = self._braked and self._braked.is_in_force
         if self.brake and not is_braked and _disarmed([result]):
             self._braked = await self.brake.set()
-            self.reporter.say(self._braked)
+            self.reporter.say(self._braked.message)
         if result.ending not in (Ending.DONE, Ending.ALARM_LEFT) and not only_skipped(result.state):
             raise result.as_error()
 
@@ -671,19 +671,19 @@ def usage_limit(brake: LateBrake | None, *, without_alarm: bool) -> Fraction:
 
 
 def _disarmed(sweeps: Sequence[RunResult]) -> bool:
-    return any(run.state.noted("AlarmDisarmed") for run in sweeps)
+    return any(run.state.noted(NoteReason.ALARM_DISARMED) for run in sweeps)
 
 
 def _allowed_writes(sweeps: Sequence[RunResult]) -> bool:
     """Whether a run has disarmed every alarm. Each member has its own, and one is enough to refuse writes."""
-    return _disarmed([run for run in sweeps if NOT_DISARMED not in run.state.alarm_notes])
+    return _disarmed([run for run in sweeps if not run.state.noted(NoteReason.DISARM_FAILED)])
 
 
 def _left_out(sweeps: Sequence[RunResult]) -> list[str]:
-    return _last_notes(sweeps, "MemberDown", "MemberUnreachable")
+    return _last_notes(sweeps, NoteReason.MEMBER_DOWN, NoteReason.MEMBER_UNREACHABLE)
 
 
-def _last_notes(sweeps: Sequence[RunResult], *reasons: str) -> list[str]:
+def _last_notes(sweeps: Sequence[RunResult], *reasons: NoteReason) -> list[str]:
     return sweeps[-1].state.noted(*reasons) if sweeps else []
 
 

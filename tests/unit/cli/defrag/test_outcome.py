@@ -12,6 +12,7 @@ import pytest
 from etcdmaint.api.vocabulary import Outcome, Phase, Role
 from etcdmaint.cli.console import show
 from etcdmaint.cli.defrag.outcome import CODES, DefragResult, advise
+from etcdmaint.defrag.notes import NoteReason, RunNote
 from etcdmaint.defrag.record import Ending, MemberRow, RunResult, RunState
 from etcdmaint.defrag.rule import Rule
 from etcdmaint.etcd.reachability import SET_SERVER_NAME
@@ -31,6 +32,7 @@ DONE = MemberRow(
     started_at=NOON,
     finished_at=NOON + timedelta(seconds=5.4),
     blocked_seconds=2.5,
+    is_answered=True,
 )
 SKIPPED = MemberRow(
     name="etcd-1",
@@ -148,7 +150,12 @@ def test_json_has_the_words_of_an_etcddefrags_status(capsys: pytest.CaptureFixtu
         (Ending.HELD, {"message": "held by ops@host"}, ["ops@host", "--break-lock", "--wait"]),
         (
             Ending.ALARM_LEFT,
-            {"notes": ("NOSPACE stays armed: m1 is over", "Room on the disk is not checked")},
+            {
+                "notes": (
+                    RunNote(NoteReason.ALARM_KEPT, "NOSPACE stays armed: m1 is over"),
+                    RunNote(NoteReason.DISK_SIZE_UNKNOWN, "Room on the disk is not checked"),
+                )
+            },
             ["etcdmaint: NOSPACE stays armed: m1 is over"],
         ),
         (Ending.STOPPED, {}, ["stopped as asked"]),

@@ -48,6 +48,7 @@ DONE = replace(
     reclaimed_bytes=240 << 20,
     finished_at=NOON + timedelta(seconds=5.3),
     blocked_seconds=2.4,
+    is_answered=True,
 )
 
 

@@ -18,6 +18,7 @@ from etcdmaint.cli.commands.rescue import _finish, _not_armed
 from etcdmaint.cli.protection.rescue_report import refused, result_of, show_plan
 from etcdmaint.cli.source import scanning, storage_prefix
 from etcdmaint.cli.source.scanning import ClusterReading
+from etcdmaint.defrag.notes import NoteReason, RunNote
 from etcdmaint.defrag.record import Ending, MemberRow, RunOver, RunResult, RunState
 from etcdmaint.errors import ConnectionLost
 from etcdmaint.etcd.endpoint import Endpoint
@@ -36,7 +37,7 @@ from tests.unit.storage.memory import Alone, MemoryEtcd
     [
         (
             Ending.DEFERRED,
-            "member etcd-1: connection refused; nothing was touched",
+            "member etcd-1: connection refused",
             "not now: member etcd-1: connection refused; nothing was touched\n",
             3,
         ),
@@ -93,8 +94,16 @@ def test_an_alarm_that_stays_leads_to_the_steps_for_a_deletion(
 @pytest.mark.parametrize(
     ("ending", "note", "message"),
     [
-        (Ending.DONE, "NOSPACE was disarmed for a", "NOSPACE is disarmed"),
-        (Ending.ALARM_LEFT, "NOSPACE stays armed: a is full", "NOSPACE stays armed: a is full"),
+        (
+            Ending.DONE,
+            RunNote(NoteReason.ALARM_DISARMED, "NOSPACE was disarmed for a"),
+            "NOSPACE is disarmed",
+        ),
+        (
+            Ending.ALARM_LEFT,
+            RunNote(NoteReason.ALARM_KEPT, "NOSPACE stays armed: a is full"),
+            "NOSPACE stays armed: a is full",
+        ),
     ],
 )
 @pytest.mark.parametrize("reason", ["", "MemberDown"])
@@ -111,7 +120,12 @@ def test_a_terminal_is_told_the_alarm_once_and_the_members_only_if_one_is_specia
             reason=reason,
         ),
     )
-    state = RunState(phase=Phase.COMPLETE, message="The sum", rows=rows, notes=(note, "A warning"))
+    state = RunState(
+        phase=Phase.COMPLETE,
+        message="The sum",
+        rows=rows,
+        notes=(note, RunNote(NoteReason.OTHER, "A warning")),
+    )
     result = result_of(Rescued(ending, "", message, sweeps=(RunResult(state, ending),)), largest=())
     _finish(result, "table")
     told = "".join(capsys.readouterr())

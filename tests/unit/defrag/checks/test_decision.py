@@ -7,6 +7,7 @@ import pytest
 
 from etcdmaint.defrag.checks import quota as rules
 from etcdmaint.defrag.cluster.inputs import FileGrowth, MemberInputs, TransferInputs
+from etcdmaint.defrag.notes import EVENT_REASONS
 from etcdmaint.health.leadership.leases import Lease, LeaseSample
 from tests.unit.defrag.steps import POINT, QUOTA, YOUNG, action_of, sizes
 
@@ -162,7 +163,8 @@ TABLE = {
 def test_what_a_run_does_about_a_member(changes, expected):
     usual = {"expected": 20, "uncompacted": 65, "of_policy": True, **sizes(83, 55)}
     decision = decide(**usual | changes)
-    words = (action_of(decision), decision.reason, *(f"!{each[0]}" for each in decision.warnings))
+    warnings = (f"!{EVENT_REASONS[each.reason]}" for each in decision.warnings)
+    words = (action_of(decision), decision.reason, *warnings)
     assert " ".join(filter(None, words)) == expected
 
 

@@ -29,7 +29,7 @@ def play(*, rate=0, burst=(0, 0), until=600, nospace=False, notes=None, waits_un
 
         def on_record(state):
             if notes is not None:
-                notes.extend(state.notes)
+                notes.extend(state.note_texts)
             if state.waiting:
                 assert world.lock() is None
                 waits.add((state.phase, state.reason))

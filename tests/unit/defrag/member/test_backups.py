@@ -9,6 +9,7 @@ from etcdmaint.api.vocabulary import LeaderTransfer
 from etcdmaint.defrag.checks import quota
 from etcdmaint.defrag.checks.result import Verdict
 from etcdmaint.defrag.cluster.inputs import FileGrowth, MemberInputs
+from etcdmaint.defrag.notes import NoteReason
 from etcdmaint.defrag.presence import Presence
 from etcdmaint.defrag.rule import MemberSizes, Rule
 from etcdmaint.defrag.runner import Sweep
@@ -66,7 +67,7 @@ class Pages(PretendedCluster):
 def test_without_an_open_read_it_does_not_wait_and_says_once_that_it_is_not_sure(dry_run):
     scene = Uncounted()
     state = scene.run(dry_run=dry_run)
-    (note,) = (each for each in state.notes if "backup" in each)
+    (note,) = (each for each in state.note_texts if "backup" in each)
     assert ("cannot be sure" in note, "3.6.6" in note) == (True, True)
     assert max(scene.began.values(), default=0) < 15
     assert not {"PossibleBackup", "DefragDeferred"} & set(scene.events)
@@ -90,7 +91,7 @@ def test_a_member_that_is_not_due_is_not_waited_for():
 def test_a_member_begins_once_its_backup_has_ended(member):
     scene = Uncounted({member: (0, 70)})
     state = scene.run()
-    assert (state.defragmented, state.noted("PossibleBackup")) == (3, [])
+    assert (state.defragmented, state.noted(NoteReason.POSSIBLE_BACKUP)) == (3, [])
     assert 70 < scene.began[member] < 75
 
 
@@ -109,7 +110,7 @@ def losing(first, last):
 def test_a_lost_page_ends_no_wait(first):
     scene = Uncounted({2: (0.3, 80)})
     scene.cluster = losing(first, 13)
-    assert (scene.run().noted("PossibleBackup"), 80 < scene.began[2] < 85) == ([], True)
+    assert (scene.run().noted(NoteReason.POSSIBLE_BACKUP), 80 < scene.began[2] < 85) == ([], True)
 
 
 def test_a_page_that_stays_away_ends_the_wait_at_its_bound_with_a_warning():
@@ -132,7 +133,7 @@ def test_constant_lists_at_every_member_cost_one_wait_and_a_warning():
     state = scene.run()
     assert state.defragmented == 3
     assert LIMIT < min(scene.began.values()) < max(scene.began.values()) < LIMIT + 15
-    assert scene.events.count("PossibleBackup") == len(state.noted("PossibleBackup")) == 1
+    assert scene.events.count("PossibleBackup") == len(state.noted(NoteReason.POSSIBLE_BACKUP)) == 1
 
 
 @pytest.mark.parametrize(("size", "seconds"), [(2000, 30 + 2000 * MIB / 10e6), (8000, 300)])

@@ -9,6 +9,7 @@ from etcdmaint.defrag.member.control_plane import ControlPlaneFinder
 from etcdmaint.errors import ConnectionLost
 from etcdmaint.etcd.target import Controllers
 from etcdmaint.etcd.types import KeyValue
+from etcdmaint.handlers.runtime.run_status import read_state, write_state
 from etcdmaint.health.control_plane.probes import Probe, Probes
 from tests.unit.compression import objects
 from tests.unit.defrag.pretended import Died, Fault, PretendedClient, Process, World, timeless
@@ -32,7 +33,7 @@ def run(*takes, expected=1, probes=STACKED, controllers=None, key=None, nospace=
 def test_a_turn_that_was_quicker_than_expected_leaves_only_its_time():
     state, events = run(2, expected=50)
     assert {"ControllersMayRestart", "LongTurn"} <= set(events)
-    assert state.notes == ("Every client had to wait: m1 did not answer for 2s",)
+    assert state.note_texts == ("Every client had to wait: m1 did not answer for 2s",)
 
 
 @pytest.mark.parametrize(
@@ -56,7 +57,7 @@ def test_a_slow_turn_warns_where_its_forecast_would_have(scene, warned):
 
 def test_each_slow_turn_is_told_and_the_result_names_the_longest():
     state, events = run(11, 12, 25, controllers=Controllers(), probes=Probes(found=()))
-    (note,) = state.notes
+    (note,) = state.note_texts
     assert note.startswith(f"{EXITED}: m3 did not answer for 25s")
     assert events.count("ControllersMayRestart") == 1 + 3  # The first turn leads to a forecast.
 
@@ -90,10 +91,11 @@ def test_a_successor_ends_the_forecast_and_tells_only_what_it_has_seen(takes, ti
     async def scene():
         with pytest.raises(Died):
             await Process(world, "1", liveness=STACKED).sweep().run()
-        assert any("about" in note for note in world.state.notes)
+        assert any("about" in note for note in world.state.note_texts)
         successor = Process(world, "2", liveness=STACKED)
         await successor.sleep(15)
-        return (await successor.sweep().run(replace(world.state, note_reasons={}))).state
+        stored = {"status": write_state({"metadata": {}}, world.state, successor.now())}
+        return (await successor.sweep().run(read_state(stored))).state
 
     state = timeless(scene())
     assert (state.defragmented, "about" in state.message) == (2, False)

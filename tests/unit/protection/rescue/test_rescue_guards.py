@@ -9,7 +9,7 @@ import pytest
 
 from etcdmaint.errors import NoDiskSpace
 from etcdmaint.etcd.types import DesiredMember
-from etcdmaint.protection.brakes.late_brake import LateBrake
+from etcdmaint.protection.brakes.late_brake import BrakeOutcome, LateBrake
 from etcdmaint.protection.early_compaction.growth import Retention
 from etcdmaint.protection.protector import Protection
 from etcdmaint.protection.reasons import NotProtected
@@ -39,7 +39,7 @@ def state(scene, **settings):
 def test_without_an_obstacle_it_compacts_defragments_disarms_and_then_brakes(scene):
     async def brake():
         scene.world.awaited.append("brake")
-        return "Braked."
+        return BrakeOutcome(is_in_force=True, message="Braked.")
 
     scene.brake = LateBrake(Fraction(95, 100), brake)
     assert timeless(scene.step(RESCUE)) == "Rescued"

@@ -15,7 +15,7 @@ from etcdmaint.defrag.rule import MemberSizes, Rule
 from etcdmaint.errors import ConnectionLost, EtcdError
 from etcdmaint.etcd.types import Alarm, AlarmKind, PutOp
 from etcdmaint.health.control_plane.probes import Probe, Probes
-from etcdmaint.protection.brakes.late_brake import LateBrake, NotBraked
+from etcdmaint.protection.brakes.late_brake import BrakeOutcome, LateBrake
 from etcdmaint.protection.rescue.healer import Healer
 from tests.unit.defrag.pretended import (
     QUOTA,
@@ -233,7 +233,7 @@ def test_a_restart_between_the_disarms_of_two_members_does_not_end_it(monkeypatc
         world.set_nospace(bool(armed))
 
     async def brake():
-        return NotBraked("etcd is full") if armed else "braked"
+        return BrakeOutcome(is_in_force=not armed, message="The same words")
 
     restarts = []
     monkeypatch.setattr(PretendedClient, "alarms", alarms)
@@ -241,7 +241,7 @@ def test_a_restart_between_the_disarms_of_two_members_does_not_end_it(monkeypatc
     rescue = by_a_person(world)
     rescue.brake = LateBrake(Fraction(97, 100), brake)
     rescued = timeless(rescue.carry_out(0))
-    assert (rescued.ending, rescued.braked, armed) == (Ending.DONE, "braked", set())
+    assert (rescued.ending, rescued.braked.is_in_force, armed) == (Ending.DONE, True, set())
     assert [each.asked for each in world.members.values()] == [1, 1, 1]
 
 
