@@ -21,7 +21,7 @@ from etcdmaint.compression.resources import Keyspace
 from etcdmaint.etcd.cluster import ClusterClient
 from etcdmaint.etcd.endpoint import Endpoint
 from etcdmaint.etcd.ranges import RangeReader
-from etcdmaint.etcd.transport.access import Access
+from etcdmaint.etcd.target import Target
 from etcdmaint.etcd.types import DeleteOp, PutOp, prefix_end
 from etcdmaint.purge.deletion.portions import PendingDeletion, PortionedPurge
 from etcdmaint.purge.selection import tombstone_bytes
@@ -115,7 +115,7 @@ class Store:
 
 async def purge(etcd, scene, quota, share):
     seeds = [Endpoint.parse(member.client_url) for member in etcd.members]
-    async with await ClusterClient.connect(seeds, Access(), timeout=60) as cluster:
+    async with await ClusterClient.connect(Target(seeds=tuple(seeds)), timeout=60) as cluster:
         store = Store(etcd, cluster, scene, quota)
         await store.fill(share)
         end = await PortionedPurge(store.objects, store, SystemClock(), 0, 0).run()

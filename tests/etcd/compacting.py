@@ -16,6 +16,7 @@ from etcdmaint.compaction.compactor import Compactor, Compactors, Participant
 from etcdmaint.compaction.election import Result
 from etcdmaint.etcd.cluster import ClusterClient
 from etcdmaint.etcd.endpoint import Endpoint
+from etcdmaint.etcd.target import Target
 from etcdmaint.etcd.transport.access import Access
 from tests.controlplane.etcd import EtcdCluster
 from tests.controlplane.gateway import text
@@ -92,7 +93,9 @@ async def connect(
     """A connection, by these URLs or all of the cluster's."""
     secure = cluster.tls is not None
     seeds = [Endpoint.parse(url, secure=secure) for url in urls or cluster.client_urls]
-    return await ClusterClient.connect(seeds, access or Access(), timeout=timeout)
+    return await ClusterClient.connect(
+        Target(seeds=tuple(seeds), access=access or Access()), timeout=timeout
+    )
 
 
 @asynccontextmanager

@@ -12,13 +12,15 @@ from etcdmaint.clock import SystemClock
 from etcdmaint.compaction.compactor import Compactors, Participant
 from etcdmaint.etcd.cluster import ClusterClient
 from etcdmaint.etcd.endpoint import Endpoint
-from etcdmaint.etcd.transport.access import Access
+from etcdmaint.etcd.target import Target
 from etcdmaint.observability.observers import count_round
 
 
 async def main(url: str, interval: float) -> None:
     compactors = Compactors(SystemClock(), count_round)
-    async with await ClusterClient.connect([Endpoint.parse(url)], Access(), timeout=2.0) as cluster:
+    async with await ClusterClient.connect(
+        Target(seeds=(Endpoint.parse(url),)), timeout=2.0
+    ) as cluster:
         compactors.join(Participant(cluster, interval))
         print("holds", flush=True)
         await compactors.run()

@@ -20,9 +20,9 @@ def at(member: Member) -> Endpoint:
     return Endpoint.parse(member.client_url)
 
 
-def seeds(cluster: EtcdCluster) -> list[Endpoint]:
+def seeds(cluster: EtcdCluster) -> tuple[Endpoint, ...]:
     """Where all members really listen."""
-    return [at(member) for member in cluster.members]
+    return tuple(at(member) for member in cluster.members)
 
 
 def tls_of(tls: ClusterTls, **changes: Any) -> Tls:

@@ -1,12 +1,14 @@
 """A silent member that a person accepts as down."""
 
 import asyncio
+from dataclasses import replace
 
 import pytest
 
 from etcdmaint.errors import MemberUnreachable
 from etcdmaint.etcd.cluster import ClusterClient
 from etcdmaint.etcd.endpoint import Endpoint
+from etcdmaint.etcd.target import Target
 from etcdmaint.etcd.transport import absences
 from etcdmaint.etcd.transport.access import Access
 from etcdmaint.health.observation import observe
@@ -25,7 +27,13 @@ async def test_it_is_waited_for_once_and_noticed_when_it_is_back(
     await freeze(gone)
     seeds = [Endpoint.parse(url) for url in etcd.client_urls[1:]]
     options = {"timeout": 2.0, "observer": lambda _, code, __: codes.append(code)}
-    async with await ClusterClient.connect(seeds, access, **options) as cluster:
+    await (
+        await ClusterClient.connect(Target(seeds=tuple(seeds), access=access), **options)
+    ).close()
+    access = replace(access, accept_down=frozenset({gone.name}))
+    async with await ClusterClient.connect(
+        Target(seeds=tuple(seeds), access=access), **options
+    ) as cluster:
 
         async def down():
             return [
@@ -35,10 +43,11 @@ async def test_it_is_waited_for_once_and_noticed_when_it_is_back(
                 ).down
             ]
 
-        access.absences.accepted = [gone.name]
         assert await down() == [gone_id]
         assert codes.count("UNAVAILABLE") == 2, "the silence before it was accepted does not count"
-        async with await ClusterClient.connect(seeds, access, **options) as second:
+        async with await ClusterClient.connect(
+            Target(seeds=tuple(seeds), access=access), **options
+        ) as second:
             with pytest.raises(
                 MemberUnreachable, match="accepts a connection, but gives no answer"
             ):

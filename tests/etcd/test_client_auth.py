@@ -10,7 +10,9 @@ import pytest
 
 from etcdmaint import errors
 from etcdmaint.etcd.cluster import ClusterClient
+from etcdmaint.etcd.target import Target
 from etcdmaint.etcd.transport.access import Access, Tls
+from etcdmaint.etcd.transport.cluster_memory import ClusterMemory
 from etcdmaint.etcd.transport.last_seen import LastSeen
 from etcdmaint.etcd.types import AlarmKind
 from tests.controlplane.etcd import EtcdCluster
@@ -150,7 +152,9 @@ async def test_a_log_in_where_auth_is_off_is_told_as_that(
         with pytest.raises(errors.AuthNotEnabled):
             await client.status()
     with pytest.raises(errors.AuthNotEnabled):
-        await ClusterClient.connect(seeds(cluster), logged_in(tls, "root", "root"))
+        await ClusterClient.connect(
+            Target(seeds=seeds(cluster), access=logged_in(tls, "root", "root"))
+        )
 
 
 async def test_a_client_certificate_named_root_needs_no_password(
@@ -170,7 +174,9 @@ async def test_a_learner_is_asked_with_a_token_that_a_voter_gave(
     cluster = guarded(etcd_cluster_factory, tls, version)
     learner = cluster.add_member(learner=True)
     access = logged_in(tls, "root", "root")
-    async with await ClusterClient.connect(seeds(cluster)[:1], access) as client:
+    async with await ClusterClient.connect(
+        Target(seeds=seeds(cluster)[:1], access=access)
+    ) as client:
         statuses = await client.statuses()
         for status in statuses.values():
             assert not isinstance(status, errors.EtcdError)
@@ -178,7 +184,7 @@ async def test_a_learner_is_asked_with_a_token_that_a_voter_gave(
             await client.client(learner.id).defragment(30)
     # And as a seed: it says who it is, but not who the others are.
     with pytest.raises(errors.EtcdError):
-        await ClusterClient.connect(seeds(cluster)[1:], access)
+        await ClusterClient.connect(Target(seeds=seeds(cluster)[1:], access=access))
 
 
 async def test_an_address_last_seen_gets_no_password_while_an_endpoint_answers(
@@ -187,8 +193,12 @@ async def test_an_address_last_seen_gets_no_password_while_an_endpoint_answers(
     ours, other = (guarded(etcd_cluster_factory, tls, "3.7") for _ in range(2))
     (member,), (given,), (old,) = ours.members, seeds(ours), seeds(other)
     access, calls = logged_in(tls, "root", "root"), Calls()
-    async with await ClusterClient.connect([given], access, timeout=30) as cluster:
+    async with await ClusterClient.connect(
+        Target(seeds=(given,), access=access), timeout=30
+    ) as cluster:
         seen = LastSeen((given,), cluster.cluster_id, frozenset({(member.id, given), (2, old)}))
-    access = replace(access, last_seen=seen)
-    async with await ClusterClient.connect([given], access, timeout=30, observer=calls):
+    access = replace(access, memory=ClusterMemory(last_seen=seen))
+    async with await ClusterClient.connect(
+        Target(seeds=(given,), access=access), timeout=30, observer=calls
+    ):
         assert calls.count("Authenticate") == 1

@@ -11,6 +11,7 @@ from etcdmaint import errors
 from etcdmaint.errors import ClusterNotHealthy
 from etcdmaint.etcd.cluster import ClusterClient
 from etcdmaint.etcd.endpoint import AddressMap, Endpoint
+from etcdmaint.etcd.target import Target
 from etcdmaint.etcd.transport.access import Access
 from etcdmaint.etcd.types import MemberStatus
 from tests.controlplane.etcd import EtcdCluster
@@ -45,7 +46,9 @@ async def test_one_seed_leads_to_all_members_each_over_a_channel_of_its_own(
 ) -> None:
     cluster = etcd_cluster_factory(version=version)
     calls = Calls()
-    async with await ClusterClient.connect(seeds(cluster)[:1], Access(), observer=calls) as client:
+    async with await ClusterClient.connect(
+        Target(seeds=seeds(cluster)[:1]), observer=calls
+    ) as client:
         assert {row.id for row in client.members} == ids(cluster)
         assert answered(await client.statuses()) == ids(cluster)
         for member in cluster.members:
@@ -65,7 +68,7 @@ async def test_seeds_of_two_clusters_are_refused_naming_both(
     """cluster_id is equal on all."""
     one, two = etcd_cluster_factory(size=1), etcd_cluster_factory(size=1)
     with pytest.raises(ClusterNotHealthy) as mixed:
-        await ClusterClient.connect([*seeds(one), *seeds(two)], Access())
+        await ClusterClient.connect(Target(seeds=(*seeds(one), *seeds(two))))
     assert mixed.value.reason == "MixedClusters"
     for member in (*one.members, *two.members):
         assert member.client_url in str(mixed.value)
@@ -84,7 +87,7 @@ async def test_shared_and_loopback_urls_that_lead_to_others_are_not_used(
         return [first[0], url, reserved.client_urls[0]]
 
     cluster = etcd_cluster_factory(advertise=advertise)
-    async with await ClusterClient.connect([at(cluster.members[2])], Access()) as client:
+    async with await ClusterClient.connect(Target(seeds=(at(cluster.members[2]),))) as client:
         assert answered(await client.statuses()) == ids(cluster)
         for member in cluster.members:
             assert client.endpoint(member.id) == at(member)
@@ -104,7 +107,7 @@ async def test_a_member_whose_every_address_leads_to_others_says_so_for_each(
         return [url] if len(urls) == 1 else [urls[0], "http://etcd.invalid:2379", "unix:///x"]
 
     cluster = etcd_cluster_factory(advertise=advertise)
-    async with await ClusterClient.connect(seeds(cluster)[:1], Access()) as client:
+    async with await ClusterClient.connect(Target(seeds=seeds(cluster)[:1])) as client:
         lost = cluster.members[1]
         with pytest.raises(errors.MemberUnreachable) as unreachable:
             client.client(lost.id)
@@ -122,7 +125,7 @@ async def test_a_seed_stands_in_where_a_members_own_address_does_not_work(
 ) -> None:
     """It has answered with this member's ID, and must go on doing so."""
     cluster = etcd_cluster_factory(advertise=lambda name, _: [f"http://{name}.etcd.invalid:2379"])
-    async with await ClusterClient.connect(seeds(cluster), Access()) as client:
+    async with await ClusterClient.connect(Target(seeds=seeds(cluster))) as client:
         assert answered(await client.statuses()) == ids(cluster)
         assert {client.endpoint(member.id) for member in cluster.members} == set(seeds(cluster))
 
@@ -142,7 +145,7 @@ async def test_names_that_do_not_resolve_are_reached_by_the_address_map_with_the
     ]
     access = Access(tls=tls_of(tls), address_map=AddressMap.parse("\n".join(lines)))
     start = Endpoint(names[0], 2379, secure=True)
-    async with await ClusterClient.connect([start], access) as client:
+    async with await ClusterClient.connect(Target(seeds=(start,), access=access)) as client:
         assert answered(await client.statuses()) == ids(cluster)
         for name, member in zip(names, cluster.members, strict=True):
             assert client.endpoint(member.id) == Endpoint(name, 2379, secure=True)
@@ -158,7 +161,9 @@ async def test_a_member_that_advertises_plain_http_is_not_dialled_where_tls_is_c
         tls=tls,
         advertise=lambda name, url: [url if name == "etcd-0" else url.replace("https", "http")],
     )
-    async with await ClusterClient.connect(seeds(cluster)[:1], Access(tls=tls_of(tls))) as client:
+    async with await ClusterClient.connect(
+        Target(seeds=seeds(cluster)[:1], access=Access(tls=tls_of(tls)))
+    ) as client:
         assert answered(await client.statuses()) == {cluster.members[0].id}
         for member in cluster.members[1:]:
             with pytest.raises(errors.TLSFailed, match="http:// is not dialled"):
@@ -175,7 +180,7 @@ async def test_a_hung_seed_and_a_hung_member_are_named_and_found_again(
     cluster.leader()
     known = ids(cluster)
     await freeze(hung)
-    async with await ClusterClient.connect(seeds(cluster), Access(), timeout=4.0) as client:
+    async with await ClusterClient.connect(Target(seeds=seeds(cluster)), timeout=4.0) as client:
         statuses = await client.statuses(2.0)
         assert answered(statuses) == known - {hung.id}
         assert isinstance(statuses[hung.id], errors.MemberUnreachable)
@@ -201,7 +206,7 @@ async def test_a_member_held_in_a_defragmentation_is_found_and_known_by_its_own_
     cluster = etcd_cluster_factory()
     cluster.fill(bytes_live=8 << 20)
     busy = cluster.members[2]
-    async with await ClusterClient.connect(seeds(cluster), Access()) as first:
+    async with await ClusterClient.connect(Target(seeds=seeds(cluster))) as first:
         with cluster.hold_snapshot(busy):
             snapshots = await first.metrics(busy.id)
             assert snapshots is not None
@@ -213,7 +218,9 @@ async def test_a_member_held_in_a_defragmentation_is_found_and_known_by_its_own_
                 return found is not None and found.defrag_inflight == 1
 
             await until(defragmenting)
-            async with await ClusterClient.connect(seeds(cluster), Access(), timeout=3.0) as second:
+            async with await ClusterClient.connect(
+                Target(seeds=seeds(cluster)), timeout=3.0
+            ) as second:
                 statuses = await second.statuses(2.0)
                 assert isinstance(statuses[busy.id], errors.RPCTimeout)
                 assert answered(statuses) == ids(cluster) - {busy.id}
@@ -233,7 +240,7 @@ async def test_a_refresh_finds_who_came_and_drops_who_went_and_leaves_the_others
     etcd_cluster_factory: EtcdClusterFactory,
 ) -> None:
     cluster = etcd_cluster_factory()
-    async with await ClusterClient.connect(seeds(cluster), Access()) as client:
+    async with await ClusterClient.connect(Target(seeds=seeds(cluster))) as client:
         before = {member.id: client.client(member.id) for member in cluster.members}
         learner = await asyncio.to_thread(cluster.add_member)
 
@@ -283,7 +290,7 @@ async def test_a_member_added_but_never_started_is_listed_and_cannot_be_reached(
     cluster.leader().gateway.post(
         "/v3/cluster/member/add", {"peerURLs": ["http://127.0.0.1:1"], "isLearner": True}
     )
-    async with await ClusterClient.connect(seeds(cluster), Access()) as client:
+    async with await ClusterClient.connect(Target(seeds=seeds(cluster))) as client:
         (row,) = [row for row in client.members if not row.started]
         with pytest.raises(errors.MemberUnreachable, match="has not started yet"):
             client.client(row.id)
@@ -295,7 +302,7 @@ async def test_a_cluster_that_goes_away_whole_and_comes_back_is_found_from_its_s
 ) -> None:
     cluster = etcd_cluster_factory()
     known = ids(cluster)
-    async with await ClusterClient.connect(seeds(cluster), Access(), timeout=5.0) as client:
+    async with await ClusterClient.connect(Target(seeds=seeds(cluster)), timeout=5.0) as client:
         for member in cluster.members:
             member.kill()
         assert answered(await client.statuses()) == set()
@@ -318,7 +325,7 @@ async def test_seeds_that_lead_to_another_cluster_later_are_noticed(
     relay = Relay(old.members)
     async with (
         relay.listening() as address,
-        await ClusterClient.connect([address], Access()) as client,
+        await ClusterClient.connect(Target(seeds=(address,))) as client,
     ):
         assert answered(await client.statuses()) == ids(old)
         old.members[0].kill()
@@ -344,7 +351,7 @@ async def test_a_balancer_as_the_only_seed_leads_to_the_members_themselves(
     cluster = etcd_cluster_factory()
     async with (
         Relay(cluster.members).listening() as address,
-        await ClusterClient.connect([address], Access()) as client,
+        await ClusterClient.connect(Target(seeds=(address,))) as client,
     ):
         for _ in range(3):
             assert answered(await client.statuses()) == ids(cluster)
@@ -359,7 +366,7 @@ async def test_a_balancer_that_hides_the_members_never_makes_one_pass_for_anothe
     relay = Relay(cluster.members)
     async with (
         relay.listening() as address,
-        await ClusterClient.connect([address], Access()) as client,
+        await ClusterClient.connect(Target(seeds=(address,))) as client,
     ):
         (reached,) = answered(await client.statuses())
         through = client.client(reached)
@@ -387,7 +394,9 @@ async def test_metrics_are_read_on_their_own_port_without_tls_where_there_is_non
     assert member.metrics_url is not None
     port = Endpoint.parse(member.metrics_url).port
     for access in (Access(tls=tls_of(tls)),):
-        async with await ClusterClient.connect(seeds(cluster), access, metrics_port=port) as client:
+        async with await ClusterClient.connect(
+            Target(seeds=seeds(cluster), access=access, metrics_port=port)
+        ) as client:
             for _ in range(2):
                 found = await client.metrics(member.id)
                 assert found is not None
@@ -395,7 +404,11 @@ async def test_metrics_are_read_on_their_own_port_without_tls_where_there_is_non
     # A port on which another member answers is no source.
     other = etcd_cluster_factory(size=1)
     async with await ClusterClient.connect(
-        seeds(cluster), Access(tls=tls_of(tls)), metrics_port=at(other.members[0]).port
+        Target(
+            seeds=seeds(cluster),
+            access=Access(tls=tls_of(tls)),
+            metrics_port=at(other.members[0]).port,
+        )
     ) as client:
         assert await client.metrics(member.id) is None
 
@@ -407,8 +420,8 @@ async def test_a_learner_alone_is_no_way_into_a_cluster(
     cluster = etcd_cluster_factory(size=1, version=version)
     learner = cluster.add_member()
     with pytest.raises(errors.LearnerRefused, match="name an endpoint of a voter"):
-        await ClusterClient.connect([at(learner)], Access())
-    async with await ClusterClient.connect([at(learner), *seeds(cluster)], Access()) as client:
+        await ClusterClient.connect(Target(seeds=(at(learner),)))
+    async with await ClusterClient.connect(Target(seeds=(at(learner), *seeds(cluster)))) as client:
         assert answered(await client.statuses()) == ids(cluster)
 
 
@@ -421,17 +434,19 @@ async def test_what_a_seed_that_answers_says_is_told_rather_than_who_is_away(
     cluster.enable_auth()
     away = Endpoint("127.0.0.1", 1, secure=True)
     with pytest.raises(errors.AuthenticationFailed):
-        await ClusterClient.connect([away, *seeds(cluster)], logged_in(tls, "root", "no"))
+        await ClusterClient.connect(
+            Target(seeds=(away, *seeds(cluster)), access=logged_in(tls, "root", "no"))
+        )
 
 
 async def test_no_seed_at_all_is_refused_and_the_same_one_twice_is_asked_once(
     etcd_cluster_factory: EtcdClusterFactory,
 ) -> None:
     with pytest.raises(errors.InvalidInput, match="endpoints"):
-        await ClusterClient.connect([], Access())
+        await ClusterClient.connect(Target(seeds=()))
     cluster = etcd_cluster_factory(size=1)
     calls = Calls()
-    async with await ClusterClient.connect(seeds(cluster) * 3, Access(), observer=calls):
+    async with await ClusterClient.connect(Target(seeds=seeds(cluster) * 3), observer=calls):
         assert calls.count("MemberList") == 1
 
 
@@ -443,7 +458,7 @@ async def test_a_member_that_has_not_applied_the_newest_list_is_not_believed(
     cluster.fill(bytes_live=8 << 20)
     busy, other = cluster.followers()
     first = [Endpoint.parse(member.client_url) for member in (busy, other)]
-    async with await ClusterClient.connect(seeds(cluster), Access()) as client:
+    async with await ClusterClient.connect(Target(seeds=seeds(cluster))) as client:
         with cluster.hold_snapshot(busy):
             running = asyncio.ensure_future(client.client(busy.id).defragment(60))
 
@@ -463,7 +478,9 @@ async def test_a_member_that_has_not_applied_the_newest_list_is_not_believed(
                 return True
 
             await until(added)
-            async with await ClusterClient.connect(first, Access(), timeout=4.0) as second:
+            async with await ClusterClient.connect(
+                Target(seeds=tuple(first)), timeout=4.0
+            ) as second:
                 assert len(second.members) == 4
             await client.refresh()
             assert len(client.members) == 4

@@ -30,7 +30,7 @@ pytestmark = pytest.mark.etcd
 
 async def compact(cluster):
     """Return the history afterwards."""
-    await compact_until_now(ConnectionOptions(Target(seeds=tuple(seeds(cluster))), 20, 20), 0.01)
+    await compact_until_now(ConnectionOptions(Target(seeds=seeds(cluster)), 20, 20), 0.01)
     async with await connect(cluster) as client:
         return await read_voter_history(client)
 

@@ -16,7 +16,6 @@ from etcdmaint.compaction.compactor import Participant
 from etcdmaint.etcd.client import MemberClient
 from etcdmaint.etcd.cluster import ClusterClient
 from etcdmaint.etcd.target import Target
-from etcdmaint.etcd.transport.access import Access
 from etcdmaint.handlers.compaction.compactors import condition_of
 from etcdmaint.handlers.monitor.etcd_monitor import ConnectionIntervals, EtcdMonitor
 from etcdmaint.handlers.runtime.connection_pool import ConnectionPool
@@ -33,7 +32,8 @@ pytestmark = pytest.mark.etcd
 
 
 async def compared(*members, **options):
-    async with await ClusterClient.connect([*map(at, members)], Access(), timeout=20) as client:
+    target = Target(seeds=tuple(map(at, members)))
+    async with await ClusterClient.connect(target, timeout=20) as client:
         return await compare_members(client, timeout=20, **{"skip": (), "thorough": True} | options)
 
 
@@ -91,7 +91,7 @@ async def test_checksums_find_a_changed_value_under_the_rules_of_a_defragmentati
     # Without fsync, etcd 3.4.13 loses its log when it stops.
     cluster = etcd_cluster_factory(version=version, unsafe_no_fsync=False)
     odd, other = cluster.followers()
-    connection = ConnectionOptions(Target(seeds=tuple(seeds(cluster))), 20, 20)
+    connection = ConnectionOptions(Target(seeds=seeds(cluster)), 20, 20)
     hash_kv, asked, compacting = MemberClient.hash_kv, [], False
 
     async def watched(client, revision, **options):

@@ -27,8 +27,8 @@ async def test_a_kept_connection_hides_no_change_of_its_member(
     ).members
     member_id = member.id
     with contextlib.closing(MetricsConnections()) as pages:
-        access = Access(tls=tls_of(tls), kept_pages=pages)
-        finder = MetricsFinder(access, None)
+        access = Access(tls=tls_of(tls))
+        finder = MetricsFinder(access, None, pages)
 
         async def read(timeout=60):
             return await finder.read(member_id, [at(member)], timeout)
@@ -45,7 +45,7 @@ async def test_a_kept_connection_hides_no_change_of_its_member(
 
         await freeze(member)
         assert await read(0.3) is None
-        assert member_id in access.readable_pages
+        assert member_id in access.memory.readable_pages
         member.resume()
         assert await read()
 
@@ -57,4 +57,4 @@ async def test_a_kept_connection_hides_no_change_of_its_member(
         assert kept()
         member.stop()
         assert await read() is None
-        assert member_id not in access.readable_pages
+        assert member_id not in access.memory.readable_pages

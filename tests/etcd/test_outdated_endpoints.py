@@ -14,6 +14,7 @@ from etcdmaint.etcd.known_cluster import KnownCluster
 from etcdmaint.etcd.target import Target
 from etcdmaint.etcd.transport.access import Access
 from etcdmaint.etcd.transport.calls import MemberIdentity
+from etcdmaint.etcd.transport.cluster_memory import ClusterMemory
 from etcdmaint.etcd.transport.last_seen import LastSeen, addresses_of
 from etcdmaint.health.consistency import compare_members
 from etcdmaint.protection.rescue.dialler import RescueDialler
@@ -31,7 +32,8 @@ pytestmark = pytest.mark.etcd
 
 async def unchecked(given, access, connect=ClusterClient.connect):
     """Connect and compare, as every action does. A wait for a silent address would take half an hour."""
-    async with asyncio.timeout(60), await connect(given, access, timeout=3600) as cluster:
+    target = Target(seeds=tuple(given), access=access)
+    async with asyncio.timeout(60), await connect(target, timeout=3600) as cluster:
         return (await compare_members(cluster, timeout=3600, skip=(), thorough=True)).unchecked
 
 
@@ -39,7 +41,9 @@ async def test_a_command_waits_for_a_silent_address_once(etcd_cluster_factory):
     etcd, access = etcd_cluster_factory(size=1), Access()
     async with listening(silence) as old:
         given, dialler = [old, *seeds(etcd)], RescueDialler(ClusterClient.connect)
-        async with await ClusterClient.connect(given, access) as cluster:
+        async with await ClusterClient.connect(
+            Target(seeds=tuple(given), access=access)
+        ) as cluster:
             dialler.remember(cluster, Target(seeds=(old,)), {etcd.members[0].id})
         assert f"{old} was not compared" in await unchecked(given, access)
         assert await unchecked((old,), access, dialler.connect) == ""
@@ -52,10 +56,12 @@ async def test_a_login_does_not_wait_for_the_address_of_a_removed_member(
     etcd, access = guarded(etcd_cluster_factory, tls, "3.7"), logged_in(tls, "root", "root")
     async with listening(silence) as address:
         old = replace(address, secure=True)
-        async with await ClusterClient.connect(seeds(etcd), access, timeout=30) as cluster:
+        async with await ClusterClient.connect(
+            Target(seeds=seeds(etcd), access=access), timeout=30
+        ) as cluster:
             seen = LastSeen((old,), cluster.cluster_id, addresses_of(cluster.members) | {(2, old)})
-        access = replace(access, last_seen=seen)
-        await (await ClusterClient.connect([old], access)).close()
+        access = replace(access, memory=ClusterMemory(last_seen=seen))
+        await (await ClusterClient.connect(Target(seeds=(old,), access=access))).close()
         assert f"{old} was not compared" in await unchecked([old], access)
 
 
@@ -63,14 +69,14 @@ async def test_a_name_that_has_moved_is_followed_once_the_old_etcd_is_gone(etcd_
     old, new = (etcd_cluster_factory(size=1) for _ in range(2))
     relay = Relay(old.members)
     async with relay.listening() as name:
-        access = Access(last_seen=LastSeen((name,)))
+        access = Access(memory=ClusterMemory(last_seen=LastSeen((name,))))
         await unchecked([name], access)
         relay.members = new.members
         with pytest.raises(errors.ClusterNotHealthy, match="stop the old one first"):
             await unchecked([name], access)
         old.members[0].kill()
         await unchecked([name], access)
-        assert access.last_seen.urls == set(seeds(new))
+        assert access.memory.last_seen.urls == set(seeds(new))
 
 
 async def test_nothing_is_written_into_an_etcd_that_has_taken_the_address(etcd_cluster_factory):
@@ -78,8 +84,8 @@ async def test_nothing_is_written_into_an_etcd_that_has_taken_the_address(etcd_c
     relay = Relay(ours.members)
     async with relay.listening() as address:
         known = KnownCluster(partial(read_digest, "/registry"), "accept {id}")
-        access = Access(known_cluster=known)
-        async with await ClusterClient.connect([address], access) as cluster:
+        access = Access(memory=ClusterMemory(known_cluster=known))
+        async with await ClusterClient.connect(Target(seeds=(address,), access=access)) as cluster:
             identity = MemberIdentity(cluster.cluster_id, ours.members[0].id)
         async with MemberClient(address, access, identity=identity) as member:
             await member.put(b"key", b"ours")
@@ -91,7 +97,7 @@ async def test_nothing_is_written_into_an_etcd_that_has_taken_the_address(etcd_c
             with pytest.raises(errors.WrongMember):
                 await member.put(b"key", b"ours")
         with pytest.raises(errors.ClusterNotHealthy, match="left alone"):
-            await ClusterClient.connect([address], access)
+            await ClusterClient.connect(Target(seeds=(address,), access=access))
     assert other.members[0].status().revision == 1
 
 
@@ -105,5 +111,5 @@ async def test_etcds_proxy_is_named(etcd_cluster_factory, tmp_path):
         with Server("proxy", words, tmp_path / "proxy.log") as proxy:
             proxy.wait_until(lambda: "started gRPC proxy" in proxy.log_text(), "it serves", 60)
             with pytest.raises(errors.NotEtcd, match="grpc-proxy"):
-                await ClusterClient.connect([front], Access(), timeout=30)
+                await ClusterClient.connect(Target(seeds=(front,)), timeout=30)
             assert "grpc-proxy" in await unchecked([front, *seeds(etcd)], Access())

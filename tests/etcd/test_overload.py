@@ -12,7 +12,7 @@ import pytest
 
 from etcdmaint.etcd.cluster import ClusterClient
 from etcdmaint.etcd.endpoint import Endpoint
-from etcdmaint.etcd.transport.access import Access
+from etcdmaint.etcd.target import Target
 from etcdmaint.health.checks.symptoms import SLOW_SECONDS
 from etcdmaint.health.timed_reads import EVERY, time_reads
 from tests.controlplane.processes import wait_until
@@ -55,7 +55,7 @@ def test_leaked_watches_are_named(etcd_cluster_factory, diagnose, monkeypatch, v
 async def test_a_read_that_is_not_answered_counts_as_slow(etcd_cluster_factory):
     etcd = etcd_cluster_factory(size=1)
     seeds = [Endpoint.parse(etcd.client_urls[0])]
-    async with await ClusterClient.connect(seeds, Access(), timeout=30) as cluster:
+    async with await ClusterClient.connect(Target(seeds=tuple(seeds)), timeout=30) as cluster:
         etcd.members[0].pause()
         (timed,) = (await time_reads(cluster, 1.0, every=EVERY)).values()
         etcd.members[0].resume()

@@ -12,6 +12,7 @@ from etcdmaint.api.connection import ETCD_CONNECTIONS
 from etcdmaint.errors import NamespaceNotAllowed
 from etcdmaint.etcd.cluster import ClusterClient
 from etcdmaint.etcd.endpoint import Endpoint
+from etcdmaint.etcd.target import Target
 from etcdmaint.etcd.transport.access import Access, Login, Tls
 from etcdmaint.kube.resources import ObjectRef
 from etcdmaint.kube.targets.own_etcd import OwnEtcdCheck
@@ -39,7 +40,7 @@ async def connect(etcd, revision, access=None):
     access = access or Access()
     checked = replace(access, check_member=OwnEtcdCheck(REF, access, revision))
     seeds = [Endpoint.parse(url) for url in etcd.client_urls]
-    async with await ClusterClient.connect(seeds, checked) as cluster:
+    async with await ClusterClient.connect(Target(seeds=tuple(seeds), access=checked)) as cluster:
         cluster.client(etcd.members[0].id)
 
 

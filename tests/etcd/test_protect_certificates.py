@@ -22,7 +22,7 @@ async def test_a_members_expired_certificate_is_found_beside_an_open_connection(
     etcd = etcd_cluster_factory(size=1, tls=tls)
     target = Target(seeds=(Endpoint.parse(etcd.client_urls[0]),), access=Access(tls_of(tls)))
     check = CredentialCheck(clock, RescueDialler(ClusterClient.connect), 20.0)
-    async with await ClusterClient.connect(target.seeds, target.access, timeout=20.0) as cluster:
+    async with await ClusterClient.connect(target, timeout=20.0) as cluster:
         (member,) = cluster.members
         for expired in (False, True, False):
             # etcd reads the files at each handshake.

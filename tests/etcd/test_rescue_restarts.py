@@ -15,7 +15,7 @@ from etcdmaint.errors import ConnectionLost
 from etcdmaint.etcd.cluster import ClusterClient
 from etcdmaint.etcd.endpoint import Endpoint
 from etcdmaint.etcd.metrics import parse_metrics
-from etcdmaint.etcd.transport.access import Access
+from etcdmaint.etcd.target import Target
 from etcdmaint.protection.rescue.rescue import Rescue
 from tests.controlplane.processes import wait_until
 from tests.etcd.dialling import seeds
@@ -32,7 +32,7 @@ async def test_etcd_heals_although_a_member_crashes_before_its_turn(
 ):
     cluster = etcd_cluster_factory(quota_backend_bytes=8 << 20)
     fill_with_history(cluster)
-    last, world = cluster.leader(), World(target(cluster, seeds=tuple(seeds(cluster))))
+    last, world = cluster.leader(), World(target(cluster, seeds=seeds(cluster)))
     others = [member for member in cluster.members if member is not last]
 
     def on_turn(turn):
@@ -65,7 +65,9 @@ async def test_a_host_that_goes_silent_is_recognised(etcd_cluster_factory):
     """The moment of that error is not when the member stopped."""
     (member,) = etcd_cluster_factory(size=1).members
     seeds = [Endpoint.parse(member.client_url)]
-    async with await ClusterClient.connect(seeds, Access(), timeout=30, keepalive=1.0) as cluster:
+    async with await ClusterClient.connect(
+        Target(seeds=tuple(seeds)), timeout=30, keepalive=1.0
+    ) as cluster:
         client = cluster.client(member.id)
         member.pause()
         with pytest.raises(ConnectionLost) as lost:

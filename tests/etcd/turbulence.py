@@ -9,7 +9,7 @@ from pathlib import Path
 
 from etcdmaint.errors import EtcdError
 from etcdmaint.etcd.cluster import ClusterClient
-from etcdmaint.etcd.transport.access import Access
+from etcdmaint.etcd.target import Target
 from etcdmaint.health.survey import take_survey
 from tests.controlplane.gosource import go_program
 from tests.controlplane.processes import wait_until
@@ -75,7 +75,7 @@ async def survey_under_load(cluster, surveys):
     outcome = Outcome()
     with writing(steady):
         async with (
-            await ClusterClient.connect(seeds(cluster), Access(), timeout=20) as client,
+            await ClusterClient.connect(Target(seeds=seeds(cluster)), timeout=20) as client,
             asyncio.TaskGroup() as group,
         ):
             began, revision = time.monotonic(), steady[0].status().revision

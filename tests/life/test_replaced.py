@@ -110,7 +110,8 @@ class Stage(VirtualStage):
 
         async def find_changed(*arguments):
             target = await find(*arguments)
-            access = replace(target.access, tls=tls, last_seen=None)
+            memory = replace(target.access.memory, last_seen=None, vacant_seeds=set())
+            access = replace(target.access, tls=tls, memory=memory)
             return replace(target, seeds=seeds or target.seeds, access=access)
 
         monkeypatch.setattr(Clusters, "find", find_changed)

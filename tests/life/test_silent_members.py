@@ -7,7 +7,7 @@ import pytest
 from etcdmaint.errors import EtcdError
 from etcdmaint.etcd.cluster import ClusterClient
 from etcdmaint.etcd.endpoint import Endpoint
-from etcdmaint.etcd.transport.access import Access
+from etcdmaint.etcd.target import Target
 from tests.life.scenes import Scene
 from tests.life.virtual.loop import VirtualLoop
 from tests.life.virtual.stage import VirtualStage
@@ -25,7 +25,7 @@ def test_connect_and_statuses_end_within_their_timeouts(from_the_start):
         if from_the_start:
             silent.stop()
         begun = stage.now()
-        async with await ClusterClient.connect(seeds, Access(), timeout=4.0) as client:
+        async with await ClusterClient.connect(Target(seeds=tuple(seeds)), timeout=4.0) as client:
             assert stage.now() - begun < 6.1
             silent.stop()
             begun = stage.now()

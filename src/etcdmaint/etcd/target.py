@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field, replace
-from typing import Any
+from typing import Any, NamedTuple
 
 from etcdmaint.etcd.endpoint import Endpoint
 from etcdmaint.etcd.host import Host, Size
@@ -46,6 +46,14 @@ class Fields:
     auto_transfer: str = "--move-leader=auto"
     request_max_turn: str = "--max-turn"
     """Where the run's own time limit came from. `max_turn` is where a person sets another."""
+
+
+class DialSettings(NamedTuple):
+    """The fields of a `Target` that a connection is made from. A connection is kept while they stay equal."""
+
+    seeds: tuple[Endpoint, ...]
+    access: Access
+    metrics_port: int | None
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -89,6 +97,11 @@ class Target:
         default=None, compare=False, repr=False
     )
     """Measures the memory of a member on this host, and reads its flags. Only commands have it."""
+
+    @property
+    def dial_settings(self) -> DialSettings:
+        """What `ClusterClient.connect` uses of this target."""
+        return DialSettings(self.seeds, self.access, self.metrics_port)
 
     def with_flags(self, **flags: Any) -> Target:
         """Return the target with these fields from a command's flags. A flag that is None is not given."""

@@ -72,7 +72,7 @@ class CredentialCheck:
 
     async def _connect(self, target: Target) -> EtcdmaintError | None:
         try:
-            fresh = await self._dialler.connect(target.seeds, target.access, timeout=self._timeout)
+            fresh = await self._dialler.connect(target, timeout=self._timeout)
         except EtcdmaintError as error:
             return error
         try:

@@ -102,7 +102,7 @@ class ProtectionService:
         while True:
             with contextlib.suppress(EtcdmaintError):
                 if cluster := self.cluster:
-                    known = self._connection.connected_access.known_cluster
+                    known = self._connection.connected_access.memory.known_cluster
                     if known is None:
                         return
                     voters = voters_of(cluster).values()

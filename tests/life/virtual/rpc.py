@@ -92,7 +92,7 @@ class Network:
             )
         call.member, call.boot = caller.link = member, member.boot
 
-    async def read_metrics(self, endpoint, _, *, timeout=5.0):
+    async def read_metrics(self, endpoint, _, *, timeout=5.0, kept_pages=None):
         member = self.hosts.get(endpoint.host)
         if not (member and member.on):
             await asyncio.sleep(timeout)

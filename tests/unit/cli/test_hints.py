@@ -132,8 +132,8 @@ def test_an_outdated_password_is_looked_for_in_the_secret(run):
 
 
 def test_another_etcd_can_be_rescued_without_the_annotation_that_a_full_etcd_cannot_store(run):
-    def refuse(_, access, **__):
-        raise errors.UnknownCluster(access.known_cluster.advice(8))
+    def refuse(target, **_):
+        raise errors.UnknownCluster(target.access.memory.known_cluster.advice(8))
 
     said = run("rescue --yes", "--connection", error=refuse)
     assert f"accept-cluster-id={8:016x}`, or use --profile or --endpoints instead of" in said

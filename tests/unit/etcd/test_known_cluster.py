@@ -107,7 +107,7 @@ class Scene:
     async def connect(self, kind=ClusterKind.ETCD_CONNECTION, name="e"):
         self.api.put(ETCD_CONNECTIONS, self.obj)
         self.target = await self.clusters.find("ns", ClusterRef(name=name, kind=kind))
-        return await ClusterClient.connect(self.target.seeds, self.target.access)
+        return await ClusterClient.connect(self.target)
 
     async def measure(self, etcd):
         """Lead to this etcd, write the status, and return the condition Reachable if etcd is refused."""
@@ -116,7 +116,7 @@ class Scene:
         refusal = None
         try:
             async with await self.connect() as cluster:
-                known = self.target.access.known_cluster
+                known = self.target.access.memory.known_cluster
                 await known.note_kube_system(cluster.cluster_id, voters_of(cluster).values(), 0)
                 found.cluster_id = cluster.cluster_id
                 found.fingerprint = known.fingerprint

@@ -21,6 +21,7 @@ from etcdmaint.etcd.cluster import ClusterClient
 from etcdmaint.etcd.metrics import MemberMetrics
 from etcdmaint.etcd.target import Target
 from etcdmaint.etcd.transport.access import Access
+from etcdmaint.etcd.transport.cluster_memory import ClusterMemory
 from etcdmaint.etcd.transport.last_seen import LastSeen
 from etcdmaint.health.room.fit import ValueSizes
 from etcdmaint.protection import protector
@@ -157,10 +158,10 @@ async def test_a_rescue_reaches_the_cluster_that_was_sampled(at_seed):
     )
     dialler = RescueDialler(connect)
     dialler.remember(full, TARGET, [1])
-    assert await dialler.connect(TARGET.seeds, Access()) is full
-    assert connect.await_args.args[0] == ["member-1"]
+    assert await dialler.connect(TARGET) is full
+    assert connect.await_args.args[0].seeds == ("member-1",)
     with pytest.raises(WrongMember):
-        await dialler.connect(TARGET.seeds, Access())
+        await dialler.connect(TARGET)
     assert other.close.await_count == 2 + isinstance(at_seed, str)
 
 
@@ -179,7 +180,9 @@ async def test_a_rescue_does_not_fall_back_on_members_that_are_outdated_or_were_
     dialler = RescueDialler(AsyncMock(side_effect=[RPCTimeout("silent"), full]))
     dialler.remember(full, Target(seeds=(sampled,)), [1])
     with pytest.raises(RPCTimeout):
-        await dialler.connect((given,), Access(last_seen=last_seen))
+        await dialler.connect(
+            Target(seeds=(given,), access=Access(memory=ClusterMemory(last_seen=last_seen)))
+        )
 
 
 @pytest.mark.parametrize(

@@ -56,7 +56,6 @@ from etcdmaint.etcd.client import MemberClient
 from etcdmaint.etcd.cluster import ask_any
 from etcdmaint.etcd.link import Link
 from etcdmaint.etcd.metrics import MemberMetrics
-from etcdmaint.etcd.transport.absences import Absences
 from etcdmaint.etcd.types import MemberStatus
 from etcdmaint.health.room.fit import CopySize
 from etcdmaint.storage.room.copy_size import copy_by_sample
@@ -108,10 +107,8 @@ async def _check_new_calls(connection: ConnectionOptions, facts: Facts) -> Facts
 
     async def check(call: AdvisedCall) -> None:
         # Each command gets its own copy of the connection, with its own --accept-down.
-        access = replace(connection.target.access, absences=Absences())
-        access.absences.accepted = frozenset(call.accept_down)
         call_connection = copy.copy(connection)
-        call_connection.target = replace(connection.target, access=access)
+        call_connection.accept_down(call.accept_down)
         question = f"Whether `{call.verb}` can begin"
         # `is_guest`: the kubeconfig leads to another cluster than this etcd's, so do not ask its API server.
         checked_call = replace(call, brake=None, resource="") if facts.route.is_guest else call

@@ -72,7 +72,9 @@ def pages_read(context: CheckContext) -> RunCheckResult:
     """Wait for a few more tries if a member's /metrics were readable, and have now timed out."""
     # `awaited` counts this try. It returns no member after the last try, under an alarm, or in a rescue of a
     # full etcd. The run then goes on without those metrics.
-    late = context.view.late_pages.awaited(context.seen, context.view.target.access.readable_pages)
+    late = context.view.late_pages.awaited(
+        context.seen, context.view.target.access.memory.readable_pages
+    )
     if not late:
         return GO
     names = ", ".join(map(context.seen.name, late))

@@ -9,7 +9,7 @@ from __future__ import annotations
 from typing import Final
 
 from etcdmaint.defrag.run import RunDependencies
-from etcdmaint.etcd.transport.access import ReadableMetrics
+from etcdmaint.etcd.transport.cluster_memory import ReadableMetrics
 from etcdmaint.health.observation import Observation
 
 # With the usual timeout of 2 s, these tries take about a minute.

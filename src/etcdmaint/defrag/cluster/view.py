@@ -13,7 +13,7 @@ from __future__ import annotations
 
 import math
 from collections.abc import Awaitable, Callable, Collection
-from typing import Any, Self
+from typing import Self
 
 from etcdmaint.defrag.cluster.metrics_retries import MetricsRetries
 from etcdmaint.defrag.cluster.write_load import WriteLoad
@@ -23,7 +23,7 @@ from etcdmaint.defrag.run import RunDependencies
 from etcdmaint.errors import ClusterNotReady, EtcdmaintError, MemberUnreachable, WrongMember
 from etcdmaint.etcd.client import MemberClient
 from etcdmaint.etcd.cluster import ClusterClient, voters_of
-from etcdmaint.etcd.target import Target
+from etcdmaint.etcd.target import DialSettings, Target
 from etcdmaint.etcd.transport.access import Access
 from etcdmaint.etcd.transport.calls import RpcObserver
 from etcdmaint.etcd.types import AlarmKind, format_id
@@ -49,7 +49,7 @@ class ClusterConnection:
         self._timeout = timeout
         self._observer = observer
         self._connect = connect
-        self._route: tuple[Any, ...] = ()
+        self._dialled_with: DialSettings | None = None
         self._cluster: ClusterClient | None = None
         self._client_calls = 0
         self.down: frozenset[int] = frozenset()
@@ -70,30 +70,24 @@ class ClusterConnection:
     @property
     def connected_access(self) -> Access:
         """The credentials that the connection was made with. Those of `target` may have changed since."""
-        access: Access = self._route[1]
-        return access
+        assert self._dialled_with is not None
+        return self._dialled_with.access
 
     def has_endpoints_of(self, target: Target) -> bool:
         """Return whether the connection was made with the endpoints of this target."""
-        return self.connected and set(self._route[0]) == set(target.seeds)
+        dialled_with = self._dialled_with if self.connected else None
+        return dialled_with is not None and set(dialled_with.seeds) == set(target.seeds)
 
     async def connect(self, target: Target, *, same_cluster: bool = False) -> ClusterClient:
         """Connect to the target, or keep the connection if its endpoints and access are unchanged.
 
         With `same_cluster`, raise WrongMember if the target leads to another cluster than the connected one.
         """
-        route = (target.seeds, target.access, target.metrics_port)
-        if self._cluster is not None and self._route == route:
+        if self._cluster is not None and self._dialled_with == target.dial_settings:
             return self._cluster
         # The old connection stays until there is a new one: credentials that have just been broken must
         # not take away the means to watch a member that may be defragmenting.
-        fresh = await self._connect(
-            target.seeds,
-            target.access,
-            timeout=self._timeout,
-            observer=self._observer,
-            metrics_port=target.metrics_port,
-        )
+        fresh = await self._connect(target, timeout=self._timeout, observer=self._observer)
         previous = self._cluster
         if same_cluster and previous is not None and previous.cluster_id != fresh.cluster_id:
             await fresh.close()
@@ -102,7 +96,7 @@ class ClusterConnection:
                 f"{format_id(previous.cluster_id)}"
             )
         self._cluster = fresh
-        self._route = route
+        self._dialled_with = target.dial_settings
         if previous is not None:
             await previous.close()
         return fresh

@@ -71,7 +71,7 @@ def _had_metrics(member_id: int, lock: RunLock) -> bool:
     mark = lock.evidence
     # Before each Defragment, the run writes the member into the lock, with `defrag_count` from its /metrics.
     is_marked = mark is not None and mark.member == member_id and mark.defrag_count is not None
-    return is_marked or member_id in lock.view.target.access.readable_pages
+    return is_marked or member_id in lock.view.target.access.memory.readable_pages
 
 
 def reports_absence(error: EtcdmaintError, lock: RunLock) -> bool:

@@ -31,7 +31,7 @@ _RECENT = 2
 
 
 @dataclass(frozen=True, slots=True)
-class _Silence:
+class Silence:
     """An attempt to connect, with this `timeout`, that ended unanswered `at` a time of the event loop."""
 
     endpoints: Sequence[Endpoint]
@@ -40,25 +40,22 @@ class _Silence:
     at: float
 
 
-class Absences:
-    """The absent members, shared by the connections of one command.
+class AbsenceMonitor:
+    """Checks for one connection whether absent members are back.
 
-    `accepted` has the names or IDs that a person accepts as down. `silences` has the last unanswered attempt of
-    each such member, by its ID.
+    `accept_down` has the names or IDs that a person accepts as down. `silences` is `ClusterMemory.silences`,
+    which other connections update too. `dial` raises EtcdError unless it connects.
     """
 
-    def __init__(self) -> None:
-        self.accepted: Collection[str] = ()
-        self.silences: dict[int, _Silence] = {}
-
-
-class AbsenceMonitor:
-    """Checks for one connection whether absent members are back. `dial` raises EtcdError unless it connects."""
-
     def __init__(
-        self, absences: Absences, timeout: float, dial: Callable[[Endpoint], Awaitable[None]]
+        self,
+        accept_down: Collection[str],
+        silences: dict[int, Silence],
+        timeout: float,
+        dial: Callable[[Endpoint], Awaitable[None]],
     ) -> None:
-        self._absences = absences
+        self._accept_down = accept_down
+        self._silences = silences
         self._timeout = timeout
         self._dial = dial
         self._attempts: set[asyncio.Task[None]] = set()
@@ -70,12 +67,12 @@ class AbsenceMonitor:
 
     def note(self, member: Member, endpoints: Sequence[Endpoint], fault: EtcdError) -> None:
         """Record that a member was not reached, if it is accepted as down and the failure was a slow one."""
-        if member.is_among(self._absences.accepted) and why_unreachable(fault) in SLOW_FAILURES:
-            self._absences.silences[member.id] = _Silence(endpoints, fault, self._timeout, _now())
+        if member.is_among(self._accept_down) and why_unreachable(fault) in SLOW_FAILURES:
+            self._silences[member.id] = Silence(endpoints, fault, self._timeout, _now())
 
     def forget(self, member_id: int) -> None:
         """Forget that this member did not answer, so that it is waited for again."""
-        self._absences.silences.pop(member_id, None)
+        self._silences.pop(member_id, None)
 
     async def still_silent(self, member_id: int, endpoints: Sequence[Endpoint]) -> EtcdError | None:
         """Dial a member that has just failed to answer, and return its fault if nothing answers at once.
@@ -88,7 +85,7 @@ class AbsenceMonitor:
         attempts = {asyncio.create_task(self._attempt(member_id, each)) for each in endpoints}
         self._attempts = attempts | {each for each in self._attempts if not each.done()}
         await asyncio.wait(attempts, timeout=_AWAITED * self._timeout)
-        return silence.fault if member_id in self._absences.silences else None
+        return silence.fault if member_id in self._silences else None
 
     async def close(self) -> None:
         """End the attempts that are under way."""
@@ -97,17 +94,17 @@ class AbsenceMonitor:
         if self._attempts:
             await asyncio.wait(self._attempts)
 
-    def _recent(self) -> dict[int, _Silence]:
+    def _recent(self) -> dict[int, Silence]:
         """Return the unanswered attempts that still count: recent ones, whose timeout was at least ours."""
         return {
             member_id: each
-            for member_id, each in self._absences.silences.items()
+            for member_id, each in self._silences.items()
             if each.timeout >= self._timeout and _now() - each.at < _RECENT * each.timeout
         }
 
     async def _attempt(self, member_id: int, endpoint: Endpoint) -> None:
         """Dial one address. Renew the member's record if nothing answers, and else drop it."""
-        silences = self._absences.silences
+        silences = self._silences
         try:
             await self._dial(endpoint)
         except EtcdError as fault:

@@ -20,26 +20,14 @@ from weakref import WeakKeyDictionary
 
 from etcdmaint.errors import InvalidInput
 from etcdmaint.etcd.endpoint import AddressMap, Endpoint
-from etcdmaint.etcd.known_cluster import KnownCluster
-from etcdmaint.etcd.transport.absences import Absences
-from etcdmaint.etcd.transport.last_seen import LastSeen
-from etcdmaint.etcd.transport.metrics_connections import MetricsConnections
+from etcdmaint.etcd.transport.cluster_memory import ClusterMemory
 
-if TYPE_CHECKING:
-    from etcdmaint.etcd.transport.handshakes import Handshakes
 if TYPE_CHECKING:
     from pathlib import Path
 
     from etcdmaint.errors import EtcdError
-    from etcdmaint.etcd.endpoint import Endpoint
+    from etcdmaint.etcd.transport.handshakes import Handshakes
     from etcdmaint.etcd.types import Member
-
-
-class ReadableMetrics(dict[int, Endpoint]):
-    """Where each member's /metrics were last read by any connection to its cluster, by member ID.
-
-    An entry outlasts a timeout, which may be this process's own fault, but no other failure.
-    """
 
 
 class Tunnels(Protocol):
@@ -170,8 +158,10 @@ class Login:
 class Access:
     """All that a connection needs apart from its *seeds*, the endpoints at which it starts.
 
-    It also carries what the connections to one cluster remember together. A login needs TLS, unless
-    `allow_plaintext_password` is set.
+    A connection is replaced when its cluster's `Access` differs from the one that it was made with. A field
+    with `compare=False` never causes that.
+
+    A login needs TLS, unless `allow_plaintext_password` is set.
     """
 
     tls: Tls | None = None
@@ -183,26 +173,16 @@ class Access:
     check_member: Callable[[Any], Awaitable[None]] | None = None
     """Is given each new `MemberClient` of a cluster before it is used. An EtcdError leaves that member
     unreachable, and NamespaceNotAllowed refuses the whole cluster."""
-    last_seen: LastSeen | None = field(default=None, compare=False, repr=False)
-    """The members that a connection asks in addition to its seeds."""
-    vacant: set[Endpoint] = field(default_factory=set, compare=False, repr=False)
-    """The seeds at which earlier connections have found no member. `last_seen.vacant` replaces it."""
-    absences: Absences = field(default_factory=Absences, compare=False, repr=False)
-    """The members that a person accepts as down, and which of them have just failed to answer."""
+    accept_down: frozenset[str] = field(default=frozenset(), compare=False, repr=False)
+    """The names or IDs of the members that a person accepts as down. A connection waits less for them."""
     read_timeout: float | None = field(default=None, compare=False, repr=False)
     """Seconds for a read of keys that is given none. Counting millions takes longer than connecting."""
     tunnels: Tunnels | None = field(default=None, repr=False)
     """If set, tunnels replace the advertised addresses and the address map."""
-    readable_pages: ReadableMetrics = field(
-        default_factory=ReadableMetrics, compare=False, repr=False
-    )
-    """The members whose /metrics could be read."""
     handshakes: Handshakes | None = field(default=None, compare=False, repr=False)
-    """Where a slow handshake goes on after its attempt. Only the operator has that."""
-    kept_pages: MetricsConnections | None = field(default=None, compare=False, repr=False)
-    """Where the connections to /metrics stay between readings. Each `ClusterClient` sets its own."""
-    known_cluster: KnownCluster | None = field(default=None, compare=False, repr=False)
-    """The etcd that is meant. A connection refuses another. Without it, any etcd at the seeds is taken."""
+    """Where a slow handshake goes on after its attempt. The operator has one for all its clusters."""
+    memory: ClusterMemory = field(default_factory=ClusterMemory, compare=False, repr=False)
+    """What the connections to this cluster remember together. A copy of these settings shares it."""
 
     def __post_init__(self) -> None:
         if self.login is not None and self.tls is None and not self.allow_plaintext_password:

@@ -9,7 +9,7 @@ from __future__ import annotations
 
 import contextlib
 from collections.abc import Collection, Iterable, Mapping
-from dataclasses import dataclass, field
+from dataclasses import dataclass
 from typing import Any
 
 from etcdmaint.errors import ClusterNotHealthy, InvalidInput
@@ -31,13 +31,12 @@ def addresses_of(members: Iterable[Member]) -> Addresses:
     return frozenset(addresses)
 
 
-@dataclass(slots=True, eq=False, weakref_slot=True)
+@dataclass(slots=True, eq=False)
 class LastSeen:
     """The cluster to which `seeds` have led. All connections through these seeds share it, and update it.
 
     `outdated` are the seeds that lead to no member any more. `conflict` is whether a seed led to another
-    cluster at the last check. `vacant` are the seeds at which this process has found no member, and does not
-    wait.
+    cluster at the last check.
     """
 
     seeds: tuple[Endpoint, ...]
@@ -46,7 +45,6 @@ class LastSeen:
     outdated: frozenset[Endpoint] = frozenset()
     conflict: bool = False
     _stored: object = None
-    vacant: set[Endpoint] = field(default_factory=set)
 
     @property
     def urls(self) -> set[Endpoint]:
@@ -80,10 +78,16 @@ class LastSeen:
             for each, _ in self.members
         )
 
-    def judge(self, answers: Mapping[Any, object], known: KnownCluster | None = None) -> None:
+    def judge(
+        self,
+        answers: Mapping[Any, object],
+        known: KnownCluster | None = None,
+        vacant_seeds: Collection[Endpoint] = (),
+    ) -> None:
         """Raise ClusterNotHealthy (`MixedClusters`) if the seeds and the memory lead to different clusters.
 
-        `answers` are `discovery.MemberLists`. It also sets `conflict`, and may add to `outdated`.
+        `answers` are `discovery.MemberLists`. `known` and `vacant_seeds` are from the `ClusterMemory`. It also
+        sets `conflict`, and may add to `outdated`.
 
         If only another cluster answers, this one may have been restored, which `known.admit` decides. With
         outdated seeds, the other cluster also needs a remembered member's address, or a person's consent.
@@ -114,7 +118,7 @@ class LastSeen:
                 url for each in remembered for _, url in addresses_of(each.members)
             }
             # A seed is outdated if it is a stranger's own address or was vacant, and no member of ours has it.
-            self.outdated |= (strangers.keys() & (stranger_urls | self.vacant)) - our_urls
+            self.outdated |= (strangers.keys() & stranger_urls.union(vacant_seeds)) - our_urls
             advice = "Set spec.endpoints to the members of the one that is meant"
             if not remembered:
                 addresses = ", ".join(map(str, sorted(stranger_urls))) or "no known URL"

@@ -9,9 +9,8 @@ its Secrets are read again every ten minutes, and at once after a failure.
 The *target* is the endpoints and credentials from the object. Its *seeds* are the endpoints of the spec. To
 *dial* is to open a connection. A *survey* asks all members for their status.
 
-`target.access.last_seen` remembers the members that earlier connections have found. It is in `access`, the
-settings for dialling, because a new connection asks those members too. Only an EtcdConnection has it. All
-connections for the object share it, and record there which seeds lead to no member or to another cluster.
+All connections for an EtcdConnection share one `ClusterMemory`. Its `last_seen` has the members that they have
+found, and says which seeds lead to no member or to another cluster.
 """
 
 from __future__ import annotations
@@ -104,7 +103,11 @@ class EtcdMonitor:
     ) -> ClusterClient | None:
         """Do the work of `open`. `check_seeds` also checks that the spec's endpoints lead to one cluster."""
         # Another connection has found that an endpoint of the spec leads to another cluster. Check now.
-        if self.target and (last_seen := self.target.access.last_seen) and last_seen.conflict:
+        if (
+            self.target
+            and (last_seen := self.target.access.memory.last_seen)
+            and last_seen.conflict
+        ):
             urgent = False
             check_seeds = True
         spec_changed = generation != self._target_generation
@@ -121,7 +124,7 @@ class EtcdMonitor:
             self._must_reread_members = False
             await self._connection.refresh(now, interval)
             # The check compares the seeds' answers with `last_seen`, and stores its result there.
-            if check_seeds and self.target and self.target.access.last_seen:
+            if check_seeds and self.target and self.target.access.memory.last_seen:
                 await self._connection.client.check_seeds()
             # Quota protection's first step needs the sizes. Later, only the measurements read them again.
             if self.target and isinstance(self.target.hosts, PodHosts) and not urgent:
@@ -155,7 +158,7 @@ class EtcdMonitor:
         except EtcdmaintError:
             self.target = None
             raise
-        address = target.seeds, target.access, target.metrics_port
+        address = target.dial_settings
         self.target = target
         self._target_generation = generation
         if self._connection is not None and self._connection.address == address:
@@ -216,7 +219,7 @@ class EtcdMonitor:
             # That verdict rests on readings from before the restore.
             _, measurement = await self._measure_once(client, target, compaction_gap)
             measurement.restored = True
-        if known := target.access.known_cluster:
+        if known := target.access.memory.known_cluster:
             if measurement.answered:
                 with suppress(EtcdError):
                     now = self._deps.clock.monotonic()

@@ -1,12 +1,13 @@
 """Connects a rescue to the cluster that is being sampled, also after its given endpoints have gone.
 
 Sampling follows the member list, so it goes on when the members at those endpoints are replaced. The connection
-of an EtcdConnection finds them by itself, through `Access.last_seen`.
+of an EtcdConnection finds them by itself, through `ClusterMemory.last_seen`.
 """
 
 from __future__ import annotations
 
-from collections.abc import Collection, Sequence
+from collections.abc import Collection
+from dataclasses import replace
 from typing import Any
 
 from etcdmaint.defrag.cluster.view import Connect
@@ -15,7 +16,6 @@ from etcdmaint.etcd.cluster import ClusterClient
 from etcdmaint.etcd.discovery import LOST
 from etcdmaint.etcd.endpoint import Endpoint
 from etcdmaint.etcd.target import Target
-from etcdmaint.etcd.transport.access import Access
 from etcdmaint.etcd.types import format_id
 
 
@@ -24,34 +24,32 @@ class RescueDialler:
 
     def __init__(self, connect: Connect) -> None:
         self._connect = connect
-        self._seeds: Sequence[Endpoint] = ()
-        self._members: Sequence[Endpoint] = ()
+        self._seeds: tuple[Endpoint, ...] = ()
+        self._members: tuple[Endpoint, ...] = ()
         self._cluster_id = 0
 
     def remember(self, cluster: ClusterClient, target: Target, answering: Collection[int]) -> None:
         """Note where these members of the target's cluster are reached."""
         self._seeds = target.seeds
         self._cluster_id = cluster.cluster_id
-        self._members = [cluster.endpoint(m.id) for m in cluster.members if m.id in answering]
+        self._members = tuple(cluster.endpoint(m.id) for m in cluster.members if m.id in answering)
 
-    async def connect(
-        self, seeds: Sequence[Endpoint], access: Access, **options: Any
-    ) -> ClusterClient:
+    async def connect(self, target: Target, **options: Any) -> ClusterClient:
         """Connect as `ClusterClient.connect` does. Raises WrongMember if only another cluster answers."""
-        # Skip the given endpoints if earlier connections have found no member at any of them.
-        if seeds == self._seeds and self._members and access.vacant.issuperset(seeds):
-            seeds = self._members
+        memory = target.access.memory
+        # The remembered members do not count if the endpoints have been edited since.
+        may_dial_members = memory.last_seen is None and target.seeds == self._seeds
+        if may_dial_members and self._members and memory.vacant_seeds.issuperset(target.seeds):
+            return await self._connect_same(replace(target, seeds=self._members), options)
         try:
-            return await self._connect_same(seeds, access, options)
+            return await self._connect_same(target, options)
         except (*LOST, RPCTimeout, UnknownCluster):
-            if access.last_seen or seeds != self._seeds or set(self._members) <= set(seeds):
+            if not may_dial_members or set(self._members) <= set(target.seeds):
                 raise
-            return await self._connect_same(self._members, access, options)
+            return await self._connect_same(replace(target, seeds=self._members), options)
 
-    async def _connect_same(
-        self, seeds: Sequence[Endpoint], access: Access, options: dict[str, Any]
-    ) -> ClusterClient:
-        cluster = await self._connect(seeds, access, **options)
+    async def _connect_same(self, target: Target, options: dict[str, Any]) -> ClusterClient:
+        cluster = await self._connect(target, **options)
         if cluster.cluster_id != self._cluster_id:
             await cluster.close()
             raise WrongMember(

@@ -15,7 +15,7 @@ from etcdmaint.cli.source.etcdctl_options import target_from
 from etcdmaint.errors import AuthNotEnabled, InvalidInput
 from etcdmaint.etcd.cluster import ClusterClient
 from etcdmaint.etcd.endpoint import Endpoint
-from etcdmaint.etcd.transport.access import Access
+from etcdmaint.etcd.target import Target
 from tests.controlplane.certificates import CertificateAuthority
 from tests.unit.cli.commandline import CONNECTION_VARIABLES, CommandLine, one_sentence
 
@@ -343,9 +343,9 @@ async def test_where_auth_is_off_it_goes_on_without_the_login_and_says_so_once(
     """A run connects more than once."""
     logins = []
 
-    async def connect(_: object, access: Access, **__: object) -> None:
-        logins.append(access.login is not None)
-        if access.login is not None:
+    async def connect(target: Target, **__: object) -> None:
+        logins.append(target.access.login is not None)
+        if target.access.login is not None:
             raise AuthNotEnabled("authentication is not enabled")
 
     monkeypatch.setattr(ClusterClient, "connect", connect)

@@ -73,15 +73,15 @@ def test_another_etcd_is_accepted_only_in_place_of_the_one_last_seen(at, outdate
     ],
 )
 def test_after_both_have_run_only_a_name_that_has_moved_is_followed(new, vacant, followed):
-    seen = LastSeen((Endpoint("a"),), 7, addresses_of(OURS.members), vacant=vacant)
+    seen = LastSeen((Endpoint("a"),), 7, addresses_of(OURS.members))
     alone = {Mock(endpoint=Endpoint("a")): new}
     with pytest.raises(ClusterNotHealthy):
-        seen.judge(alone | {Mock(endpoint=Endpoint("b")): OURS})
+        seen.judge(alone | {Mock(endpoint=Endpoint("b")): OURS}, vacant_seeds=vacant)
     if followed:
-        seen.judge(alone)
+        seen.judge(alone, vacant_seeds=vacant)
     else:
         with pytest.raises(ClusterNotHealthy, match=r"Only the new one .* at .*http://z:2379\. "):
-            seen.judge(alone)
+            seen.judge(alone, vacant_seeds=vacant)
     assert seen.conflict is not followed
 
 
@@ -111,10 +111,14 @@ def connection(generation=1, endpoints=("a",), healthy="Healthy", **status):
     }
 
 
-async def last_seen(clusters, obj):
+async def memory_of(clusters, obj):
     clusters.api.put(ETCD_CONNECTIONS, obj)
     ref = ClusterRef(name="e", kind=ClusterKind.ETCD_CONNECTION)
-    return (await clusters.find("ns", ref)).access.last_seen
+    return (await clusters.find("ns", ref)).access.memory
+
+
+async def last_seen(clusters, obj):
+    return (await memory_of(clusters, obj)).last_seen
 
 
 @pytest.mark.parametrize(
@@ -155,7 +159,7 @@ def test_an_address_that_another_etcd_has_taken_is_not_remembered_as_a_members()
 
 async def test_what_this_process_has_seen_goes_before_a_status_that_cannot_be_written():
     clusters = Clusters(FakeApi(), AddressMap())
-    first = await last_seen(clusters, connection(observedEndpoints=["a"]))
-    first.note(7, members(c=3))
+    first = await memory_of(clusters, connection(observedEndpoints=["a"]))
+    first.last_seen.note(7, members(c=3))
     assert (await last_seen(clusters, connection(observedEndpoints=["a"]))).urls == {Endpoint("c")}
     assert not (await last_seen(clusters, connection(2, ["z"], observedEndpoints=["a"]))).urls

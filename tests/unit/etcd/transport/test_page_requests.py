@@ -16,6 +16,7 @@ from etcdmaint.etcd.cluster import ClusterClient
 from etcdmaint.etcd.endpoint import Endpoint
 from etcdmaint.etcd.metrics import read_metrics
 from etcdmaint.etcd.metrics_finder import MetricsFinder
+from etcdmaint.etcd.target import Target
 from etcdmaint.etcd.transport import metrics_connections
 from etcdmaint.etcd.transport.access import Access
 from etcdmaint.etcd.transport.metrics_connections import KEPT, MOST_KEPT, MetricsConnections
@@ -162,30 +163,33 @@ async def server(monkeypatch):
 
 
 @pytest.fixture
-async def access():
-    with contextlib.closing(MetricsConnections()) as pages:
-        yield Access(kept_pages=pages)
+async def pages():
+    with contextlib.closing(MetricsConnections()) as kept:
+        yield kept
 
 
-async def counts(at, access, times, timeout=60):
-    return [(await read_metrics(at, access, timeout=timeout)).defrag_count for _ in range(times)]
+async def counts(at, pages, times, timeout=60):
+    return [
+        (await read_metrics(at, Access(), timeout=timeout, kept_pages=pages)).defrag_count
+        for _ in range(times)
+    ]
 
 
 async def test_a_client_keeps_the_second_connection_until_it_is_closed(server):
     shared = Access()
-    settings = {"timeout": 60, "observer": None, "metrics_port": None, "keepalive": 10}
-    async with ClusterClient([server.at], shared, **settings) as cluster:
+    settings = {"timeout": 60, "observer": None, "keepalive": 10}
+    async with ClusterClient(Target(seeds=(server.at,), access=shared), **settings) as cluster:
         cluster._members[1] = Member(1, "a", (), (str(server.at),), False)
         assert [(await cluster.metrics(1)).defrag_count for _ in range(4)] == [1, 2, 3, 4]
     await server.all_are_closed()
     assert server.asked == [0, 1, 1, 1]
     assert server.heads[0].startswith(b"GET /metrics HTTP/1.1\r\n")
     assert b"\r\nAccept-Encoding: gzip\r\n" in server.heads[0]
-    assert shared.readable_pages == {1: server.at}
+    assert shared.memory.readable_pages == {1: server.at}
 
 
 async def test_without_a_client_no_connection_is_kept(server):
-    await counts(server.at, Access(), 3)
+    await counts(server.at, None, 3)
     await server.all_are_closed()
 
 
@@ -204,66 +208,66 @@ def reset(writer):
         pytest.param(lambda w: (w.write(as_etcd(9)[:-20]), w.close()), id="half a page"),
     ],
 )
-async def test_a_kept_connection_that_fails_is_dialled_again(server, access, mishap):
-    await counts(server.at, access, 2)
+async def test_a_kept_connection_that_fails_is_dialled_again(server, pages, mishap):
+    await counts(server.at, pages, 2)
     server.mishaps.append(mishap)
-    assert await counts(server.at, access, 2) == [4, 5]
+    assert await counts(server.at, pages, 2) == [4, 5]
     assert server.asked == [0, 1, 1, 2, 2]
-    access.kept_pages.close()
+    pages.close()
     await server.all_are_closed()
 
 
-async def test_a_member_that_has_stopped_refuses_although_a_connection_was_kept(server, access):
-    await counts(server.at, access, 2)
+async def test_a_member_that_has_stopped_refuses_although_a_connection_was_kept(server, pages):
+    await counts(server.at, pages, 2)
     await server.stop()
     with pytest.raises(MemberUnreachable, match="connection refused"):
-        await counts(server.at, access, 1)
+        await counts(server.at, pages, 1)
 
 
-async def test_a_server_without_the_page_is_told_as_that(server, access):
+async def test_a_server_without_the_page_is_told_as_that(server, pages):
     server.mishaps.append(lambda writer: writer.write(b"HTTP/1.1 404 -\r\n\r\n"))
     with pytest.raises(NotEtcd, match="no such page there"):
-        await counts(server.at, access, 1)
+        await counts(server.at, pages, 1)
 
 
-async def test_a_connection_that_the_server_will_close_is_not_kept(server, access):
+async def test_a_connection_that_the_server_will_close_is_not_kept(server, pages):
     last = as_etcd(0).replace(OK, OK + b"Connection: close\r\n")
     server.mishaps.extend([lambda writer: writer.write(last)] * 2)
-    await counts(server.at, access, 2)
+    await counts(server.at, pages, 2)
     await server.all_are_closed()
 
 
 @pytest.mark.parametrize("earlier", [1, 2], ids=["new", "kept"])
 @pytest.mark.parametrize("is_cancelled", [True, False], ids=["cancelled", "the client is closed"])
 async def test_a_reading_that_is_under_way_leaves_no_connection(
-    server, access, earlier, is_cancelled
+    server, pages, earlier, is_cancelled
 ):
-    await counts(server.at, access, earlier)
+    await counts(server.at, pages, earlier)
     server.mishaps.append(lambda _: None)
     server.has_request.clear()
-    reading = asyncio.create_task(counts(server.at, access, 1))
+    reading = asyncio.create_task(counts(server.at, pages, 1))
     await server.has_request.wait()
     if is_cancelled:
         reading.cancel()
     else:
-        access.kept_pages.close()
+        pages.close()
         server.writers[-1].write(as_etcd(7))
     await asyncio.wait([reading])
     assert reading.cancelled() if is_cancelled else reading.result() == [7]
     await server.all_are_closed()
 
 
-async def test_readings_at_the_same_time_share_no_connection_and_leave_one(server, access):
-    await counts(server.at, access, 2)
-    found = await asyncio.gather(*(counts(server.at, access, 1) for _ in range(3)))
+async def test_readings_at_the_same_time_share_no_connection_and_leave_one(server, pages):
+    await counts(server.at, pages, 2)
+    found = await asyncio.gather(*(counts(server.at, pages, 1) for _ in range(3)))
     assert sorted(found) == [[3], [4], [5]]
-    access.kept_pages.close()
+    pages.close()
     await server.all_are_closed()
 
 
-async def test_a_connection_that_leads_to_another_member_is_not_kept(server, access):
+async def test_a_connection_that_leads_to_another_member_is_not_kept(server, pages):
     server.mishaps.extend([lambda writer: writer.write(as_etcd(0, member_id=2))] * 2)
-    finder = MetricsFinder(access, None)
+    finder = MetricsFinder(Access(), None, pages)
     assert [await finder.read(1, [server.at], 60) for _ in range(2)] == [None, None]
     await server.all_are_closed()
 
@@ -299,10 +303,10 @@ def network(monkeypatch):
 
 def test_after_a_connection_has_died_silently_a_new_one_has_the_whole_timeout(network):
     async def main():
-        access = Access(kept_pages=MetricsConnections())
-        await counts(AT, access, 2)
+        pages = MetricsConnections()
+        await counts(AT, pages, 2)
         network.dead, network.seconds = {1}, 1.99
-        assert await counts(AT, access, 1, timeout=2) == [4]
+        assert await counts(AT, pages, 1, timeout=2) == [4]
 
     timeless(main())
     assert (network.asked, network.open) == ([0, 1, 1, 2], set())
@@ -310,16 +314,18 @@ def test_after_a_connection_has_died_silently_a_new_one_has_the_whole_timeout(ne
 
 def test_a_member_that_hangs_is_a_timeout_and_its_page_stays_readable(network):
     async def main():
-        access, now = Access(kept_pages=MetricsConnections()), asyncio.get_running_loop().time
-        finder = MetricsFinder(access, None)
+        access = Access()
+        pages = MetricsConnections()
+        now = asyncio.get_running_loop().time
+        finder = MetricsFinder(access, None, pages)
         for _ in range(2):
             assert await finder.read(1, [AT], 2)
         network.dead, began = {1, 2, 3}, now()
         assert await finder.read(1, [AT], 2) is None
         assert now() - began == pytest.approx(2.5)
-        assert 1 in access.readable_pages
+        assert 1 in access.memory.readable_pages
         with pytest.raises(RPCTimeout, match="within 2 s"):
-            await counts(AT, access, 1, timeout=2)
+            await counts(AT, pages, 1, timeout=2)
         assert now() - began == pytest.approx(4.5)
 
     timeless(main())
@@ -328,7 +334,7 @@ def test_a_member_that_hangs_is_a_timeout_and_its_page_stays_readable(network):
 
 def test_a_slow_member_is_asked_once_for_each_reading(network):
     network.seconds = 0.6
-    assert timeless(counts(AT, Access(kept_pages=MetricsConnections()), 4, timeout=2)) == [
+    assert timeless(counts(AT, MetricsConnections(), 4, timeout=2)) == [
         1,
         2,
         3,
@@ -339,10 +345,10 @@ def test_a_slow_member_is_asked_once_for_each_reading(network):
 @pytest.mark.parametrize(("pause", "asked"), [(KEPT - 1, [0, 1, 1, 1]), (KEPT + 1, [0, 1, 2, 3])])
 def test_a_connection_stays_only_while_its_page_is_read_often(network, pause, asked):
     async def main():
-        access, were_open = Access(kept_pages=MetricsConnections()), set()
+        pages, were_open = MetricsConnections(), set()
         for _ in range(4):
             await asyncio.sleep(pause)
-            await counts(AT, access, 1)
+            await counts(AT, pages, 1)
             were_open |= network.open
         await asyncio.sleep(KEPT + 0.1)
         return were_open
@@ -353,11 +359,11 @@ def test_a_connection_stays_only_while_its_page_is_read_often(network, pause, as
 
 def test_all_clients_together_keep_only_so_many_connections(network):
     async def main():
-        clients = [Access(kept_pages=MetricsConnections()) for _ in range(MOST_KEPT + 2)]
+        clients = [MetricsConnections() for _ in range(MOST_KEPT + 2)]
         for each in clients:
             await counts(AT, each, 2)
         assert len(network.open) == MOST_KEPT
-        clients[0].kept_pages.close()
+        clients[0].close()
         assert len(network.open) == MOST_KEPT - 1
         await counts(AT, clients[-1], 1)
         assert len(network.open) == MOST_KEPT
