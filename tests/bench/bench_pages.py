@@ -27,6 +27,7 @@ LARGE_VALUES = ((1_500, 100_000), (400, 1_048_576))
 # The scan with which a rewrite begins, without a limit. A migration reads the same way between its writes.
 REWRITE_SCAN = """
 import asyncio, sys, click
+from etcdmaint.cli.source.allowed import ANY_RUNNING_ETCD
 from etcdmaint.cli.source.connection import with_connection
 from etcdmaint.cli.source.scanning import Scope, reading_cluster
 from etcdmaint.compression.resources import Keyspace
@@ -37,7 +38,7 @@ async def scan(connection):
     async with reading_cluster(connection, Scope(Keyspace())) as etcd:
         await RewritePass.scan(etcd.scanner, ScanProgress(), Goal())
 
-click.command()(with_connection(lambda connection: asyncio.run(scan(connection))))()
+click.command()(with_connection(ANY_RUNNING_ETCD)(lambda connection: asyncio.run(scan(connection))))()
 """
 STORAGE = ("-m", "etcdmaint", "storage")
 READERS = {

@@ -11,7 +11,6 @@ not fit. `accept_changes` also rewrites objects whose content the write would ch
 from __future__ import annotations
 
 from dataclasses import replace
-from functools import partial
 
 import click
 
@@ -26,6 +25,7 @@ from etcdmaint.cli.compression.options import (
 from etcdmaint.cli.compression.rewriting import with_history
 from etcdmaint.cli.exits import ExitCode
 from etcdmaint.cli.signals import run
+from etcdmaint.cli.source.allowed import ETCD_OF_KUBECONFIG
 from etcdmaint.cli.source.connection import ConnectionOptions, with_connection
 from etcdmaint.compression.policy import with_entry, without
 from etcdmaint.compression.resources import named
@@ -34,7 +34,7 @@ from etcdmaint.quantities import format_list
 
 @click.command("disable", epilog="\b\nExit codes besides 0, 1, 2, 3 and 130:\n  15  not verified")
 @click.argument("resources", type=RESOURCE, nargs=-1)
-@partial(with_connection, kubernetes=True, volume=True)
+@with_connection(ETCD_OF_KUBECONFIG, kubernetes=True, volume=True)
 @with_options
 @with_history
 @accept_growth

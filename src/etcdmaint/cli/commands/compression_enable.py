@@ -12,8 +12,6 @@ A *gateway* is a proxy between an API server and etcd that compresses and decomp
 
 from __future__ import annotations
 
-from functools import partial
-
 import click
 
 from etcdmaint.cli import console
@@ -28,6 +26,7 @@ from etcdmaint.cli.compression.rewriting import with_history
 from etcdmaint.cli.exits import ExitCode
 from etcdmaint.cli.options import TEXT
 from etcdmaint.cli.signals import run
+from etcdmaint.cli.source.allowed import ETCD_OF_KUBECONFIG
 from etcdmaint.cli.source.connection import ConnectionOptions, with_connection
 from etcdmaint.compression.policy import with_entry
 from etcdmaint.compression.resources import named
@@ -36,7 +35,7 @@ from etcdmaint.quantities import format_list, format_size
 
 @click.command("enable")
 @click.argument("resources", type=RESOURCE, nargs=-1, required=True)
-@partial(with_connection, kubernetes=True, volume=True)
+@with_connection(ETCD_OF_KUBECONFIG, kubernetes=True, volume=True)
 @with_options
 @click.option("--min-size", type=TEXT, help="Compress values from this size on.  [default: 1Ki]")
 @with_history

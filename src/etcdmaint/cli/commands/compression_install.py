@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-from functools import partial
-
 import click
 
 from etcdmaint.cli import console
@@ -11,11 +9,12 @@ from etcdmaint.cli.compression.options import CompressionOptions, accept_growth,
 from etcdmaint.cli.exits import ExitCode
 from etcdmaint.cli.options import DURATION
 from etcdmaint.cli.signals import run
+from etcdmaint.cli.source.allowed import ETCD_OF_KUBECONFIG
 from etcdmaint.cli.source.connection import ConnectionOptions, with_connection
 
 
 @click.command("install")
-@partial(with_connection, kubernetes=True)
+@with_connection(ETCD_OF_KUBECONFIG, kubernetes=True)
 @with_options
 @click.option("--dry-run", is_flag=True, help="Check, show the change, and change nothing.")
 @click.option(

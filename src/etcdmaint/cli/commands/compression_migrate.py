@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-from functools import partial
-
 import click
 
 from etcdmaint.cli import console
@@ -12,12 +10,13 @@ from etcdmaint.cli.compression.options import CompressionOptions, accept_changes
 from etcdmaint.cli.compression.rewriting import with_history
 from etcdmaint.cli.exits import ExitCode
 from etcdmaint.cli.signals import run
+from etcdmaint.cli.source.allowed import ETCD_OF_KUBECONFIG
 from etcdmaint.cli.source.connection import ConnectionOptions, with_connection
 from etcdmaint.quantities import format_size
 
 
 @click.command("migrate")
-@partial(with_connection, kubernetes=True, volume=True)
+@with_connection(ETCD_OF_KUBECONFIG, kubernetes=True, volume=True)
 @with_options
 @with_history
 @accept_changes

@@ -9,7 +9,6 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from dataclasses import dataclass, field
-from functools import partial
 from typing import TYPE_CHECKING
 
 import click
@@ -19,6 +18,7 @@ from etcdmaint.cli.compression.object import CompressionObject
 from etcdmaint.cli.exits import ExitCode
 from etcdmaint.cli.options import output_option
 from etcdmaint.cli.signals import run
+from etcdmaint.cli.source.allowed import ETCD_OF_KUBECONFIG
 from etcdmaint.cli.source.connection import ConnectionOptions, with_connection
 
 if TYPE_CHECKING:
@@ -71,7 +71,7 @@ class CompressionResult(console.CommandResult):
 
 
 @click.command("status")
-@partial(with_connection, kubernetes=True)
+@with_connection(ETCD_OF_KUBECONFIG, kubernetes=True)
 @output_option()
 def status(connection: ConnectionOptions, style: str) -> int:
     """Show what is compressed, the file that each API server has loaded, and the migration.

@@ -31,6 +31,7 @@ from etcdmaint.cli.compression.rewriting import (
 from etcdmaint.cli.compression.room_to_stop import require_room
 from etcdmaint.cli.exits import ExitCode
 from etcdmaint.cli.signals import run
+from etcdmaint.cli.source.allowed import ETCD_OF_KUBECONFIG
 from etcdmaint.cli.source.connection import ConnectionOptions, with_connection
 from etcdmaint.cli.source.scanning import (
     Scope,
@@ -47,7 +48,7 @@ if TYPE_CHECKING:
 
 @click.command("disable")
 @click.argument("resources", type=RESOURCE, nargs=-1, required=True)
-@partial(with_connection, kubernetes=True, volume=True)
+@with_connection(ETCD_OF_KUBECONFIG, kubernetes=True, volume=True)
 @with_history
 @click.option("--yes", is_flag=True, help="Answer yes to every question.")
 def disable(

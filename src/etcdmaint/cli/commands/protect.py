@@ -9,7 +9,6 @@ This module only checks the flags. The service is `serve` in `cli/protection/pro
 from __future__ import annotations
 
 import re
-from functools import partial
 from typing import Any
 
 import click
@@ -17,6 +16,7 @@ import click
 from etcdmaint.cli.defrag.options import with_limits
 from etcdmaint.cli.exits import ExitCode
 from etcdmaint.cli.options import DURATION, Parsed
+from etcdmaint.cli.source.allowed import ANY_RUNNING_ETCD, Source, SourceRule
 from etcdmaint.cli.source.connection import ConnectionOptions, with_connection
 from etcdmaint.errors import InvalidInput
 from etcdmaint.event_loop import run_in_new_loop
@@ -30,14 +30,15 @@ def _cluster_id(text: str) -> int:
     return int(text, 16)
 
 
-@click.command("protect")
-@partial(
-    with_connection,
-    changes=True,
-    without="connection",
-    no_pods="is a service for etcd's own host. For Pods, run `etcdmaint connect --statefulset`, and set "
-    "spec.quotaProtection",
+_SOURCE_RULE = SourceRule(
+    changes_etcd=True,
+    why_no_statefulset="this command is a service for etcd's own host. For Pods, run "
+    "`etcdmaint connect --statefulset`, and set spec.quotaProtection",
 )
+
+
+@click.command("protect")
+@with_connection(ANY_RUNNING_ETCD - {Source.CONNECTION, Source.STATEFULSET}, _SOURCE_RULE)
 @with_limits
 @click.option(
     "--keep",

@@ -6,7 +6,6 @@ It only reads etcd, and needs no API server. Unless it is forced, it writes all 
 from __future__ import annotations
 
 import asyncio
-from functools import partial
 from itertools import chain as flatten
 from pathlib import Path
 from typing import TYPE_CHECKING
@@ -18,6 +17,7 @@ from etcdmaint.cli.exits import ExitCode
 from etcdmaint.cli.options import LABEL, Parsed, grouped, option, output_option
 from etcdmaint.cli.progress import working
 from etcdmaint.cli.signals import run
+from etcdmaint.cli.source.allowed import ANY_RUNNING_ETCD, Source
 from etcdmaint.cli.source.connection import ConnectionOptions, with_connection
 from etcdmaint.cli.source.resource_names import resource_named
 from etcdmaint.cli.source.scanning import (
@@ -125,7 +125,7 @@ _with_selection = grouped(
 @click.command(
     "export", epilog=f"{CODES_OF_VALUES}\n  14  nothing to export, or a named object was not found"
 )
-@partial(with_connection, files=True)
+@with_connection(ANY_RUNNING_ETCD | {Source.FILE})
 @grouped("scope", Scope, storage_prefix, encryption_config, limit_rate)
 @_with_selection
 @click.option(

@@ -9,7 +9,6 @@ from __future__ import annotations
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 from dataclasses import dataclass, replace
-from functools import partial
 from typing import TYPE_CHECKING, Any
 
 import click
@@ -19,6 +18,7 @@ from etcdmaint.cli.exits import ExitCode
 from etcdmaint.cli.options import output_option
 from etcdmaint.cli.progress import working
 from etcdmaint.cli.signals import run
+from etcdmaint.cli.source.allowed import ANY_RUNNING_ETCD, Source
 from etcdmaint.cli.source.connection import ConnectionOptions, with_connection
 from etcdmaint.cli.source.file_input import opened
 from etcdmaint.cli.source.resource_names import resource_named
@@ -65,7 +65,7 @@ class Listing(console.CommandResult):
 @click.command("get", epilog=f"{CODES_OF_VALUES}\n  14  no such key in etcd")
 @click.argument("target", metavar="TYPE[/NAME]|KEY")
 @click.argument("name", default="")
-@partial(with_connection, files=True)
+@with_connection(ANY_RUNNING_ETCD | {Source.FILE})
 @click.option(
     "-n",
     "--namespace",

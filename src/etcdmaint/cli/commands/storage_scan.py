@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Iterable
-from functools import partial
 from pathlib import Path
 
 import click
@@ -12,6 +11,7 @@ from click.core import ParameterSource
 from etcdmaint.cli import console
 from etcdmaint.cli.options import FILE, output_option
 from etcdmaint.cli.signals import run
+from etcdmaint.cli.source.allowed import ANY_RUNNING_ETCD, READS_ETCD, Flags, Source, SourceRule
 from etcdmaint.cli.source.connection import ConnectionOptions, with_connection
 from etcdmaint.cli.source.scanning import (
     Scope,
@@ -30,8 +30,15 @@ _CSV = "csv"
 _ALLOWED_WITH_APISERVER = {"from_apiserver", "kubeconfig", "context", "style"}
 
 
+def _source_rule(flags: Flags) -> SourceRule:
+    """With --from-apiserver, this command asks the API server, and must not connect to etcd."""
+    if flags["from_apiserver"]:
+        return SourceRule(flag_needing_api_server="--from-apiserver", detects_prefix=False)
+    return READS_ETCD
+
+
 @click.command("scan", epilog=CODES_OF_VALUES)
-@partial(with_connection, kubernetes=True, pods=True, files=True)
+@with_connection(ANY_RUNNING_ETCD | {Source.FILE}, _source_rule, kubernetes=True)
 @with_scope
 @click.option(
     "--policy",

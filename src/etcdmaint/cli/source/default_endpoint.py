@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Collection, Iterator
 from contextlib import contextmanager
 
 import click
 
 from etcdmaint.cli.exits import cause, one_line
+from etcdmaint.cli.source.allowed import Source
 from etcdmaint.errors import MemberUnreachable
 
 _ONLY_KUBECONFIG = (
@@ -16,16 +17,15 @@ _ONLY_KUBECONFIG = (
 )
 
 
-def list_source_flags() -> str:
-    """List the flags of the running command that can name its etcd, for a message."""
-    context = click.get_current_context()
-    options = (each for each in context.command.params if isinstance(each, click.Option))
-    offered = {each.opts[0] for each in options if not each.hidden}
-    # `storage purge` accepts --statefulset only with --in-etcd.
-    if context.params.get("in_etcd") is False:
-        offered.discard("--statefulset")
-    flags = ("--statefulset", "--profile", "--connection", "--endpoints")
-    *first, last = (each for each in flags if each in offered)
+def list_source_flags(sources: Collection[Source]) -> str:
+    """List the flags of these sources that name a running etcd, for a message."""
+    flags = {
+        Source.STATEFULSET: "--statefulset",
+        Source.PROFILE: "--profile",
+        Source.CONNECTION: "--connection",
+        Source.ENDPOINTS: "--endpoints",
+    }
+    *first, last = (flag for source, flag in flags.items() if source in sources)
     return f"{', '.join(first)} or {last}"
 
 
@@ -38,12 +38,12 @@ def nothing_listens(error: BaseException) -> bool:
 
 
 @contextmanager
-def explaining_default_endpoint() -> Iterator[None]:
+def explaining_default_endpoint(sources: Collection[Source]) -> Iterator[None]:
     """If nothing listens at the default address, advise to name an etcd, and not to check the network."""
     try:
         yield
     except (MemberUnreachable, ExceptionGroup) as raised:
         if not nothing_listens(error := cause(raised)):
             raise
-        advice = f"No etcd was named: give {list_source_flags()}. {_ONLY_KUBECONFIG}"
+        advice = f"No etcd was named: give {list_source_flags(sources)}. {_ONLY_KUBECONFIG}"
         raise click.ClickException(f"{one_line(str(error)).rstrip('.')}. {advice}") from error

@@ -19,6 +19,7 @@ from etcdmaint.api.vocabulary import SizeSource
 from etcdmaint.cli.connect.statefulset import _size_notes
 from etcdmaint.cli.pod_advice import remember_statefulset_flags
 from etcdmaint.cli.protection.crash_loop import CrashLoop
+from etcdmaint.cli.source.allowed import ANY_RUNNING_ETCD
 from etcdmaint.cli.source.connection import with_connection
 from etcdmaint.cli.source_flag_advice import remember_source_flags
 from etcdmaint.defrag.duration.turn_limit import Turn
@@ -51,7 +52,7 @@ def hosting(tmp_path, monkeypatch):
 
 
 def reached(*flags, etcd="--statefulset=etcd"):
-    command = click.command("any")(with_connection(lambda connection: connection))
+    command = click.command("any")(with_connection(ANY_RUNNING_ETCD)(lambda connection: connection))
     return command.main([etcd, *flags], standalone_mode=False)
 
 
@@ -548,7 +549,9 @@ def test_a_tunnel_that_is_reset_in_its_handshake_is_told_plainly(hosting, etcdma
 
 def while_connected(work):
     """Run `work` with the target, within a command whose tunnels are open."""
-    command = with_connection(lambda connection: asyncio.run(work(connection.target)))
+    command = with_connection(ANY_RUNNING_ETCD)(
+        lambda connection: asyncio.run(work(connection.target))
+    )
     return click.command("any")(command).main(["--statefulset=etcd"], standalone_mode=False)
 
 

@@ -10,6 +10,7 @@ import pytest
 from cryptography.hazmat.primitives.asymmetric import rsa
 from cryptography.hazmat.primitives.serialization import Encoding, NoEncryption, PrivateFormat
 
+from etcdmaint.cli.source.allowed import ANY_RUNNING_ETCD
 from etcdmaint.cli.source.connection import CONNECTION_OPTIONS, ConnectionOptions, with_connection
 from etcdmaint.cli.source.etcdctl_options import target_from
 from etcdmaint.errors import AuthNotEnabled, InvalidInput
@@ -326,7 +327,7 @@ def test_the_flags_become_one_argument_beside_the_commands_own(
     capsys: pytest.CaptureFixture[str],
 ) -> None:
     @click.command()
-    @with_connection
+    @with_connection(ANY_RUNNING_ETCD)
     @click.option("--mine")
     def command(connection: ConnectionOptions, mine: str) -> None:
         print(connection.target.seeds[0], mine)
