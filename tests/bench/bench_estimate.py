@@ -12,6 +12,7 @@ import time
 from collections.abc import Callable
 
 from etcdmaint.compression.frame import encode
+from etcdmaint.compression.frame_size import api_server_frame_size
 from etcdmaint.compression.resources import Keyspace
 from etcdmaint.etcd.types import KeyValue
 from etcdmaint.storage.object_reader import ObjectReader
@@ -52,7 +53,13 @@ def main() -> None:
         found = entries(size)
         total = sum(len(entry.value) for entry in found)
         works: dict[str, Callable[[], object]] = {
-            "estimate": lambda found=found: Estimator(ObjectReader(Keyspace())).add(found),
+            "estimate": lambda found=found: Estimator(
+                ObjectReader(Keyspace()),
+                min_size=1024,
+                include_secrets=False,
+                frame_size=api_server_frame_size,
+                on_frame=None,
+            ).add(found),
             "encode alone": lambda found=found: [encode(each.value) for each in found],
             "scan's statistics": lambda found=found: StorageStatistics(
                 ObjectReader(Keyspace())

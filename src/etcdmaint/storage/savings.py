@@ -23,7 +23,6 @@ from dataclasses import dataclass, field, replace
 from typing import Final
 
 from etcdmaint.compression.frame import MAX_PLAINTEXT_BYTES
-from etcdmaint.compression.frame_size import api_server_frame_size
 from etcdmaint.compression.resources import INTERNAL, ResourceTable
 from etcdmaint.compression.stored_value import FRAMED, examine
 from etcdmaint.etcd.types import KeyValue
@@ -91,10 +90,10 @@ class Estimator:
         self,
         object_reader: ObjectReader,
         *,
-        min_size: int = 1024,
-        include_secrets: bool = False,
-        frame_size: Callable[[bytes], int] = api_server_frame_size,
-        on_frame: Callable[[KeyValue, int], object] | None = None,
+        min_size: int,
+        include_secrets: bool,
+        frame_size: Callable[[bytes], int],
+        on_frame: Callable[[KeyValue, int], object] | None,
     ) -> None:
         def make(name: str, resource: tuple[str, str] | None) -> ResourceEstimate:
             secret = resource == ("", SECRETS) and not include_secrets

@@ -34,9 +34,13 @@ PODS = [
 ]
 
 
-def estimated(entries: list[KeyValue], encryption=None, **options: object) -> Estimator:
+def estimated(entries: list[KeyValue], encryption=None, *, include_secrets=False) -> Estimator:
     estimator = Estimator(
-        ObjectReader(Keyspace(), encryption), frame_size=gateway_frame_size, **options
+        ObjectReader(Keyspace(), encryption),
+        min_size=1024,
+        include_secrets=include_secrets,
+        frame_size=gateway_frame_size,
+        on_frame=None,
     )
     estimator.add(entries)
     return estimator

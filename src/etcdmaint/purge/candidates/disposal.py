@@ -77,8 +77,8 @@ def _certificate(namespace: str, owner: Owner) -> Location:
 
 def disposal_by_references(
     sample: Sequence[SampledObject],
-    certificates: Mapping[Location, Outline | None] | None = None,
-    releases: HelmReleases | None = None,
+    certificates: Mapping[Location, Outline | None] | None,
+    releases: HelmReleases | None,
 ) -> Disposal:
     """Estimate the disposable share without lookups. Each owner is assumed to exist, and to have finished.
 

@@ -180,7 +180,7 @@ def test_old_requests_get_a_limit_and_their_few_certificates_are_named(
     definition = Location(
         "apiextensions.k8s.io", "customresourcedefinitions", "", "certificates.cert-manager.io"
     )
-    disposal = disposal_by_references(sample, {definition: sample[0].outline})
+    disposal = disposal_by_references(sample, {definition: sample[0].outline}, releases=None)
     kin = Kin(99, phases=("Issued",), owner_group="cert-manager.io")
     orders = Evidence("orders.acme.cert-manager.io", "web", "", "", 900, 44 * MIB, 49, kin=kin)
     requests = replace(orders, resource="certificaterequests.cert-manager.io", disposal=disposal)

@@ -110,9 +110,9 @@ def test_a_files_requests_are_judged_by_their_certificate(certificate, percent):
     definition = Location(*crds.split("/"), "", "certificates.cert-manager.io")
     assert certificates_of(sample) == {at, definition}
     read = {} if certificate == "gone" else {at: None if certificate == "unreadable" else outline}
-    assert disposal_by_references(sample, read).percent == 0
+    assert disposal_by_references(sample, read, releases=None).percent == 0
     read[definition] = stored(crds)[1]
-    assert disposal_by_references(sample, read).percent == percent
+    assert disposal_by_references(sample, read, releases=None).percent == percent
 
 
 def below(group, kind):

@@ -199,7 +199,9 @@ def test_an_encrypted_resource_is_rewritten_if_a_loaded_policy_may_have_selected
     for step in history:
         status = decided(SETTLED | step | stored(status)).report.status.migration
     last = history[-1]["file"].policy
-    plan = MigrationPlan(ObjectReader(Keyspace()), last, (), selected=status.selected)
+    plan = MigrationPlan(
+        ObjectReader(Keyspace()), last, (), selected=status.selected, settled=(), since=None
+    )
     plan.add(
         objects.entry(f"/registry/{n}/a/b".encode(), b"k8s:enc:aesgcm:v1:k:x") for n in ENCRYPTED
     )
