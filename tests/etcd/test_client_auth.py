@@ -40,13 +40,13 @@ async def test_root_may_do_everything_and_everybody_else_is_told_what_is_missing
     async with client_of(member, logged_in(tls, "root", "root")) as root:
         status = await root.status()
         await root.put(b"k", b"v")
-        await root.defragment(30)
+        await root.defragment(30, last_check=lambda: None)
         await root.disarm(status.header.member_id, AlarmKind.NOSPACE)
         await root.move_leader(status.header.member_id, last_check=lambda: None)
     async with client_of(member, logged_in(tls, "jane", "jane's")) as jane:
         await jane.put(b"k", b"v")
         for forbidden in (
-            jane.defragment(30),
+            jane.defragment(30, last_check=lambda: None),
             jane.move_leader(status.header.member_id, last_check=lambda: None),
         ):
             with pytest.raises(errors.PermissionDenied) as refused:
@@ -60,7 +60,7 @@ async def test_root_may_do_everything_and_everybody_else_is_told_what_is_missing
             assert "wrong" not in str(failed.value)
     async with client_of(member, Access(tls=Tls(tls.authority.certificate))) as anonymous:
         with pytest.raises(errors.AuthenticationRequired):
-            await anonymous.defragment(30)
+            await anonymous.defragment(30, last_check=lambda: None)
         with pytest.raises(errors.AuthenticationRequired):
             await anonymous.put(b"k", b"v")
     assert member.defrag_count() == 1
@@ -82,7 +82,7 @@ async def test_an_expired_token_is_renewed_once_for_all_calls_that_meet_it(
         await asyncio.gather(*(client.put(b"k/%d" % n, b"v") for n in range(20)))
         assert calls.count("Authenticate") == 2
         forget_tokens(cluster)
-        await client.defragment(30)
+        await client.defragment(30, last_check=lambda: None)
         assert calls.count("Authenticate") == 3
     assert member.defrag_count() == 1
 
@@ -163,7 +163,7 @@ async def test_a_client_certificate_named_root_needs_no_password(
     tls = ClusterTls(tmp_path / "mutual", client_name="root")
     cluster = guarded(etcd_cluster_factory, tls, "3.7")
     async with client_of(cluster.members[0], Access(tls=tls_of(tls))) as client:
-        await client.defragment(30)
+        await client.defragment(30, last_check=lambda: None)
 
 
 @pytest.mark.parametrize("version", ["3.7", "3.5"])
@@ -181,7 +181,7 @@ async def test_a_learner_is_asked_with_a_token_that_a_voter_gave(
         for status in statuses.values():
             assert not isinstance(status, errors.EtcdError)
         with pytest.raises(errors.LearnerRefused):
-            await client.client(learner.id).defragment(30)
+            await client.client(learner.id).defragment(30, last_check=lambda: None)
     # And as a seed: it says who it is, but not who the others are.
     with pytest.raises(errors.EtcdError):
         await ClusterClient.connect(Target(seeds=seeds(cluster)[1:], access=access))

@@ -44,7 +44,7 @@ async def refusal(endpoint: Endpoint, access: Access) -> errors.TLSFailed:
     """How the client says no; nothing was sent, which is what the class says."""
     async with MemberClient(endpoint, access, timeout=20.0) as client:
         with pytest.raises(errors.TLSFailed) as refused:
-            await client.defragment(20.0)
+            await client.defragment(20.0, last_check=lambda: None)
     with pytest.raises(errors.TLSFailed):
         await read_metrics(endpoint, access, timeout=20.0)
     told = refused.value

@@ -53,7 +53,7 @@ async def test_one_seed_leads_to_all_members_each_over_a_channel_of_its_own(
         assert answered(await client.statuses()) == ids(cluster)
         for member in cluster.members:
             assert client.endpoint(member.id) == at(member)
-            await client.client(member.id).defragment(30)
+            await client.client(member.id).defragment(30, last_check=lambda: None)
             found = await client.metrics(member.id)
             assert found is not None
             assert found.defrag_count == 1
@@ -91,7 +91,7 @@ async def test_shared_and_loopback_urls_that_lead_to_others_are_not_used(
         assert answered(await client.statuses()) == ids(cluster)
         for member in cluster.members:
             assert client.endpoint(member.id) == at(member)
-            await client.client(member.id).defragment(30)
+            await client.client(member.id).defragment(30, last_check=lambda: None)
     assert [member.defrag_count() for member in cluster.members] == [1, 1, 1]
     assert reserved.members[0].defrag_count() == 0
 
@@ -211,7 +211,9 @@ async def test_a_member_held_in_a_defragmentation_is_found_and_known_by_its_own_
             snapshots = await first.metrics(busy.id)
             assert snapshots is not None
             assert snapshots.snapshot_streams == 1
-            running = asyncio.ensure_future(first.client(busy.id).defragment(60))
+            running = asyncio.ensure_future(
+                first.client(busy.id).defragment(60, last_check=lambda: None)
+            )
 
             async def defragmenting() -> bool:
                 found = await first.metrics(busy.id)
@@ -377,7 +379,7 @@ async def test_a_balancer_that_hides_the_members_never_makes_one_pass_for_anothe
 
         await until(led_elsewhere)
         with pytest.raises(errors.WrongMember):
-            await through.defragment(30)
+            await through.defragment(30, last_check=lambda: None)
         assert [member.defrag_count() for member in cluster.members] == [0, 0, 0]
         # A refresh gives up what leads astray, and says whom it can reach by now.
         await client.refresh()
@@ -460,7 +462,9 @@ async def test_a_member_that_has_not_applied_the_newest_list_is_not_believed(
     first = [Endpoint.parse(member.client_url) for member in (busy, other)]
     async with await ClusterClient.connect(Target(seeds=seeds(cluster))) as client:
         with cluster.hold_snapshot(busy):
-            running = asyncio.ensure_future(client.client(busy.id).defragment(60))
+            running = asyncio.ensure_future(
+                client.client(busy.id).defragment(60, last_check=lambda: None)
+            )
 
             async def defragmenting() -> bool:
                 found = await client.metrics(busy.id)

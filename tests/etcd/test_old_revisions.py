@@ -69,7 +69,7 @@ async def examine(cluster, workload, meanwhile=None):
             compacted = (await client.status()).header.revision
             await client.compact(compacted, physical=True)
         await write(client, workload.after)
-        await client.defragment(60)  # Its size in use is then up to date.
+        await client.defragment(60, last_check=lambda: None)  # Its size in use is then up to date.
         status = await client.status()
         read = client.range
 
