@@ -8,5 +8,5 @@
 - How many are there? `count.py`.
 - What may be deleted, and what does that set off? `safety/`.
 - Which group does `diagnose` offer? `candidates/`.
-- What deletes them without filling etcd? `deletion/`.
+- What deletes them without filling etcd? `deletion/`. What became of them? `result.py`.
 """

@@ -1,7 +1,7 @@
 """The default method of `storage purge`: counts the objects in etcd, and deletes through the API server.
 
 The command calls `purge_by_api`. That proves that the API server uses this etcd, shows the objects, asks, and
-leaves the deletions to `api_run`.
+leaves the deletions to `purge.deletion.api_run`.
 
 To delete a Pod or an object with finalizers, the API server first writes it again. `objects.written` counts
 those. *Dependents* are the objects that the selected ones own.
@@ -17,17 +17,21 @@ from etcdmaint.api.names import Resource
 from etcdmaint.cli import console
 from etcdmaint.cli.compaction.preconditions import require_served
 from etcdmaint.cli.exits import ExitCode
-from etcdmaint.cli.purge.api_run import Deleter, PurgeRun
+from etcdmaint.cli.purge.environment import CommandEnvironment, purged_etcd
 from etcdmaint.cli.purge.preview import Preview, question
 from etcdmaint.cli.purge.request import PurgeRequest
 from etcdmaint.cli.purge.result import Purged
-from etcdmaint.cli.purge.room import UNDER_NOSPACE, has_nospace
 from etcdmaint.cli.source.apiserver import check_etcd
 from etcdmaint.cli.source.scanning import reading_cluster
 from etcdmaint.clock import SystemClock
 from etcdmaint.compression.resources import Location
 from etcdmaint.kube.client import KubeApi, NotFound
 from etcdmaint.objects.finished import PODS
+from etcdmaint.purge.deletion.api_deleter import Deleter
+from etcdmaint.purge.deletion.api_run import PurgeByApi
+from etcdmaint.purge.deletion.disk_check import require_disk_room
+from etcdmaint.purge.deletion.purged_etcd import has_nospace
+from etcdmaint.purge.deletion.room import UNDER_NOSPACE
 
 
 async def purge_by_api(request: PurgeRequest, rate: int) -> int:
@@ -60,13 +64,19 @@ async def purge_by_api(request: PurgeRequest, rate: int) -> int:
         if blocked:
             console.print_note(f"{blocked} cannot be deleted now: {UNDER_NOSPACE}")
         deleter = Deleter(api, served, SystemClock(), rate, result)
-        purging = PurgeRun(connection, etcd, scope, deleter, request.history)
+        purging = PurgeByApi(
+            etcd=purged_etcd(request, etcd),
+            environment=CommandEnvironment(connection, etcd),
+            deleter=deleter,
+            result=result,
+            history_seconds=request.history,
+        )
         # Without `relatives_at`, the count has not read the dependents.
         if count.relatives_at is None:
             await purging.find_dependents(served, request.namespace)
         else:
             await purging.use_dependents(served, count.relatives)
-        for warning in await purging.require_disk(objects):
+        for warning in await require_disk_room(purging.etcd, objects):
             console.print_note(f"warning: {warning}")
         preview.before_deletion()
         if not request.yes:
@@ -77,7 +87,7 @@ async def purge_by_api(request: PurgeRequest, rate: int) -> int:
                 return ExitCode.FAILED
         if blocked and request.is_for_people:
             # The advice was printed above.
-            purging.under_nospace = "NOSPACE is armed."
+            purging.nospace_message = "NOSPACE is armed."
         rows = None if keys_only else objects.rows
         try:
             await purging.delete(selection, count.revision, objects.tombstone_bytes, rows=rows)

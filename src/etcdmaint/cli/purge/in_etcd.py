@@ -1,7 +1,8 @@
 """`storage purge --in-etcd`: counts the objects, asks, and deletes their keys in etcd itself.
 
 No API server takes part, so this file makes checks of its own: that the resource may be deleted like that, that
-the key prefix is unambiguous, and that the members have the same data. `etcd_run` carries out the deletions.
+the key prefix is unambiguous, and that the members have the same data.
+`purge.deletion.etcd_run` carries out the deletions.
 """
 
 from __future__ import annotations
@@ -12,10 +13,9 @@ from typing import Final
 from etcdmaint.api.names import Resource
 from etcdmaint.cli import console
 from etcdmaint.cli.exits import ExitCode
-from etcdmaint.cli.purge.etcd_run import KeyPurge
+from etcdmaint.cli.purge.environment import CommandEnvironment, purged_etcd
 from etcdmaint.cli.purge.preview import Preview, question
 from etcdmaint.cli.purge.request import PurgeRequest
-from etcdmaint.cli.purge.room import has_nospace
 from etcdmaint.cli.source.scanning import ClusterReading, reading_cluster
 from etcdmaint.clock import SystemClock
 from etcdmaint.compression.resources import Keyspace, shown
@@ -24,7 +24,9 @@ from etcdmaint.etcd.cluster import ask_any, voters_of
 from etcdmaint.health.consistency import require_same_data
 from etcdmaint.objects.finished import JOBS, PODS
 from etcdmaint.purge.definitions import CustomResources, read_from_any
+from etcdmaint.purge.deletion.etcd_run import PurgeInEtcd
 from etcdmaint.purge.deletion.key_deleter import KeyDeleter
+from etcdmaint.purge.deletion.purged_etcd import has_nospace
 from etcdmaint.purge.outline import is_custom
 from etcdmaint.purge.safety.admission import deletion_hooks
 from etcdmaint.purge.safety.deletable import EVENTS, skipped_in_etcd
@@ -66,10 +68,15 @@ async def purge_in_etcd(request: PurgeRequest, rate: int | None, *, has_prefix: 
         deleter = KeyDeleter(
             etcd.cluster, clock, etcd.timeout, result, are_events=are_events, rate=rate
         )
-        purge = KeyPurge(
-            connection, etcd, scope, deleter, request.history, result=result, plain=objects
+        purge = PurgeInEtcd(
+            etcd=purged_etcd(request, etcd),
+            environment=CommandEnvironment(connection, etcd),
+            deleter=deleter,
+            result=result,
+            history_seconds=request.history,
+            plain=objects,
+            nospace_armed=await has_nospace(etcd.cluster, etcd.timeout),
         )
-        purge.is_full = await has_nospace(etcd.cluster, etcd.timeout)
         if objects.number and not are_events:
             # Objects whose dependents Kubernetes' garbage collector writes again need more room. They move from
             # `purge.plain` to `purge.owners`.
@@ -93,7 +100,7 @@ async def purge_in_etcd(request: PurgeRequest, rate: int | None, *, has_prefix: 
             await purge.delete()
         finally:
             console.show(result, request.style)
-            _advise(request, is_full=purge.is_full)
+            _advise(request, is_full=purge.nospace_armed)
     return result.exit_code
 
 

@@ -18,7 +18,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 
 from etcdmaint.cli import console
-from etcdmaint.cli.purge.result import NAME_FORMAT, Purged, Staying, name_of
+from etcdmaint.cli.purge.result import NAME_FORMAT, Purged, name_of
 from etcdmaint.cli.source.connection import ConnectionOptions
 from etcdmaint.cli.source.file_input import collecting_less
 from etcdmaint.cli.source.scanning import ClusterReading, Scope, watched
@@ -30,6 +30,7 @@ from etcdmaint.purge.count import Count, ObjectsToDelete
 from etcdmaint.purge.definitions import read_from_any
 from etcdmaint.purge.matcher import Matcher
 from etcdmaint.purge.outline import is_custom
+from etcdmaint.purge.result import Staying
 from etcdmaint.purge.safety.deletable import EVENTS
 from etcdmaint.purge.safety.relatives import Relatives
 from etcdmaint.purge.selection import CONDITIONS, Selection

@@ -12,7 +12,7 @@ from collections import Counter
 from collections.abc import Awaitable, Callable, Iterable
 from http import HTTPStatus
 from itertools import count
-from typing import Any, Protocol
+from typing import Any
 
 from etcdmaint.api.names import Resource
 from etcdmaint.clock import Clock
@@ -27,6 +27,7 @@ from etcdmaint.kube.client import (
     conversion_failure,
 )
 from etcdmaint.kube.resources import ObjectRef
+from etcdmaint.purge.result import PurgeCounts
 from etcdmaint.purge.selection import is_written_on_deletion
 from etcdmaint.task_group import TaskGroup
 
@@ -44,22 +45,6 @@ _METADATA = "application/json;as=PartialObjectMetadata;g=meta.k8s.io;v=v1"
 _NO_SPACE = "database space exceeded"
 
 
-class DeletionCounts(Protocol):
-    """Counts what became of the `matched` objects of a resource.
-
-    `waiting` objects are terminating, and `finalizers` counts their finalizers by name. `changed` objects were
-    modified after they were read, and stay. `failed` counts by reason.
-    """
-
-    resource: str
-    matched: int
-    deleted: int
-    waiting: int
-    changed: int
-    failed: Counter[str]
-    finalizers: Counter[str]
-
-
 class Deleter:
     """Deletes objects through the API server, some at once, and no more than `rate` a second.
 
@@ -69,15 +54,15 @@ class Deleter:
     """
 
     def __init__(
-        self, api: KubeApi, resource: Resource, clock: Clock, rate: int, result: DeletionCounts
+        self, api: KubeApi, resource: Resource, clock: Clock, rate: int, result: PurgeCounts
     ) -> None:
         self._api = api
         self._resource = resource
         self._clock = clock
         self._pause = 1 / rate
         self._due = clock.monotonic()
-        self.result = result
-        self._tried = 0
+        self._result = result
+        self.tried = 0
         self.unanswered = 0
         """How many deletions were sent, and have got no answer."""
         self._finalizers_of_waiting: dict[Location, tuple[str, ...]] = {}
@@ -102,7 +87,7 @@ class Deleter:
                 await self._delete(at, revision)
 
         await self._for_each(objects, delete_or_keep)
-        self._tried -= len(skipped)
+        self.tried -= len(skipped)
         return skipped
 
     async def _deletion_needs_write(self, at: Location) -> bool:
@@ -132,7 +117,7 @@ class Deleter:
                 busy.add(number)
                 await act(at, revision)
                 busy.remove(number)
-                self._tried += 1
+                self.tried += 1
                 if interrupted.is_set():
                     return
 
@@ -163,9 +148,9 @@ class Deleter:
                 )
             except NotFound:
                 # Another client has deleted it, or this one, in an attempt whose answer was lost.
-                self.result.deleted += 1
+                self._result.deleted += 1
             except Conflict:
-                self.result.changed += 1
+                self._result.changed += 1
             except Unavailable as error:
                 has_failed = (
                     error.status == HTTPStatus.INTERNAL_SERVER_ERROR and attempt >= _ATTEMPTS
@@ -180,22 +165,22 @@ class Deleter:
                 return
             except KubeError as error:
                 self._count_failure(error, at)
-                done = self.result.deleted + self.result.waiting
+                done = self._result.deleted + self._result.waiting
                 denied = isinstance(error, Forbidden) and not done
                 # Many refusals and not one deletion: the others would be refused too.
-                if denied and self.result.failed.total() > _MAX_REFUSALS:
+                if denied and self._result.failed.total() > _MAX_REFUSALS:
                     raise
             else:
                 if _is_terminating(answer):
-                    self.result.waiting += 1
+                    self._result.waiting += 1
                     self._count_finalizers(at, answer["metadata"].get("finalizers") or ())
                 else:
-                    self.result.deleted += 1
+                    self._result.deleted += 1
             self._answered = self._clock.monotonic()
             return
 
     def _count_finalizers(self, at: Location, names: Iterable[str]) -> None:
-        counts = self.result.finalizers
+        counts = self._result.finalizers
         counted = []
         for name in names:
             if name in counts or len(counts) < _MAX_REASONS:
@@ -206,16 +191,16 @@ class Deleter:
     def count_as_removed(self, at: Location) -> None:
         """Count an object as deleted, if it was waiting."""
         if (finalizers := self._finalizers_of_waiting.pop(at, None)) is not None:
-            self.result.waiting -= 1
-            self.result.deleted += 1
-            self.result.finalizers -= Counter(finalizers)
+            self._result.waiting -= 1
+            self._result.deleted += 1
+            self._result.finalizers -= Counter(finalizers)
 
     def _count_failure(self, error: KubeError, at: Location) -> None:
         """Count a failure by its reason. The object's name is removed, so that equal reasons add up."""
         reason = conversion_failure(error) or str(error).partition(": ")[2] or str(error)
         reason = reason.replace(f'"{at.name}"', '"…"')
-        has_own_row = reason in self.result.failed or len(self.result.failed) < _MAX_REASONS
-        self.result.failed[reason if has_own_row else "other reasons"] += 1
+        has_own_row = reason in self._result.failed or len(self._result.failed) < _MAX_REASONS
+        self._result.failed[reason if has_own_row else "other reasons"] += 1
 
 
 def _is_terminating(answer: dict[str, Any]) -> bool:

@@ -10,7 +10,7 @@ import asyncio
 from collections.abc import Iterable, Iterator
 from contextlib import suppress
 from itertools import islice
-from typing import Final, Protocol
+from typing import Final
 
 from etcdmaint.clock import Clock
 from etcdmaint.errors import EtcdError, EtcdmaintError, NoLeader, RPCFailed
@@ -18,6 +18,7 @@ from etcdmaint.etcd.client import MemberClient
 from etcdmaint.etcd.cluster import ClusterClient
 from etcdmaint.etcd.types import MemberStatus
 from etcdmaint.purge.deletion.portions import PendingDeletion
+from etcdmaint.purge.result import PurgeCounts
 from etcdmaint.quantities import format_duration
 from etcdmaint.storage.scan import PASSING
 from etcdmaint.task_group import TaskGroup
@@ -42,14 +43,6 @@ _TRANSIENT_ERRORS: Final = (*PASSING, RPCFailed)
 _Transaction = list[PendingDeletion]
 
 
-class KeyCounts(Protocol):
-    """The counts that the deleter adds to. Whether `unconfirmed` objects were deleted is not known."""
-
-    deleted: int
-    changed: int
-    unconfirmed: int
-
-
 class KeyDeleter:
     """Deletes keys with several transactions at once, and counts the outcomes in `result`.
 
@@ -65,7 +58,7 @@ class KeyDeleter:
         cluster: ClusterClient,
         clock: Clock,
         timeout: float,
-        result: KeyCounts,
+        result: PurgeCounts,
         *,
         are_events: bool,
         rate: int | None,

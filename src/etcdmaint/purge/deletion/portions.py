@@ -50,7 +50,7 @@ class PurgeEnd(Enum):
 
 
 class PortionDeleter(Protocol):
-    """The requests that a purge in portions sends to the cluster. `storage purge` provides them."""
+    """The requests that a purge in portions sends to the cluster. `room` provides them."""
 
     async def usage(self) -> QuotaUsage:
         """Measure etcd, with all that was written."""

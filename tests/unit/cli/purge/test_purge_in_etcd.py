@@ -9,9 +9,9 @@ import pytest
 from etcdmaint import errors
 from etcdmaint.api.vocabulary import LOCK_KEY
 from etcdmaint.cli.options import Kubernetes
-from etcdmaint.cli.purge import etcd_run as _key_purge
 from etcdmaint.compression.frame import encode
 from etcdmaint.etcd.local.disk import LocalDisks, MeasuredDisk
+from etcdmaint.purge.deletion import etcd_run
 from etcdmaint.purge.deletion.key_deleter import BYTES_PER_SECOND
 from tests.unit.cli.fake_plane import FakePlane, in_all_namespaces, key_of
 from tests.unit.compression.objects import DAMAGED_CHECKSUM, protobuf
@@ -383,7 +383,7 @@ def test_an_object_that_a_count_has_read_after_a_compaction_is_deleted_as_read(p
 
 @pytest.mark.parametrize("work", ["lock", "defragmentation"])
 def test_it_waits_while_a_run_works_on_the_cluster(plane, monkeypatch, work):
-    monkeypatch.setattr(_key_purge, "_AT_ONCE", 10)
+    monkeypatch.setattr(etcd_run, "_OBJECTS_PER_CHUNK", 10)
     many(plane, 30)
     etcd, times, statuses = plane.etcd, [], plane.etcd.statuses
 
@@ -444,7 +444,7 @@ def test_a_known_volume_must_hold_the_records_also_while_etcd_takes_writes(plane
 
 
 def test_the_volume_is_checked_when_nospace_is_armed_meanwhile(plane, monkeypatch):
-    monkeypatch.setattr(_key_purge, "_AT_ONCE", 10)
+    monkeypatch.setattr(etcd_run, "_OBJECTS_PER_CHUNK", 10)
     many(plane, 30)
     etcd = plane.etcd
     monkeypatch.setattr(
@@ -520,7 +520,7 @@ def test_a_failed_look_at_the_alarm_is_repeated(plane):
 
 
 def test_after_a_rescue_meanwhile_the_rest_keeps_to_the_quota(plane, monkeypatch):
-    monkeypatch.setattr(_key_purge, "_AT_ONCE", 10)
+    monkeypatch.setattr(etcd_run, "_OBJECTS_PER_CHUNK", 10)
     many(plane, 210)
     plane.etcd.nospace = True
 

@@ -1,14 +1,11 @@
-"""Deletes the counted objects of `storage purge --in-etcd` in etcd itself. `in_etcd` calls it.
+"""Deletes the objects of a purge in etcd itself, for `storage purge --in-etcd`.
 
-A deletion first makes etcd grow: it leaves a *tombstone*, a small record of the removal, and Kubernetes'
-garbage collector may write the object's dependents again. Under NOSPACE, only the disk limits the purge.
-Otherwise that growth must fit into the quota. If it does not fit at once, the objects are deleted in
-*portions*, between which etcd is measured and, if allowed, compacted.
+A deletion first makes etcd grow: it leaves a tombstone, and Kubernetes' garbage collector may write the
+object's dependents again. Under NOSPACE, only the disk limits the purge. Otherwise that growth must fit into
+the quota. If it does not fit at once, the objects are deleted in portions, between which etcd is measured.
 
-A rescue may end NOSPACE during the purge, and etcd may fill up again. So the alarm is read again every few
-thousand objects.
-
-A *rescue* makes a full etcd accept writes again: it drops history, defragments, and disarms NOSPACE.
+A rescue (`etcdmaint rescue`, or the operator's) may disarm NOSPACE during the purge, and etcd may fill up
+again. So the alarm is read again every few thousand objects.
 """
 
 from __future__ import annotations
@@ -20,10 +17,6 @@ from itertools import islice
 from typing import Final
 
 from etcdmaint.api.names import Resource
-from etcdmaint.cli import console
-from etcdmaint.cli.exits import sentence
-from etcdmaint.cli.purge.result import Purged
-from etcdmaint.cli.purge.room import PurgeRoom, has_nospace
 from etcdmaint.clock import SystemClock
 from etcdmaint.defrag.locking.lock import ClusterLockObserver
 from etcdmaint.errors import ClusterNotHealthy, EtcdError, EtcdmaintError, SpaceExceeded
@@ -31,21 +24,24 @@ from etcdmaint.health.defragmenting import find_defragmenting
 from etcdmaint.health.room.fit import QuotaUsage, has_room, tombstones_need_portions
 from etcdmaint.objects.finished import JOBS
 from etcdmaint.purge.count import ObjectRow, ObjectsToDelete
+from etcdmaint.purge.deletion.disk_check import require_disk_room
 from etcdmaint.purge.deletion.key_deleter import KeyDeleter
 from etcdmaint.purge.deletion.portions import PendingDeletion
+from etcdmaint.purge.deletion.purged_etcd import has_nospace
+from etcdmaint.purge.deletion.room import PurgeWithinQuota
 from etcdmaint.purge.safety.dependents import Dependents
 from etcdmaint.purge.selection import tombstone_bytes
 from etcdmaint.storage.packed_rows import PackedList
 from etcdmaint.storage.scan import PASSING
 
-_OLD_RELEASE: Final = (
+_OLD_RELEASE_REFUSES: Final = (
     "etcd refuses to compare a revision while its file is at the quota, as releases before 3.4.20 and 3.5.0 "
     "to 3.5.6 do. Raise --quota-backend-bytes on every member, and run this command again."
 )
 # The history that is kept if a rescue has ended NOSPACE meanwhile, and the rest needs a compaction.
-_HISTORY_SECONDS: Final = 75.0
+_DEFAULT_HISTORY_SECONDS: Final = 75.0
 _POLL_SECONDS: Final = 1.0
-_AT_ONCE: Final = 5000
+_OBJECTS_PER_CHUNK: Final = 5000
 _TRANSIENT_REASONS: Final = ("NoSpace", "MemberUnreachable", "NoReader")
 
 
@@ -53,26 +49,16 @@ class _RestFits(Exception):
     """Ends the slow deletion in portions, because the remaining objects now fit at once."""
 
 
-@dataclass
-class KeyPurge(PurgeRoom[KeyDeleter]):
-    """Deletes the `plain` objects first, and then the `owners`.
+@dataclass(kw_only=True)
+class PurgeInEtcd(PurgeWithinQuota):
+    """Deletes the `plain` objects first, and then the `owners`. Begin with `delete`."""
 
-    `owners` have dependents that the garbage collector writes again. `is_full` says whether NOSPACE was armed
-    when it was last read.
-
-    The base class `PurgeRoom` measures etcd and deletes in portions. It has these fields: `deleter` sends
-    the deletions, `_sent` counts them, `_usage` is the last measurement, `_has_owners` says that owners are
-    being deleted, and `_holds_all` that even plain objects need portions.
-
-    `_delete_in_portions` is inherited too. It calls `_send` for each portion, and `compact` when it needs room.
-    """
-
-    result: Purged = field(kw_only=True)
-    is_full: bool = False
-    plain: ObjectsToDelete = field(default_factory=ObjectsToDelete)
+    deleter: KeyDeleter
+    nospace_armed: bool
+    plain: ObjectsToDelete
     owners: ObjectsToDelete = field(default_factory=ObjectsToDelete)
-    # The value of `_sent` at which the current group, `plain` or `owners`, is done.
-    _sent_when_done: int = 0
+    """The objects with dependents that the garbage collector writes again."""
+    _sent_count_after_group: int = 0
     _has_checked_disks: bool = False
     _wait_reason: str = ""
     _next_poll_at: float = 0.0
@@ -80,10 +66,10 @@ class KeyPurge(PurgeRoom[KeyDeleter]):
     @property
     def least_seconds(self) -> float:
         """The minimum time that all deletions take."""
-        return sum(self.deleter.seconds_for(d.number, d.decoded_bytes) for d in self._both)
+        return sum(self.deleter.seconds_for(d.number, d.decoded_bytes) for d in self._groups)
 
     @property
-    def _both(self) -> tuple[ObjectsToDelete, ObjectsToDelete]:
+    def _groups(self) -> tuple[ObjectsToDelete, ObjectsToDelete]:
         return self.plain, self.owners
 
     async def set_owners_apart(self, resource: Resource, dependents: Dependents) -> None:
@@ -102,12 +88,16 @@ class KeyPurge(PurgeRoom[KeyDeleter]):
         self.plain = ObjectsToDelete()
         dependent_sizes = []
         for row in counted.rows.drain():
-            location = self.scope.keyspace.locate(row[1])
+            location = self.etcd.keyspace.locate(row[1])
             if location and not (are_jobs and dependents.owns_pods(location)):
                 sizes = [each.size for each in dependents.written_after(location)]
                 (self.owners if sizes else self.plain).add([row])
                 dependent_sizes += sizes
-        if dependent_sizes and self.is_full and not await self._fit_after_rescue(dependent_sizes):
+        if (
+            dependent_sizes
+            and self.nospace_armed
+            and not await self._fit_after_rescue(dependent_sizes)
+        ):
             self.owners = ObjectsToDelete()
         self.result.with_dependents = counted.number - self.plain.number - self.owners.number
 
@@ -117,41 +107,40 @@ class KeyPurge(PurgeRoom[KeyDeleter]):
             usage = await self._measure()
             # Assume that the rescue shrinks the file to the bytes in use, less the purged objects.
             live = max(0, usage.in_use - self.plain.stored_bytes - self.owners.stored_bytes)
-            # The arguments of QuotaUsage are the bytes in use, the quota, and the bytes by which the file is
-            # below it.
-            return has_room(
-                QuotaUsage(live, usage.quota, usage.quota - live), sum(sizes), len(sizes)
-            )
+            after_rescue = QuotaUsage(in_use=live, quota=usage.quota, spare=usage.quota - live)
+            return has_room(after_rescue, sum(sizes), len(sizes))
         return False
 
     async def check_disks(self) -> list[str]:
         """Raise ClusterNotHealthy if a member's disk has no room for all deletions. Return warnings."""
-        warnings = await self.require_disk(*self._both, in_a_revision=self.deleter.in_a_revision)
-        self._has_checked_disks = self.is_full
+        warnings = await require_disk_room(
+            self.etcd, *self._groups, keys_per_revision=self.deleter.in_a_revision
+        )
+        self._has_checked_disks = self.nospace_armed
         return warnings
 
     async def delete(self) -> None:
         """Delete as many objects as possible, and record in `result` why the rest was not deleted."""
         result = self.result
-        was_full = self.is_full
+        was_armed = self.nospace_armed
         reason = ""
         try:
-            async with console.ProgressLine(self._progress).shown():
-                await self._delete(self.plain)
-                self._has_owners = bool(self.owners.number)
+            async with self.environment.progress_line(self._progress):
+                await self._delete_group(self.plain)
+                self._deletes_owners = bool(self.owners.number)
                 # Only a purge that began under NOSPACE has checked that the dependents fit after a rescue.
-                await self._delete(self.owners, fit_if_full=was_full)
+                await self._delete_group(self.owners, fits_under_nospace=was_armed)
         except SpaceExceeded:
             # Newer releases of etcd accept these deletions even at the quota.
-            reason = _OLD_RELEASE
+            reason = _OLD_RELEASE_REFUSES
         except ClusterNotHealthy as error:
             reason = self._why_deletion_stops(error)
         except EtcdmaintError as error:
-            reason = sentence(error)
+            reason = self.environment.explain(error)
         undeleted = result.to_delete - result.deleted - result.changed - result.unconfirmed
         if reason and undeleted:
             result.failed[reason] += undeleted
-        elif result.deleted and not self.is_full:
+        elif result.deleted and not self.nospace_armed:
             self._advise_shrinking()
 
     def _progress(self) -> str:
@@ -161,35 +150,39 @@ class KeyPurge(PurgeRoom[KeyDeleter]):
         text = f"tried {tried} of {result.to_delete} {result.resource}, deleted {result.deleted}"
         return f"{text}; waiting: {waiting}" if waiting else text
 
-    async def _delete(self, group: ObjectsToDelete, *, fit_if_full: bool = True) -> None:
+    async def _delete_group(
+        self, group: ObjectsToDelete, *, fits_under_nospace: bool = True
+    ) -> None:
         """Delete one group of objects: in large chunks under NOSPACE or if they fit, else in portions.
 
-        Transient errors are retried. Without `fit_if_full`, NOSPACE raises ClusterNotHealthy.
+        Transient errors are retried. Without `fits_under_nospace`, NOSPACE raises ClusterNotHealthy.
 
         Each iteration decides anew. `fits` stays true, without another measurement, until NOSPACE is armed.
         """
         remaining: Iterator[PendingDeletion] = map(self._pending, group.rows.drain())
-        self._sent_when_done = self._sent + group.number
+        self._sent_count_after_group = self._sent_count + group.number
         fits = False
-        while self._sent < self._sent_when_done:
+        while self._sent_count < self._sent_count_after_group:
             try:
                 await self._wait_for_maintenance()
                 await self._read_alarm()
-                if self.is_full and not fit_if_full:
+                if self.nospace_armed and not fits_under_nospace:
                     raise ClusterNotHealthy("NoRoom", "NOSPACE was armed meanwhile.")
-                fits = not self.is_full and (fits or await self._rest_fits())
-                if self.is_full or fits:
+                fits = not self.nospace_armed and (fits or await self._rest_fits())
+                if self.nospace_armed or fits:
                     # The rows are unpacked while etcd works.
-                    await self.deleter.delete(islice(remaining, _AT_ONCE))
-                    self._sent = min(self._sent + _AT_ONCE, self._sent_when_done)
+                    await self.deleter.delete(islice(remaining, _OBJECTS_PER_CHUNK))
+                    self._sent_count = min(
+                        self._sent_count + _OBJECTS_PER_CHUNK, self._sent_count_after_group
+                    )
                     continue
                 objects = PackedList(remaining, PendingDeletion._make)
-                sent_before = self._sent
+                sent_before = self._sent_count
                 try:
-                    await self._delete_in_portions(objects, _AT_ONCE)
+                    await self._delete_in_portions(objects, _OBJECTS_PER_CHUNK)
                 finally:
                     # If the portions have ended early, the next iteration goes on with the unsent objects.
-                    remaining = iter(objects[self._sent - sent_before :])
+                    remaining = iter(objects[self._sent_count - sent_before :])
             except _RestFits:
                 fits = True
             except PASSING as error:
@@ -200,7 +193,7 @@ class KeyPurge(PurgeRoom[KeyDeleter]):
     def _pending(self, row: ObjectRow) -> PendingDeletion:
         """Return the deletion of a row, with the bytes of its tombstone and of its dependents' writes."""
         revision, key, _, decoded, *_ = row
-        location = self.scope.keyspace.locate(key) if self._has_owners else None
+        location = self.etcd.keyspace.locate(key) if self._deletes_owners else None
         dependent_bytes = (
             sum(each.size for each in self._dependents_written_after(location)) if location else 0
         )
@@ -232,37 +225,41 @@ class KeyPurge(PurgeRoom[KeyDeleter]):
         self._next_poll_at = began + 5 * (clock.monotonic() - began)
 
     async def _read_alarm(self) -> None:
-        """Update `is_full`. Check the disks at the first NOSPACE, and allow compactions when it ends."""
-        was_full = self.is_full
-        self.is_full = await has_nospace(self.etcd.cluster, self.etcd.timeout)
-        if self.is_full and not self._has_checked_disks:
+        """Read NOSPACE. Check the disks when it is first seen, and allow compactions when it ends."""
+        was_armed = self.nospace_armed
+        self.nospace_armed = await has_nospace(self.etcd.cluster, self.etcd.timeout)
+        if self.nospace_armed and not self._has_checked_disks:
             await self.check_disks()
-        if was_full and not self.is_full:
-            console.print_note(
+        if was_armed and not self.nospace_armed:
+            self.environment.note(
                 "NOSPACE was disarmed meanwhile. The rest is deleted within the quota"
             )
-            self.history = _HISTORY_SECONDS if self.history is None else self.history
+            self.history_seconds = (
+                _DEFAULT_HISTORY_SECONDS if self.history_seconds is None else self.history_seconds
+            )
 
     async def _rest_fits(self) -> bool:
-        """Return whether the remaining objects can be deleted without portions, and set `_holds_all`.
+        """Return whether the remaining objects can be deleted without portions.
 
         Owners always need portions. Plain objects do not if the quota is unknown.
         """
-        self._holds_all = False
-        if self._has_owners:
+        self._tombstones_need_portions = False
+        if self._deletes_owners:
             return False
         try:
-            self._usage = await self._measure()
+            self._last_usage = await self._measure()
         except ClusterNotHealthy as error:
             if error.reason in _TRANSIENT_REASONS:
                 raise
             return True
         # The tombstones of the unsent objects: with 250 of 1,000 left, a quarter of all tombstone bytes.
         remaining_bytes = (
-            self.plain.tombstone_bytes * (self._sent_when_done - self._sent) // self.plain.number
+            self.plain.tombstone_bytes
+            * (self._sent_count_after_group - self._sent_count)
+            // self.plain.number
         )
-        self._holds_all = tombstones_need_portions(self._usage, remaining_bytes)
-        return not self._holds_all
+        self._tombstones_need_portions = tombstones_need_portions(self._last_usage, remaining_bytes)
+        return not self._tombstones_need_portions
 
     async def compact(self) -> None:
         """Compact etcd. Raise _RestFits if the freed pages have room for all remaining tombstones."""

@@ -1,0 +1,331 @@
+"""Keeps a purge from filling etcd's quota.
+
+A deletion first makes etcd grow. It leaves a tombstone. The API server may also write the object once more, and
+the garbage collector the objects that it owns. Only a compaction frees the space. So a large purge could itself
+arm NOSPACE. Objects that need room are therefore deleted in portions, between which etcd is measured and, if
+the user allows it, compacted.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from abc import ABC, abstractmethod
+from collections.abc import Sequence
+from contextlib import suppress
+from dataclasses import dataclass, replace
+from typing import Final
+
+from etcdmaint.api.names import Resource
+from etcdmaint.clock import SystemClock
+from etcdmaint.compaction.steps.stepped import read_voter_history
+from etcdmaint.compression.resources import Location
+from etcdmaint.errors import ClusterNotHealthy, EtcdError
+from etcdmaint.etcd.types import MemberStatus
+from etcdmaint.health.room.fit import QuotaUsage, has_room, tombstones_need_portions
+from etcdmaint.health.room.quota import NEARLY_FULL
+from etcdmaint.purge.count import ObjectsToDelete
+from etcdmaint.purge.deletion.compaction_count import (
+    CompactionCount,
+    DeletionsNeedingRoom,
+    count_compactions,
+)
+from etcdmaint.purge.deletion.environment import PurgeEnvironment
+from etcdmaint.purge.deletion.garbage_collector import UncollectedDependents
+from etcdmaint.purge.deletion.portions import PendingDeletion, PortionedPurge, PurgeEnd
+from etcdmaint.purge.deletion.purged_etcd import PurgedEtcd, has_nospace
+from etcdmaint.purge.result import PurgeCounts
+from etcdmaint.purge.safety.dependents import Dependent, Dependents
+from etcdmaint.quantities import format_count
+from etcdmaint.storage.room.neighbors import Neighbors
+from etcdmaint.storage.room.portions import COMMIT_SECONDS
+from etcdmaint.storage.room.quota_usage import usage_of
+from etcdmaint.storage.room.value_sizes import ValueSizeSampler
+from etcdmaint.storage.scan import ScanProgress, Span
+from etcdmaint.storage.usage import file_bytes
+
+_WHY_REWRITES_NEED_ROOM: Final = (
+    "The API server writes Pods and objects with finalizers again to delete them"
+)
+_WHY_TOMBSTONES_NEED_ROOM: Final = "etcd keeps a record of each deletion until it is compacted"
+UNDER_NOSPACE: Final = (
+    f"NOSPACE is armed. {_WHY_REWRITES_NEED_ROOM}, which etcd refuses. Stop their writer: its RoleBinding or "
+    "ClusterRoleBinding can still be deleted. Raise --quota-backend-bytes on every member, or purge other "
+    "objects. Then run `etcdmaint rescue`, and this command again."
+)
+# Deleted objects are waited for until none has been removed for so long. A Pod's grace period is 30 s.
+_REMOVAL_PATIENCE_SECONDS: Final = 45.0
+_ADVICE: Final = {
+    PurgeEnd.NO_ROOM: (
+        "A compaction was not enough. Run `etcdmaint defrag`, or {enlarge}. Then run this command again."
+    ),
+    PurgeEnd.NOT_REMOVED: (
+        "No object of the last portion has been removed, so deleting more would free no space. Check that "
+        "the controller of their finalizers runs, and for Pods their kubelet. Then run this command again."
+    ),
+}
+_EVENTS_PLURAL: Final = "events"
+_WORKLOAD_GROUPS: Final = ("apps", "batch")
+_WHY_OWNERS_WAIT: Final = (
+    " Owners are held back too, because the garbage collector deletes their dependents."
+)
+
+
+@dataclass(kw_only=True)
+class PurgeWithinQuota(ABC):
+    """What `api_run.PurgeByApi` and `etcd_run.PurgeInEtcd` share. Each sends the deletions in its own way.
+
+    A subclass passes the objects that need room to `_delete_in_portions`. There `PortionedPurge` chooses the
+    size of each portion, and calls back `usage`, `write`, `is_removed`, `read_neighbors` and `compact`.
+    """
+
+    etcd: PurgedEtcd
+    environment: PurgeEnvironment
+    result: PurgeCounts
+    history_seconds: float | None
+    """How much history a compaction between two portions keeps. With None, etcd is not compacted."""
+    nospace_message: str = UNDER_NOSPACE
+    """What the result says of objects that NOSPACE keeps from being deleted."""
+
+    def __post_init__(self) -> None:
+        self._sampler = ValueSizeSampler(SystemClock())
+        self._last_usage = QuotaUsage()
+        self._ids_reported_absent: set[int] = set()
+        self._sent_count = 0
+        self._sent_count_after_portions = 0
+        # None while etcd is known to have room for all dependents, or they have not been read.
+        self._dependents: Dependents | None = None
+        self._uncollected = UncollectedDependents(self.etcd)
+        # A subclass sets these two. Here they choose the words that explain why deletions have stopped.
+        self._deletes_owners = False
+        self._tombstones_need_portions = False
+
+    async def find_dependents(self, resource: Resource, namespace: str) -> None:
+        """Read the owners of all objects, unless etcd has room to write everything again.
+
+        Raises ClusterNotHealthy if workloads may own more unreadable Pods than etcd has room for.
+        """
+        if resource.plural != _EVENTS_PLURAL:
+            dependents = Dependents(resource.kind, namespace, self.etcd.object_reader)
+            await self.use_dependents(resource, dependents, dependents.spans)
+
+    async def use_dependents(
+        self,
+        resource: Resource,
+        dependents: Dependents,
+        spans_to_scan: tuple[Span, ...] = (),
+        *,
+        all_pods: bool = False,
+    ) -> None:
+        """Count the dependents in later checks for room, unless etcd has room to write everything again.
+
+        `dependents` has those that were read already, and `spans_to_scan` may contain more. With `all_pods`,
+        the owners of all Pods must be known, however much room there is. Raises as `find_dependents`.
+        """
+        usage = None
+        with suppress(ClusterNotHealthy):
+            usage = None if all_pods else await self.usage()
+        # Even a second copy of all that etcd stores would fit, so no dependent can fill it.
+        if usage and has_room(usage, usage.in_use, usage.values.count):
+            return
+        if spans_to_scan:
+            await self.environment.scan(
+                ScanProgress(spans_to_scan), dependents.take, "looking for dependents"
+            )
+        self._dependents = dependents
+        advice = "Encrypted objects need --encryption-config, and KMS v1 also --decrypt-kms"
+        unread_pod_sizes = dependents.unread_pods
+        owns_pods = resource.group in _WORKLOAD_GROUPS or resource.kind == "ReplicationController"
+        if (
+            unread_pod_sizes
+            and owns_pods
+            and not (usage and has_room(usage, sum(unread_pod_sizes), len(unread_pod_sizes)))
+        ):
+            pods = format_count(len(unread_pod_sizes), "Pod", "Pods")
+            why = "" if all_pods else " etcd may have no room to write those again."
+            raise ClusterNotHealthy(
+                "NoRoom",
+                f"nothing was deleted. {pods} could not be read, and may belong to these objects.{why} "
+                f"{advice}",
+            )
+        # Without a scan here, the command's preview has given this warning.
+        if dependents.unread and spans_to_scan:
+            self.environment.note(
+                f"warning: {format_count(dependents.unread, 'object', 'objects')} could not be read. "
+                f"Dependents among them are not counted in the check for room. {advice}"
+            )
+
+    def _dependents_written_after(self, owner: Location) -> list[Dependent]:
+        """Return the dependents that are written again after this owner is deleted."""
+        return self._dependents.written_after(owner) if self._dependents else []
+
+    async def count_compactions(
+        self, found: ObjectsToDelete, rewritten: int = 0
+    ) -> CompactionCount:
+        """Estimate the compactions that the deletion of the objects `found` needs.
+
+        The API server writes `rewritten` of them again. The estimate is empty if no compaction is allowed, or
+        etcd cannot be measured.
+        """
+        if self.history_seconds is None or not found.number:
+            return CompactionCount()
+        try:
+            usage = await self.usage()
+        except (ClusterNotHealthy, EtcdError):
+            return CompactionCount()
+        owners = dependent_bytes = 0
+        for location in found.locations(self.etcd.keyspace) if self._dependents else ():
+            size = sum(each.size for each in self._dependents_written_after(location))
+            owners += bool(size)
+            dependent_bytes += size
+        all_need_room = tombstones_need_portions(usage, found.tombstone_bytes)
+        number = found.number if all_need_room else max(rewritten, owners)
+        tombstone_bytes = found.tombstone_bytes * number // found.number
+        # The size of an average object.
+        size = file_bytes((found.key_bytes + found.stored_bytes) // found.number)
+        needing_room = DeletionsNeedingRoom(
+            number,
+            written=rewritten * size + tombstone_bytes + dependent_bytes,
+            freed=number * size + dependent_bytes,
+            are_owners=bool(owners),
+        )
+        return count_compactions(usage, needing_room, self.history_seconds)
+
+    async def _delete_in_portions(
+        self, objects: Sequence[PendingDeletion], max_portion: int
+    ) -> None:
+        """Delete the objects, at most `max_portion` between two measurements.
+
+        Raises ClusterNotHealthy if the rest has no room, or if that is not known.
+        """
+        self._sent_count_after_portions = self._sent_count + len(objects)
+        patience = min(self.history_seconds or 0.0, _REMOVAL_PATIENCE_SECONDS)
+        # Without the right to compact, counting earlier revisions could only refuse a small purge.
+        uncompacted_revisions = (
+            0
+            if self.history_seconds is None
+            else (await read_voter_history(self.etcd.cluster)).kept
+        )
+        purging = PortionedPurge(
+            objects,
+            self,
+            SystemClock(),
+            patience,
+            _REMOVAL_PATIENCE_SECONDS,
+            history=uncompacted_revisions,
+            most_in_portion=max_portion,
+        )
+        if (end := await purging.run()) is not PurgeEnd.DONE:
+            raise self._no_room_error(_ADVICE[end].format(enlarge=self._last_usage.enlarge))
+
+    def _why_deletion_stops(self, error: ClusterNotHealthy) -> str:
+        """Return the reason that the result gives for the objects that were not deleted."""
+        reason = str(error)
+        if error.reason not in ("NoRoom", "NoSpace", "NoDiskSpace"):
+            reason = (
+                f"it is not known whether etcd has room. {self._why_room_is_needed}, and {error}."
+            )
+        return reason + _WHY_OWNERS_WAIT if self._deletes_owners else reason
+
+    @property
+    def _why_room_is_needed(self) -> str:
+        return (
+            _WHY_TOMBSTONES_NEED_ROOM if self._tombstones_need_portions else _WHY_REWRITES_NEED_ROOM
+        )
+
+    @property
+    def _limit_name(self) -> str:
+        """What limited the file at the last measurement."""
+        return "room on the disk" if self._last_usage.disk else "quota"
+
+    def _advise_shrinking(self) -> None:
+        """Advise a compaction and a defragmentation if the file was nearly full when last measured."""
+        if (file_share := 1 - self._last_usage.spare / self._last_usage.quota) > NEARLY_FULL:
+            self.environment.note(
+                f"etcd's file still takes {file_share:.0%} of its {self._limit_name}. To shrink it, run "
+                "`etcdmaint compact`, and then `etcdmaint defrag`"
+            )
+
+    async def usage(self) -> QuotaUsage:
+        """Measure etcd, and add the bytes that the garbage collector has still to write.
+
+        Raises ClusterNotHealthy under NOSPACE, and if no size or no quota is known.
+        """
+        await self._uncollected.forget_collected()
+        # etcd's sizes show a write only after its next commit.
+        await asyncio.sleep(COMMIT_SECONDS)
+        if await has_nospace(self.etcd.cluster, self.etcd.timeout):
+            raise ClusterNotHealthy("NoSpace", self.nospace_message)
+        sizes = await self._measure()
+        values = await self._sampler.read(self.etcd.cluster, self.etcd.keyspace)
+        self._last_usage = usage = replace(sizes, values=values)
+        pending_bytes = self._uncollected.bytes_to_write
+        return replace(
+            usage, in_use=usage.in_use + pending_bytes, spare=usage.spare - pending_bytes
+        )
+
+    async def _measure(self) -> QuotaUsage:
+        """Measure the members that answer, and warn once of each other one."""
+        cluster = self.etcd.cluster
+        statuses = await cluster.statuses()
+        absent = [m for m in cluster.members if not isinstance(statuses.get(m.id), MemberStatus)]
+        if len(absent) == len(cluster.members):
+            raise ClusterNotHealthy("MemberUnreachable", "no etcd member answers")
+        for member in absent:
+            if member.id not in self._ids_reported_absent:
+                self._ids_reported_absent.add(member.id)
+                self.environment.note(
+                    f"warning: etcd member {member} does not answer. Its room is not checked"
+                )
+        target = self.etcd.target
+        return await usage_of(cluster, statuses, target.quota_bytes, target)
+
+    async def write(self, objects: Sequence[PendingDeletion]) -> None:
+        """Delete one portion, and remember the dependents that the garbage collector will write."""
+        owners = (self.etcd.keyspace.locate(each.key) for each in objects if each.has_dependents)
+        if dependents := [
+            each for at in owners if at for each in self._dependents_written_after(at)
+        ]:
+            await self._uncollected.add(dependents)
+        await self._send(objects)
+        self._sent_count += len(objects)
+
+    @abstractmethod
+    async def _send(self, objects: Sequence[PendingDeletion]) -> None:
+        """Delete these objects."""
+
+    @abstractmethod
+    async def is_removed(self, deleted: PendingDeletion) -> bool:
+        """Whether etcd no longer has this object."""
+
+    async def read_neighbors(self, neighbors: Neighbors) -> None:
+        """Scan all of etcd into `neighbors`, which estimates what a compaction copies."""
+        await self.environment.scan(
+            ScanProgress(), neighbors.take, "measuring what a compaction copies"
+        )
+
+    async def compact(self) -> None:
+        """Wait for the garbage collector, and compact etcd. Raise ClusterNotHealthy if that is not allowed."""
+        if self.history_seconds is None:
+            raise self._no_room_error(
+                "Run the same command with --history=75s, which deletes them in batches and compacts "
+                f"between those. Or {self._last_usage.enlarge}."
+            )
+        if self._uncollected:
+            self.environment.note("waiting for the garbage collector to delete dependents")
+            await self._uncollected.wait()
+        unsent = self._sent_count_after_portions - self._sent_count
+        self.environment.note(
+            f"{format_count(unsent, 'object is', 'objects are')} left, and etcd uses "
+            f"{self._last_usage.share():.0%} of its {self._limit_name}: waiting for a compaction"
+        )
+        await self.environment.compact(self.history_seconds)
+
+    def _no_room_error(self, advice: str) -> ClusterNotHealthy:
+        """Return the error for deletions that do not fit, with the last measurement and this advice."""
+        usage = self._last_usage
+        if self._uncollected:
+            due = format_count(len(self._uncollected), "dependent", "dependents")
+            advice = f"The garbage collector has still to delete {due}. {advice}"
+        return ClusterNotHealthy(
+            "NoRoom", f"etcd has no room. {self._why_room_is_needed}. {usage.shortage}. {advice}"
+        )
