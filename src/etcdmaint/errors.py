@@ -127,7 +127,7 @@ class EtcdError(EtcdmaintError):
     """An RPC to etcd failed.
 
     `code` is the name of the gRPC status, such as `UNAVAILABLE`. `details` is etcd's own text, and never text
-    from a peer that is not etcd. `endpoint` is the address that was called. `observed` is what the connection
+    from a peer that is not etcd. `endpoint` is the address that was called. `unreachable_reason` is what the connection
     showed, if the class does not say it: `etcd.reachability.why_unreachable` reads it.
     """
 
@@ -140,13 +140,13 @@ class EtcdError(EtcdmaintError):
         code: str = "",
         details: str = "",
         endpoint: str = "",
-        observed: str = "",
+        unreachable_reason: str = "",
     ) -> None:
         super().__init__(message)
         self.code = code
         self.details = details
         self.endpoint = endpoint
-        self.observed = observed
+        self.unreachable_reason = unreachable_reason
 
 
 class MemberUnreachable(EtcdError, retryable=True):

@@ -14,17 +14,17 @@ from typing import BinaryIO
 
 from etcdmaint.errors import InvalidInput
 
-MOST_OF_A_FILE = 4 << 20
+MAX_FILE_BYTES = 4 << 20
 """The size limit of a configuration, certificates or an address map. A Kubernetes object's is 1.5 MiB."""
-MOST_UNPACKED = 16 << 30
+MAX_UNPACKED_BYTES = 16 << 30
 """The size limit of an unpacked database: twice the largest quota that etcd recommends."""
-MOST_OF_A_VALUE = 16 << 20
+MAX_VALUE_BYTES = 16 << 20
 """The size limit of one value. etcd accepts 1.5 MiB by default, and advises against more than 10 MiB."""
 NOT_TEXT = "is not UTF-8 text: it is binary, or saved in another encoding"
 """The fault of a file that cannot be decoded."""
 
 
-def as_text(data: bytes, *, field: str, name: str = "") -> str:
+def decode_utf8(data: bytes, *, field: str, name: str = "") -> str:
     """Decode UTF-8, with or without a byte order mark. Raises InvalidInput as `read_whole` does."""
     # The error is not chained, because it holds the bytes, which may be a secret.
     with suppress(UnicodeDecodeError):
@@ -35,7 +35,7 @@ def as_text(data: bytes, *, field: str, name: str = "") -> str:
 
 
 @contextmanager
-def naming(path: Path) -> Iterator[None]:
+def prefix_errors_with_path(path: Path) -> Iterator[None]:
     """Begin the message of an InvalidInput with the file's name. Its `field` and `fault` do not change."""
     try:
         yield
@@ -45,9 +45,9 @@ def naming(path: Path) -> Iterator[None]:
 
 
 def read_whole(
-    source: Path | BinaryIO, *, field: str, most: int = MOST_OF_A_FILE, name: str = ""
+    source: Path | BinaryIO, *, field: str, max_bytes: int = MAX_FILE_BYTES, name: str = ""
 ) -> bytes:
-    """Read all of a file, or of a stream such as standard input, if it has at most `most` bytes.
+    """Read all of a file, or of a stream such as standard input, if it has at most `max_bytes` bytes.
 
     Raises InvalidInput if it is larger or cannot be read. `field` or `name` identifies the file in that error.
     """
@@ -55,17 +55,17 @@ def read_whole(
     try:
         if isinstance(source, Path):
             with source.open("rb") as file:
-                data = file.read(most + 1)
+                data = file.read(max_bytes + 1)
         else:
-            data = source.read(most + 1)
+            data = source.read(max_bytes + 1)
     except OSError as error:
         raise InvalidInput(field, f"{subject}cannot be read: {error.strerror}") from error
     except ValueError:
         # No path holds a NUL.
         raise InvalidInput(field, f"{subject}cannot be read: it is no name of a file") from None
-    if len(data) > most:
+    if len(data) > max_bytes:
         raise InvalidInput(
-            field, f"{subject}is larger than {most >> 20} MiB, and not read any further"
+            field, f"{subject}is larger than {max_bytes >> 20} MiB, and not read any further"
         )
     return data
 
@@ -75,5 +75,5 @@ def read_pem(path: str, *, field: str) -> bytes:
     data = read_whole(Path(path), field=field, name=path)
     if b"-----BEGIN" not in data:
         # An editor may show PEM all the same, so name the encoding if that is the cause.
-        as_text(data, field=field, name=path)
+        decode_utf8(data, field=field, name=path)
     return data.removeprefix(codecs.BOM_UTF8)

@@ -16,7 +16,7 @@ from fractions import Fraction
 
 from etcdmaint.errors import InvalidInput
 
-MAX_BYTES = 2**63 - 1
+MAX_INT64 = 2**63 - 1
 """The largest int64. It limits sizes in bytes and durations in nanoseconds, as in Kubernetes and Go."""
 
 _QUANTITY = re.compile(
@@ -56,11 +56,11 @@ def parse_quantity(value: str | int, field: str = "") -> Decimal:
     Source: k8s.io/apimachinery/pkg/api/resource, ParseQuantity.
     """
     if isinstance(value, int) and not isinstance(value, bool):
-        if abs(value) > MAX_BYTES:
+        if abs(value) > MAX_INT64:
             raise InvalidInput(field, "is too large: the most is 2^63-1")
         return Decimal(value)
     if not isinstance(value, str):
-        raise InvalidInput(field, f"must be a quantity such as 200Mi, not {kind(value)}")
+        raise InvalidInput(field, f"must be a quantity such as 200Mi, not {json_type_name(value)}")
     match = _QUANTITY.fullmatch(value) if len(value) <= _MAX_LENGTH else None
     if match is None:
         raise InvalidInput(
@@ -85,7 +85,7 @@ def parse_bytes(value: str | int, field: str = "") -> int:
     Raises InvalidInput, also for what no 64-bit size can hold.
     """
     size = parse_quantity(value, field)
-    if abs(size) > MAX_BYTES:
+    if abs(size) > MAX_INT64:
         raise InvalidInput(field, f"{quoted(value)} is too large: the most is 2^63-1 bytes")
     return int(size.to_integral_value(rounding=decimal.ROUND_CEILING))
 
@@ -98,7 +98,7 @@ def size_or_none(value: object) -> int | None:
         return None
 
 
-def mistaken_unit(value: object) -> str:
+def explain_mistaken_unit(value: object) -> str:
     """Explain a size such as `200m`, which is a valid quantity but not megabytes; "" for any other."""
     match = _QUANTITY.fullmatch(value) if isinstance(value, str) else None
     if match is None or (size := parse_quantity(match[0])) <= 0:
@@ -116,7 +116,7 @@ def parse_host_size(value: str | int) -> int:
     if size < _BINARY["Mi"]:
         amount = f"only {format_count(size, 'byte')}" if size > 0 else "not greater than 0"
         fault = f"{quoted(value)} is {amount}: write a size such as 512Mi or 8Gi"
-        raise InvalidInput("", mistaken_unit(value) or fault)
+        raise InvalidInput("", explain_mistaken_unit(value) or fault)
     return size
 
 
@@ -143,12 +143,12 @@ def format_size(size: int) -> str:
     return f"{size}B" if abs(size) < 1024 else format_bytes(size)
 
 
-def format_list(names: Iterable[str], most: int = 5) -> str:
-    """Join up to `most` names: `a, b, c and 97 more`. A single further name is listed, and not counted."""
+def format_list(names: Iterable[str], max_names: int = 5) -> str:
+    """Join up to `max_names` names: `a, b, c and 97 more`. A single further name is listed, and not counted."""
     listed = list(names)
-    if len(listed) <= most + 1:
+    if len(listed) <= max_names + 1:
         return ", ".join(listed)
-    return f"{', '.join(listed[:most])} and {len(listed) - most} more"
+    return f"{', '.join(listed[:max_names])} and {len(listed) - max_names} more"
 
 
 def format_count(number: int, singular: str, plural: str = "") -> str:
@@ -156,7 +156,9 @@ def format_count(number: int, singular: str, plural: str = "") -> str:
     return f"{number} {singular if number == 1 else plural or singular + 's'}"
 
 
-def format_part(part: int, whole: int, noun: str, singular: str = "", plural: str = "") -> str:
+def format_part_of_whole(
+    part: int, whole: int, noun: str, singular: str = "", plural: str = ""
+) -> str:
     """Format `1 of 3 members answers`. The noun agrees with the whole, and the verb with the part."""
     return f"{part} of {format_count(whole, noun)} {singular if part == 1 else plural}".rstrip()
 
@@ -164,7 +166,7 @@ def format_part(part: int, whole: int, noun: str, singular: str = "", plural: st
 def parse_percent(value: str, field: str = "") -> Fraction:
     """Parse a whole percentage from `1%` to `99%` as a fraction. Raises InvalidInput."""
     if not isinstance(value, str):
-        raise InvalidInput(field, f"must be a percentage such as 80%, not {kind(value)}")
+        raise InvalidInput(field, f"must be a percentage such as 80%, not {json_type_name(value)}")
     if value == "100%":
         raise InvalidInput(field, "must be at most 99%, because 100% can never be exceeded")
     match = _PERCENT.fullmatch(value)
@@ -179,14 +181,14 @@ def parse_duration(text: str, field: str = "") -> float:
     Raises InvalidInput. Source: Go's time.ParseDuration, to the nanosecond.
     """
     if not isinstance(text, str):
-        raise InvalidInput(field, f"must be a duration such as 5m, not {kind(text)}")
+        raise InvalidInput(field, f"must be a duration such as 5m, not {json_type_name(text)}")
     if len(text) > _MAX_LENGTH or not _DURATION.fullmatch(text):
         raise InvalidInput(
             field,
             f"{quoted(text)} is not a duration such as 5m or 1h30m; its units are ns, us, ms, s, m and h",
         )
     total = sum(int(Fraction(number) * _NANOSECONDS[unit]) for number, unit in _TERMS.findall(text))
-    if total > MAX_BYTES:
+    if total > MAX_INT64:
         raise InvalidInput(field, f"{quoted(text)} is too long: the most is about 292 years")
     return (-total if text.startswith("-") else total) / 10**9
 
@@ -220,10 +222,10 @@ def quoted(value: object) -> str:
         return ascii(value) if len(value) <= 48 else f"{value[:44]!a} and so on"
     if isinstance(value, int) and not isinstance(value, bool) and abs(value) < 10**20:
         return str(value)
-    return kind(value)
+    return json_type_name(value)
 
 
-def kind(value: object) -> str:
+def json_type_name(value: object) -> str:
     """Name the JSON type of a value for an error message, such as "a number"."""
     if value is None:
         return "null"

@@ -15,7 +15,7 @@ from typing import Any, Final
 import yaml
 from yaml.reader import ReaderError
 
-from etcdmaint.files import MOST_OF_A_FILE
+from etcdmaint.files import MAX_FILE_BYTES
 
 # A configuration of a thousand entries has a tenth of these.
 _MAX_VALUES: Final = 100_000
@@ -115,8 +115,8 @@ def _check_documents(data: bytes | str, loader: Any, *, stored: bool) -> Iterato
     `anchors` has the extent of each anchored node, and `parents` that of each collection that is still open.
     `aliased` sums up what all aliases expand to.
     """
-    if len(data) > MOST_OF_A_FILE and not stored:
-        raise UnreadableYaml(f"is larger than {MOST_OF_A_FILE >> 20} MiB")
+    if len(data) > MAX_FILE_BYTES and not stored:
+        raise UnreadableYaml(f"is larger than {MAX_FILE_BYTES >> 20} MiB")
     values = 0
     aliased = _Extent()
     max_values = max(_MAX_VALUES, len(data) // _BYTES_PER_VALUE)
@@ -149,5 +149,5 @@ def _check_documents(data: bytes | str, loader: Any, *, stored: bool) -> Iterato
             raise UnreadableYaml("is nested too deeply", line)
         if values > max_values and not stored:
             raise UnreadableYaml("has too many values", line)
-        if aliased.values > _MAX_VALUES or aliased.characters > MOST_OF_A_FILE:
+        if aliased.values > _MAX_VALUES or aliased.characters > MAX_FILE_BYTES:
             raise UnreadableYaml("has too many values behind its aliases")

@@ -127,7 +127,7 @@ def test_every_field_that_a_run_records_is_kept(plane: ControlPlane, namespace: 
     status = {**FULL.to_wire(), "conditions": [CONDITION]}
     written = write_status(plane, DEFRAG, namespace, status)
     assert written["status"] == {**status, "observedGeneration": 0}
-    assert EtcdDefragStatus.of(written).members == FULL.members
+    assert EtcdDefragStatus.from_object(written).members == FULL.members
 
 
 def test_every_field_that_is_measured_is_kept(plane: ControlPlane, namespace: str) -> None:

@@ -148,7 +148,7 @@ def patch_status(plane: ControlPlane, status: dict[str, Any]) -> dict[str, Any]:
 def test_a_record_through_the_older_crd_keeps_what_both_have(older: ControlPlane) -> None:
     create(older, {"clusterRef": REF})
     status = {**FULL.to_wire(), "conditions": []}
-    (row,) = EtcdDefragStatus.of(patch_status(older, status)).members
+    (row,) = EtcdDefragStatus.from_object(patch_status(older, status)).members
     assert row.member_id is None
     assert (row.name, row.outcome, row.reason) == ("etcd-0", "Pending", "InFlight")
     assert row.db_size_before == FULL.members[0].db_size_before

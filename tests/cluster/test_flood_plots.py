@@ -65,7 +65,7 @@ def watch(scene, outcome, seconds, done):
     """Note the brakes, the Events and NOSPACE for at most so many seconds."""
     since, end, stored = {}, time.monotonic() + seconds, {}
     while True:
-        now, brakes = time.monotonic(), [Brake.of(each) for each in scene.brakes()]
+        now, brakes = time.monotonic(), [Brake.from_object(each) for each in scene.brakes()]
         outcome.scopes |= {each.scope for each in brakes}
         outcome.full |= is_full(scene.etcd)
         told = outcome.told_at or any(

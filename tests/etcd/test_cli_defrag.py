@@ -11,7 +11,7 @@ from typing import Any
 
 import pytest
 
-from etcdmaint.api.vocabulary import Severity
+from etcdmaint.api.vocabulary import EventSeverity
 from etcdmaint.cli.defrag.run import TerminalRun
 from etcdmaint.health import versions
 from tests.controlplane.etcd import EtcdCluster
@@ -188,7 +188,7 @@ def test_waiting_outlasts_a_member_that_comes_back(
     back = threading.Thread(target=gone.start)
     tell = TerminalRun.event
 
-    def event(self: TerminalRun, severity: Severity, reason: str, message: str) -> None:
+    def event(self: TerminalRun, severity: EventSeverity, reason: str, message: str) -> None:
         tell(self, severity, reason, message)
         if reason == "DefragDeferred" and back.ident is None:
             back.start()

@@ -11,7 +11,7 @@ import pytest
 
 import etcdmaint
 from etcdmaint.errors import InvalidInput
-from etcdmaint.files import naming
+from etcdmaint.files import prefix_errors_with_path
 from etcdmaint.health.consistency import Difference
 from etcdmaint.health.room.fit import QuotaUsage
 
@@ -61,7 +61,7 @@ def test_every_error_keeps_its_class_message_fields_and_notes(classes, way):
 
 @pytest.mark.parametrize("way", WAYS)
 def test_a_message_that_was_added_to_is_kept(way):
-    with pytest.raises(InvalidInput) as raised, naming(Path("policy.yaml")):
+    with pytest.raises(InvalidInput) as raised, prefix_errors_with_path(Path("policy.yaml")):
         raise InvalidInput("kind", "is wrong")
     again = WAYS[way](raised.value)
     assert (str(again), again.field) == ("policy.yaml: kind: is wrong", "kind")

@@ -9,7 +9,7 @@ import pytest
 
 from etcdmaint.errors import InvalidInput
 from etcdmaint.etcd.endpoint import AddressMap
-from etcdmaint.files import MOST_OF_A_FILE, read_whole
+from etcdmaint.files import MAX_FILE_BYTES, read_whole
 from etcdmaint.kube.auth.access import load_access
 
 ENDLESS = Path("/dev/zero")
@@ -18,15 +18,15 @@ ENDLESS = Path("/dev/zero")
 def test_a_file_is_read_to_its_last_byte(tmp_path: Path) -> None:
     path = tmp_path / "file"
     path.write_bytes(b"\0" * 10 + b"\n")
-    assert read_whole(path, field="--x", most=11) == b"\0" * 10 + b"\n"
-    assert read_whole(io.BytesIO(b"ab"), field="--x", most=2) == b"ab"
+    assert read_whole(path, field="--x", max_bytes=11) == b"\0" * 10 + b"\n"
+    assert read_whole(io.BytesIO(b"ab"), field="--x", max_bytes=2) == b"ab"
 
 
 @pytest.mark.parametrize(
     ("source", "told"),
     [
         (ENDLESS, "--x: the-name is larger than 4 MiB"),
-        (io.BytesIO(bytes(MOST_OF_A_FILE + 1)), "--x: the-name is larger than 4 MiB"),
+        (io.BytesIO(bytes(MAX_FILE_BYTES + 1)), "--x: the-name is larger than 4 MiB"),
         (Path("/nowhere/at/all"), "--x: the-name cannot be read: No such file"),
         (Path("/"), "--x: the-name cannot be read: Is a directory"),
         (Path("a\0b"), "--x: the-name cannot be read: it is no name"),

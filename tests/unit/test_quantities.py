@@ -17,11 +17,11 @@ from hypothesis import strategies as st
 
 from etcdmaint.errors import InvalidInput
 from etcdmaint.quantities import (
-    MAX_BYTES,
+    MAX_INT64,
     format_bytes,
     format_duration,
     format_list,
-    format_part,
+    format_part_of_whole,
     format_size,
     parse_bytes,
     parse_duration,
@@ -71,8 +71,8 @@ def test_durations_are_as_long_as_go_says() -> None:
         ("-1.5Ki", -1536),
         ("0", 0),
         ("7Ei", 7 * 2**60),
-        ("9223372036854775807", MAX_BYTES),
-        (MAX_BYTES, MAX_BYTES),
+        ("9223372036854775807", MAX_INT64),
+        (MAX_INT64, MAX_INT64),
     ],
 )
 def test_a_part_of_a_byte_counts_as_a_byte(text: str | int, size: int) -> None:
@@ -163,7 +163,7 @@ def test_any_text_is_a_quantity_or_refused(text: str) -> None:
     except InvalidInput:
         return
     assert re.fullmatch(r"[0-9.+\-a-zA-Z]+", text, re.ASCII)
-    assert abs(size) <= MAX_BYTES
+    assert abs(size) <= MAX_INT64
 
 
 @given(st.from_regex(r"\A[+-]?[0-9]{1,5}(\.[0-9]{1,8})?([KMGT]i|[numkMGT]|e-?[0-9])?\Z"))
@@ -206,7 +206,7 @@ def test_a_size_in_a_sentence_always_has_a_unit(size: int, text: str) -> None:
     ("names", "text"), [("", ""), ("abc", "a, b, c"), ("abcd", "a, b and 2 more")]
 )
 def test_a_long_list_ends_with_the_number_of_the_others(names: str, text: str) -> None:
-    assert format_list(names, most=2) == text
+    assert format_list(names, max_names=2) == text
 
 
 @given(st.integers(-(2**62), 2**62))
@@ -269,6 +269,6 @@ def test_a_written_duration_is_read_back_to_the_millisecond(milliseconds: int) -
 
 
 def test_the_noun_agrees_with_the_whole_and_the_verb_with_the_part():
-    assert format_part(1, 1, "member") == "1 of 1 member"
-    assert format_part(1, 3, "member", "votes", "vote") == "1 of 3 members votes"
-    assert format_part(2, 3, "member", "votes", "vote") == "2 of 3 members vote"
+    assert format_part_of_whole(1, 1, "member") == "1 of 1 member"
+    assert format_part_of_whole(1, 3, "member", "votes", "vote") == "1 of 3 members votes"
+    assert format_part_of_whole(2, 3, "member", "votes", "vote") == "2 of 3 members vote"

@@ -16,14 +16,14 @@ from datetime import UTC, datetime
 from typing import Any, Final
 
 from etcdmaint.api.names import ETCDMAINT_GROUP, ETCDMAINT_VERSION, Resource
-from etcdmaint.api.objects import part_of
+from etcdmaint.api.objects import nested_mapping
 
 ETCD_BRAKES: Final = Resource(
     ETCDMAINT_GROUP, ETCDMAINT_VERSION, "etcdbrakes", "EtcdBrake", namespaced=False
 )
-BRAKE_POLICY: Final = "etcdmaint-brake"
+BRAKE_POLICY_NAME: Final = "etcdmaint-brake"
 """The name of the ValidatingAdmissionPolicy, and of its binding."""
-INSTALL_POLICY: Final = (
+INSTALL_POLICY_COMMAND: Final = (
     "helm upgrade etcdmaint CHART -n etcdmaint --reuse-values --set brake.enabled=true"
 )
 
@@ -69,7 +69,7 @@ class BrakeScope:
     manager: str = ""
 
     @classmethod
-    def of_writer(cls, resource: str, namespace: str, writer: str) -> BrakeScope:
+    def for_writer(cls, resource: str, namespace: str, writer: str) -> BrakeScope:
         """Return the narrowest scope for a writer that was found in stored objects.
 
         The writer becomes the field manager, unless it is an owner (Kind/name) or everyone writes the resource.
@@ -87,7 +87,7 @@ class BrakeScope:
         return " ".join(filter(None, parts))
 
     @property
-    def stored_as(self) -> tuple[str, str]:
+    def group_and_plural(self) -> tuple[str, str]:
         """The API group and the plural."""
         plural, _, group = self.resource.partition(".")
         return group, plural
@@ -95,7 +95,7 @@ class BrakeScope:
     @property
     def is_exempt(self) -> bool:
         """Whether the admission policy always exempts this resource or namespace."""
-        group, plural = self.stored_as
+        group, plural = self.group_and_plural
         excluded = {plural, "*"} & set(NEVER_BRAKED.get(group, ()))
         is_brake_resource = (group, plural) == (ETCD_BRAKES.group, ETCD_BRAKES.plural)
         return bool(excluded) or is_brake_resource or self.namespace == "kube-system"
@@ -104,7 +104,7 @@ class BrakeScope:
     def name(self) -> str:
         """An object name that differs for each scope."""
         digest = hashlib.sha256(repr(tuple(asdict(self).values())).encode()).hexdigest()
-        return f"{self.stored_as[1][:40].rstrip('-')}-{digest[:6]}"
+        return f"{self.group_and_plural[1][:40].rstrip('-')}-{digest[:6]}"
 
     def flags(self, prefix: str = "--") -> list[str]:
         """Return the flags of a command that select this scope, without the resource."""
@@ -118,14 +118,16 @@ class BrakeScope:
         return is_wide and not self.user
 
     @property
-    def advised(self) -> BrakeScope:
+    def with_user_placeholder(self) -> BrakeScope:
         """This scope, with a placeholder where a person has to name the user."""
         return replace(self, user="USER") if self.lacks_user else self
 
     @property
     def command(self) -> str:
         """The command to advise for such a brake."""
-        return shlex.join(["etcdmaint", "brake", self.resource, *self.advised.flags()])
+        return shlex.join(
+            ["etcdmaint", "brake", self.resource, *self.with_user_placeholder.flags()]
+        )
 
 
 @dataclass(frozen=True, slots=True)
@@ -140,7 +142,7 @@ class Brake:
     after_rescue: bool = False
 
     @classmethod
-    def of(cls, obj: Mapping[str, Any]) -> Brake:
+    def from_object(cls, obj: Mapping[str, Any]) -> Brake:
         """Read an object that the CRD has admitted."""
         spec = obj["spec"]
         metadata = obj["metadata"]
@@ -154,18 +156,18 @@ class Brake:
             BrakeScope(*fields),
             until,
             spec.get("reason", ""),
-            automatic=_AUTOMATIC_LABEL in part_of(metadata, "labels"),
-            after_rescue=_AFTER_RESCUE_ANNOTATION in part_of(metadata, "annotations"),
+            automatic=_AUTOMATIC_LABEL in nested_mapping(metadata, "labels"),
+            after_rescue=_AFTER_RESCUE_ANNOTATION in nested_mapping(metadata, "annotations"),
         )
 
     @property
-    def ends(self) -> str:
+    def until_rfc3339(self) -> str:
         """`until`, as Kubernetes writes times."""
         return self.until.astimezone(UTC).strftime("%Y-%m-%dT%H:%M:%SZ")
 
     def to_wire(self) -> dict[str, Any]:
         """Return the object as the Kubernetes API takes it."""
-        spec = {**asdict(self.scope), "until": self.ends, "reason": self.reason}
+        spec = {**asdict(self.scope), "until": self.until_rfc3339, "reason": self.reason}
         return {
             "apiVersion": ETCD_BRAKES.api_version,
             "kind": ETCD_BRAKES.kind,

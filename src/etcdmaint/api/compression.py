@@ -6,7 +6,7 @@ deliberately has no field that would show how well one resource compresses.
 
 A *gateway* is a proxy between an API server and etcd that compresses and decompresses values.
 
-`readable(Model, key)` validates a list of rows. It drops those that are invalid, or repeat an earlier `key`.
+`valid_unique_rows(Model, key)` validates a list of rows. It drops those that are invalid, or repeat an earlier `key`.
 """
 
 from __future__ import annotations
@@ -17,13 +17,21 @@ from typing import Annotated, Final
 from pydantic import BeforeValidator, Field
 
 from etcdmaint.api.defrag import ClusterRef
-from etcdmaint.api.fields import AS_TUPLE, Count, Int64, MemberId, Time, Word, parse_interval
+from etcdmaint.api.fields import (
+    AS_TUPLE,
+    EnumValue,
+    Int64,
+    MemberId,
+    NonNegativeInt64,
+    Time,
+    parse_interval,
+)
 from etcdmaint.api.metadata import CustomResource, ResourceStatus
 from etcdmaint.api.names import ETCDMAINT_GROUP, ETCDMAINT_VERSION, Resource
-from etcdmaint.api.schema import Spec, Status, readable
+from etcdmaint.api.schema import SpecModel, StatusModel, valid_unique_rows
 from etcdmaint.api.vocabulary import CompressionStage
 from etcdmaint.errors import InvalidInput
-from etcdmaint.quantities import kind, parse_bytes, quoted
+from etcdmaint.quantities import json_type_name, parse_bytes, quoted
 
 COMPRESSIONS: Final = Resource(
     ETCDMAINT_GROUP,
@@ -34,7 +42,7 @@ COMPRESSIONS: Final = Resource(
 
 
 DEFAULT_AUDIT_INTERVAL: Final = 24 * 3600.0
-DEFAULT_AUDIT_RATE: Final = 20 << 20
+DEFAULT_AUDIT_BYTES_PER_SECOND: Final = 20 << 20
 MIN_AUDIT_INTERVAL: Final = 60.0
 MAX_AUDIT_INTERVAL: Final = 8760 * 3600.0
 MIN_AUDIT_RATE: Final = 64 << 10
@@ -58,11 +66,13 @@ def _audit_rate(value: object) -> int:
 
 def _min_size(value: object) -> object:
     if isinstance(value, bool) or not isinstance(value, int | str):
-        raise InvalidInput("", f"must be a number of bytes such as 512 or 1Ki, not {kind(value)}")
+        raise InvalidInput(
+            "", f"must be a number of bytes such as 512 or 1Ki, not {json_type_name(value)}"
+        )
     return value
 
 
-class EntrySpec(Spec):
+class EntrySpec(SpecModel):
     """One entry of the policy, as it was written. No defaults are filled in."""
 
     resources: Annotated[tuple[str, ...], AS_TUPLE, Field(min_length=1, max_length=MAX_SELECTORS)]
@@ -72,14 +82,14 @@ class EntrySpec(Spec):
     """Eager or OnWrite: whether a change of policy is to reach the values that are stored already."""
 
 
-class AuditSpec(Spec):
+class AuditSpec(SpecModel):
     """The schedule of the *audit*, which reads and counts all stored values. An `interval` of 0 is off."""
 
     interval: Annotated[float, BeforeValidator(_audit_interval)] = DEFAULT_AUDIT_INTERVAL
-    bytes_per_second: Annotated[int, BeforeValidator(_audit_rate)] = DEFAULT_AUDIT_RATE
+    bytes_per_second: Annotated[int, BeforeValidator(_audit_rate)] = DEFAULT_AUDIT_BYTES_PER_SECOND
 
 
-class GatewaySpec(Spec):
+class GatewaySpec(SpecModel):
     """Turns on the gateways, etcdmaint's compressing proxies in front of etcd.
 
     They test the compression of the resources that the entries select by name, and store those in `compress`
@@ -89,17 +99,17 @@ class GatewaySpec(Spec):
     compress: Annotated[tuple[str, ...], AS_TUPLE, Field(max_length=MAX_ENTRIES)] = ()
 
 
-class MigrationSpec(Spec):
+class MigrationSpec(SpecModel):
     """Whether stored objects are rewritten once all API servers have loaded the policy."""
 
     enabled: bool = False
 
 
-class StorageCompressionSpec(Spec):
+class StorageCompressionSpec(SpecModel):
     """The compression policy, the etcd that it is for, and the settings of its rollout and audit."""
 
     cluster_ref: ClusterRef | None = None
-    stage: Word[CompressionStage] = CompressionStage.ALPHA
+    stage: EnumValue[CompressionStage] = CompressionStage.ALPHA
     """The maturity stage of KEP-6264, which decides the fields that the policy file may have."""
     resources: Annotated[tuple[EntrySpec, ...], AS_TUPLE, Field(max_length=MAX_ENTRIES)] = ()
     audit: AuditSpec = Field(default_factory=AuditSpec)
@@ -107,7 +117,7 @@ class StorageCompressionSpec(Spec):
     migration: MigrationSpec = Field(default_factory=MigrationSpec)
 
 
-class ApiServerStatus(Status):
+class ApiServerStatus(StatusModel):
     """The versions that the API server reports."""
 
     version: str | None = None
@@ -115,20 +125,20 @@ class ApiServerStatus(Status):
     min_compatibility: str | None = None
 
 
-class FormCount(Status):
+class FormCount(StatusModel):
     """How many values are stored in one form. `bytes` is set only where it may be disclosed."""
 
     form: Annotated[str, Field(min_length=1)]
-    values: Count = 0
-    bytes: Count | None = None
+    values: NonNegativeInt64 = 0
+    bytes: NonNegativeInt64 | None = None
 
 
-class EncryptionCount(Status):
+class EncryptionCount(StatusModel):
     """How many values name this provider and key."""
 
     provider: str
     key_name: str
-    values: Count = 0
+    values: NonNegativeInt64 = 0
 
     @property
     def names(self) -> tuple[str, str]:
@@ -136,16 +146,16 @@ class EncryptionCount(Status):
         return self.provider, self.key_name
 
 
-class ResourceCount(Status):
+class ResourceCount(StatusModel):
     """How many values a resource has, by form; never how large they are."""
 
     resource: Annotated[str, Field(min_length=1)]
-    values: Count = 0
-    damaged: Count | None = None
-    forms: dict[str, Count] = Field(default_factory=dict)
+    values: NonNegativeInt64 = 0
+    damaged: NonNegativeInt64 | None = None
+    forms: dict[str, NonNegativeInt64] = Field(default_factory=dict)
 
 
-class AuditStatus(Status):
+class AuditStatus(StatusModel):
     """The result of the last audit, which reads and counts all stored values.
 
     `consistent` means that everything was read at one revision. `reversible` means that the quota has room to
@@ -158,18 +168,22 @@ class AuditStatus(Status):
     first_revision: Int64 | None = None
     last_revision: Int64 | None = None
     consistent: bool | None = None
-    values: Count | None = None
-    damaged: Count | None = None
+    values: NonNegativeInt64 | None = None
+    damaged: NonNegativeInt64 | None = None
     reversible: bool | None = None
-    saved_bytes: Count | None = None
+    saved_bytes: NonNegativeInt64 | None = None
     saved: str | None = None
     uncompressed: Annotated[tuple[str, ...], AS_TUPLE] | None = None
-    forms: Annotated[tuple[FormCount, ...], readable(FormCount, "form")] = ()
-    encryption: Annotated[tuple[EncryptionCount, ...], readable(EncryptionCount, "names")] = ()
-    resources: Annotated[tuple[ResourceCount, ...], readable(ResourceCount, "resource")] = ()
+    forms: Annotated[tuple[FormCount, ...], valid_unique_rows(FormCount, "form")] = ()
+    encryption: Annotated[
+        tuple[EncryptionCount, ...], valid_unique_rows(EncryptionCount, "names")
+    ] = ()
+    resources: Annotated[
+        tuple[ResourceCount, ...], valid_unique_rows(ResourceCount, "resource")
+    ] = ()
 
 
-class GatewayRow(Status):
+class GatewayRow(StatusModel):
     """One gateway that runs, and the policy that it applies."""
 
     name: Annotated[str, Field(min_length=1)]
@@ -177,7 +191,7 @@ class GatewayRow(Status):
     policy_revision: Int64 | None = None
 
 
-class GatewaysStatus(Status):
+class GatewaysStatus(StatusModel):
     """The gateways' policy, and how many API servers reach etcd through a gateway.
 
     `verified` and `compressed` are the resources in the policy that is stored in etcd. `api_servers` counts all
@@ -189,13 +203,13 @@ class GatewaysStatus(Status):
     verified: Annotated[tuple[str, ...], AS_TUPLE] = ()
     compressed: Annotated[tuple[str, ...], AS_TUPLE] = ()
     proven: Annotated[tuple[str, ...], AS_TUPLE] = ()
-    api_servers: Count | None = None
-    through_gateways: Count | None = None
+    api_servers: NonNegativeInt64 | None = None
+    through_gateways: NonNegativeInt64 | None = None
     checked_at: Time | None = None
-    gateways: Annotated[tuple[GatewayRow, ...], readable(GatewayRow, "name")] = ()
+    gateways: Annotated[tuple[GatewayRow, ...], valid_unique_rows(GatewayRow, "name")] = ()
 
 
-class ApiServerRow(Status):
+class ApiServerRow(StatusModel):
     """One API server, and the hash of the file that it has loaded: "" for none, None if it did not answer."""
 
     address: Annotated[str, Field(min_length=1)]
@@ -220,7 +234,7 @@ OBJECTS_LEFT: Final = "ObjectsLeft"
 """The reason of a migration that has ended without rewriting every object."""
 
 
-class MigrationStatus(Status):
+class MigrationStatus(StatusModel):
     """The state of the *migration*, which rewrites stored objects to match the policy file with `hash`.
 
     All API servers had loaded the file at `revision`, and the last resource was migrated at
@@ -232,7 +246,7 @@ class MigrationStatus(Status):
     """
 
     hash: str | None = None
-    phase: Word[MigrationPhase] | None = None
+    phase: EnumValue[MigrationPhase] | None = None
     reason: str = ""
     message: str = ""
     progress: str | None = None
@@ -242,8 +256,8 @@ class MigrationStatus(Status):
     deferred: Annotated[tuple[str, ...], AS_TUPLE] = ()
     incomplete: Annotated[tuple[str, ...], AS_TUPLE] = ()
     compressed: Annotated[tuple[str, ...], AS_TUPLE] = ()
-    min_sizes: dict[str, Count] = Field(default_factory=dict)
-    written: Count | None = None
+    min_sizes: dict[str, NonNegativeInt64] = Field(default_factory=dict)
+    written: NonNegativeInt64 | None = None
     written_at: Time | None = None
     migrated_revision: Int64 | None = None
     selected: dict[str, bool] | None = None
@@ -255,17 +269,17 @@ class MigrationStatus(Status):
     """The encrypted resources that this migration stores uncompressed. The operator cannot verify that."""
 
     @property
-    def receipt(self) -> str:
+    def done_annotation_value(self) -> str:
         """The value of MIGRATED_ANNOTATION that says that the next resource is done."""
         return f"{self.revision}/{''.join(self.pending[:1])}"
 
     @property
-    def incomplete_receipt(self) -> str:
+    def incomplete_annotation_value(self) -> str:
         """The value of MIGRATED_ANNOTATION that says that objects of the next resource were left."""
-        return f"{self.receipt}/incomplete"
+        return f"{self.done_annotation_value}/incomplete"
 
     @property
-    def retry_request(self) -> str:
+    def retry_annotation_value(self) -> str:
         """The value of MIGRATED_ANNOTATION that starts a migration again that has left objects."""
         return f"{self.revision}//retry"
 
@@ -300,9 +314,9 @@ class StorageCompressionStatus(ResourceStatus):
     api_server: ApiServerStatus | None = None
     last_audit: AuditStatus | None = None
     gateways: GatewaysStatus | None = None
-    api_servers: Annotated[tuple[ApiServerRow, ...], readable(ApiServerRow, "address")] | None = (
-        None
-    )
+    api_servers: (
+        Annotated[tuple[ApiServerRow, ...], valid_unique_rows(ApiServerRow, "address")] | None
+    ) = None
     migration: MigrationStatus | None = None
 
 

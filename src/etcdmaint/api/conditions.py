@@ -24,7 +24,7 @@ class Condition:
     message: str
 
 
-def ready(*conditions: Condition) -> Condition:
+def combine_into_ready(*conditions: Condition) -> Condition:
     """Combine conditions into the Ready condition: the first that is not True, or else all their messages.
 
     Generic tools judge an object of any kind by Ready.

@@ -16,30 +16,30 @@ from pydantic import BeforeValidator, Field
 from etcdmaint.api.conditions import find_condition
 from etcdmaint.api.fields import (
     AS_TUPLE,
-    Count,
-    HostSize,
+    ByteQuantity,
+    EnumValue,
+    HostByteQuantity,
     Int64,
-    MaxTurn,
+    MaxTurnSeconds,
     MemberId,
+    NonNegativeInt64,
     ObjectName,
     SecretRef,
-    Size,
     Time,
-    Word,
     parse_compaction_interval,
 )
 from etcdmaint.api.metadata import CustomResource, ResourceStatus
 from etcdmaint.api.names import ETCDMAINT_GROUP, ETCDMAINT_VERSION, Resource
 from etcdmaint.api.protection import BrakeRecord, FloodSource, Incident, QuotaProtectionSpec
-from etcdmaint.api.schema import Spec, Status, readable
-from etcdmaint.api.vocabulary import Role, SizeSource
+from etcdmaint.api.schema import SpecModel, StatusModel, valid_unique_rows
+from etcdmaint.api.vocabulary import MemberRole, SizeSource
 
 ETCD_CONNECTIONS: Final = Resource(
     ETCDMAINT_GROUP, ETCDMAINT_VERSION, "etcdconnections", "EtcdConnection"
 )
 
 
-class CASecretRef(Spec):
+class CASecretRef(SpecModel):
     """The certificates to trust: one key of a Secret in the object's own namespace."""
 
     name: ObjectName
@@ -59,7 +59,7 @@ class CredentialsSecretRef(SecretRef):
     password_key: str | None = None
 
 
-class TlsSpec(Spec):
+class TlsSpec(SpecModel):
     """TLS to every member; without it the connection is in plaintext."""
 
     ca_secret_ref: CASecretRef
@@ -67,83 +67,83 @@ class TlsSpec(Spec):
     server_name: str | None = None
 
 
-class AuthSpec(Spec):
+class AuthSpec(SpecModel):
     """etcd's own users: the Secret has `username` (default root) and `password`."""
 
     credentials_secret_ref: CredentialsSecretRef
     allow_plaintext_password: bool = False
 
 
-class CompactionSpec(Spec):
+class CompactionSpec(SpecModel):
     """Seconds between two compactions; 0 for off."""
 
     interval: Annotated[float, BeforeValidator(parse_compaction_interval)]
 
 
-class KubernetesStorageSpec(Spec):
+class KubernetesStorageSpec(SpecModel):
     """Where a Kubernetes API server keeps its objects in this etcd."""
 
     prefix: str = "/registry"
 
 
-class ControlPlaneSpec(Spec):
+class ControlPlaneSpec(SpecModel):
     """Says that Kubernetes controllers run on the members' hosts, and exit after `renew_deadline` seconds.
 
     With `enforce`, that deadline limits how long a member may defragment.
     """
 
-    renew_deadline: MaxTurn
+    renew_deadline: MaxTurnSeconds
     enforce: bool = False
 
 
-class EtcdConnectionSpec(Spec):
+class EtcdConnectionSpec(SpecModel):
     """How to reach the cluster, the facts that etcd does not report, and what the operator may do."""
 
     endpoints: Annotated[tuple[str, ...], AS_TUPLE, Field(min_length=1)]
     tls: TlsSpec | None = None
     auth: AuthSpec | None = None
     metrics_port: int | None = None
-    volume_size: Size | None = None
-    memory_size: HostSize | None = None
+    volume_size: ByteQuantity | None = None
+    memory_size: HostByteQuantity | None = None
     snapshot_count: int | None = None
-    quota_backend_bytes: Size | None = None
-    max_turn: MaxTurn | None = None
+    quota_backend_bytes: ByteQuantity | None = None
+    max_turn: MaxTurnSeconds | None = None
     compaction: CompactionSpec | None = None
     kubernetes_storage: KubernetesStorageSpec | None = None
     quota_protection: QuotaProtectionSpec | None = None
     control_plane: ControlPlaneSpec | None = None
 
 
-class ConnectionMember(Status):
+class ConnectionMember(StatusModel):
     """One member as it was measured last; None for what is unknown."""
 
     member_id: MemberId
     name: str | None = None
     endpoint: str | None = None
-    role: Word[Role] | None = None
+    role: EnumValue[MemberRole] | None = None
     version: str | None = None
-    db_size: Count | None = None
-    db_size_in_use: Count | None = None
-    quota: Count | None = None
+    db_size: NonNegativeInt64 | None = None
+    db_size_in_use: NonNegativeInt64 | None = None
+    quota: NonNegativeInt64 | None = None
 
 
-class ConnectionHost(Status):
+class ConnectionHost(StatusModel):
     """The sizes that count for one member. `memory`, `volume` and `age` are for people to read."""
 
     member_id: MemberId
     member: str | None = None
     memory: str | None = None
-    memory_bytes: Count | None = None
-    memory_source: Word[SizeSource] | None = None
+    memory_bytes: NonNegativeInt64 | None = None
+    memory_source: EnumValue[SizeSource] | None = None
     volume: str | None = None
-    volume_bytes: Count | None = None
-    volume_source: Word[SizeSource] | None = None
-    snapshot_count: Count | None = None
+    volume_bytes: NonNegativeInt64 | None = None
+    volume_source: EnumValue[SizeSource] | None = None
+    snapshot_count: NonNegativeInt64 | None = None
     measured_at: Time | None = None
     age: str | None = None
 
 
-class Absence(Status):
+class Absence(StatusModel):
     """A period in which a member did not answer. That of a flapping member spans several `losses`."""
 
     member_id: MemberId
@@ -153,7 +153,7 @@ class Absence(Status):
     returned_at: Time | None = None
     removed_at: Time | None = None
     duration: str | None = None
-    losses: Count = 1
+    losses: NonNegativeInt64 = 1
 
     @property
     def is_open(self) -> bool:
@@ -161,30 +161,30 @@ class Absence(Status):
         return not (self.returned_at or self.removed_at)
 
 
-class Peer(Status):
+class Peer(StatusModel):
     """A member's name, and one of its peer URLs."""
 
     name: str = ""
     url: str
 
 
-class FingerprintStatus(Status):
+class FingerprintStatus(StatusModel):
     """What the etcd is recognized by if its cluster ID changes, and through which endpoints it was found."""
 
     cluster_id: MemberId
     endpoints: Annotated[tuple[str, ...], AS_TUPLE] = ()
-    peers: Annotated[tuple[Peer, ...], readable(Peer, "url")] = ()
+    peers: Annotated[tuple[Peer, ...], valid_unique_rows(Peer, "url")] = ()
     kube_system_digest: str | None = None
 
 
-class AwaitedCompaction(Status):
+class AwaitedCompaction(StatusModel):
     """Since when the operator waits for a compaction beyond a revision."""
 
     since: Time
     after_revision: Int64 = 0
 
 
-class CompactionStatus(Status):
+class CompactionStatus(StatusModel):
     """The state of periodic compaction.
 
     `clock` is the version of the key compact_rev_key, which counts the rounds. `last_won_at` is when this
@@ -192,23 +192,23 @@ class CompactionStatus(Status):
     """
 
     revision: Int64 | None = None
-    clock: Count | None = None
+    clock: NonNegativeInt64 | None = None
     last_won_at: Time | None = None
     last_seen_at: Time | None = None
     awaited: AwaitedCompaction | None = None
 
 
-class SizeSample(Status):
+class SizeSample(StatusModel):
     """The sizes of one hour: the largest file at the last measurement, and the range of the size in use."""
 
     hour: Time
-    db_size: Count
-    in_use_low: Count
-    in_use_high: Count
-    revision: Count
+    db_size: NonNegativeInt64
+    in_use_low: NonNegativeInt64
+    in_use_high: NonNegativeInt64
+    revision: NonNegativeInt64
 
 
-class ForecastStatus(Status):
+class ForecastStatus(StatusModel):
     """When the size in use and the file will reach the quota, each as a sentence and as a time."""
 
     in_use: str | None = None
@@ -238,21 +238,29 @@ class EtcdConnectionStatus(ResourceStatus):
     measured_at: Time | None = None
     protected: str | None = None
     client_certificate_expires: Time | None = None
-    members: Annotated[tuple[ConnectionMember, ...], readable(ConnectionMember, "member_id")] = ()
-    hosts: Annotated[tuple[ConnectionHost, ...], readable(ConnectionHost, "member_id")] = ()
+    members: Annotated[
+        tuple[ConnectionMember, ...], valid_unique_rows(ConnectionMember, "member_id")
+    ] = ()
+    hosts: Annotated[
+        tuple[ConnectionHost, ...], valid_unique_rows(ConnectionHost, "member_id")
+    ] = ()
     compaction: CompactionStatus | None = None
     forecast: ForecastStatus | None = None
-    sizes: Annotated[tuple[SizeSample, ...], readable(SizeSample, "hour")] = ()
-    incidents: Annotated[tuple[Incident, ...], readable(Incident, "type", "first_seen_at")] = ()
-    absences: Annotated[tuple[Absence, ...], readable(Absence, "member_id", "lost_at")] = ()
-    brakes: Annotated[tuple[BrakeRecord, ...], readable(BrakeRecord, "scope")] = ()
+    sizes: Annotated[tuple[SizeSample, ...], valid_unique_rows(SizeSample, "hour")] = ()
+    incidents: Annotated[
+        tuple[Incident, ...], valid_unique_rows(Incident, "type", "first_seen_at")
+    ] = ()
+    absences: Annotated[
+        tuple[Absence, ...], valid_unique_rows(Absence, "member_id", "lost_at")
+    ] = ()
+    brakes: Annotated[tuple[BrakeRecord, ...], valid_unique_rows(BrakeRecord, "scope")] = ()
     size: str | None = None
     quota_used: str | None = None
     message: str | None = None
     flood: FloodSource | None = None
     fingerprint: FingerprintStatus | None = None
 
-    def is_of(self, endpoints: Sequence[str], generation: int) -> bool:
+    def was_measured_through(self, endpoints: Sequence[str], generation: int) -> bool:
         """Whether `members` were found through these endpoints, which the spec has at this generation."""
         if self.observed_endpoints is not None:
             return self.observed_endpoints == tuple(endpoints)

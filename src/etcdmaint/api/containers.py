@@ -7,22 +7,22 @@ import shlex
 from collections.abc import Iterator, Mapping
 from typing import Any
 
-from etcdmaint.api.objects import part_of
+from etcdmaint.api.objects import nested_mapping
 
 Json = Mapping[str, Any]
 
 
 def containers_of(pod: Json) -> list[Json]:
     """Return the containers of a Pod."""
-    return list(part_of(pod, "spec").get("containers") or ())
+    return list(nested_mapping(pod, "spec").get("containers") or ())
 
 
-def words_of(container: Json) -> list[str]:
+def command_line_of(container: Json) -> list[str]:
     """Return the command and its arguments."""
     return [str(word) for key in ("command", "args") for word in container.get(key) or ()]
 
 
-def variables_of(container: Json) -> dict[str, str]:
+def literal_env_of(container: Json) -> dict[str, str]:
     """Return the environment variables whose values are in the Pod itself."""
     return {v["name"]: str(v["value"]) for v in container.get("env") or () if "value" in v}
 
@@ -54,10 +54,10 @@ def parse_flags(words: list[str]) -> dict[str, str]:
 def program_flags(container: Json, program: str) -> dict[str, str] | None:
     """Return the flags of a program, also behind a wrapper or `sh -c`; None if it is not run."""
     # Expand $(NAME), as the kubelet does.
-    variables = variables_of(container)
+    variables = literal_env_of(container)
     words = [
         re.sub(r"\$\((\w+)\)", lambda match: variables.get(match[1], match[0]), word)
-        for word in words_of(container)
+        for word in command_line_of(container)
     ]
     if words and words[0].endswith("sh"):
         try:

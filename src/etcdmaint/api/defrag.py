@@ -14,16 +14,16 @@ from pydantic import Field, model_validator
 
 from etcdmaint.api import stored_text
 from etcdmaint.api.fields import (
-    Count,
+    ByteQuantity,
+    EnumValue,
     Int64,
-    MaxTurn,
+    MaxTurnSeconds,
     MemberId,
+    NonNegativeInt64,
     ObjectName,
+    Percentage,
     Seconds,
-    Share,
-    Size,
     Time,
-    Word,
 )
 from etcdmaint.api.metadata import (
     CustomResource,
@@ -32,15 +32,15 @@ from etcdmaint.api.metadata import (
     is_dry_run,
 )
 from etcdmaint.api.names import COZYSTACK_GROUP, COZYSTACK_VERSION, Resource
-from etcdmaint.api.schema import Spec, Status, readable
+from etcdmaint.api.schema import SpecModel, StatusModel, valid_unique_rows
 from etcdmaint.api.vocabulary import (
     DEFAULT_FREE_SPACE_ABOVE,
     DEFAULT_MIN_RECLAIM,
     ClusterKind,
     LeaderTransfer,
-    Outcome,
-    Phase,
-    Role,
+    MemberOutcome,
+    MemberRole,
+    RunPhase,
 )
 from etcdmaint.errors import InvalidInput
 from etcdmaint.quantities import format_size
@@ -48,21 +48,21 @@ from etcdmaint.quantities import format_size
 ETCD_DEFRAGS: Final = Resource(COZYSTACK_GROUP, COZYSTACK_VERSION, "etcddefrags", "EtcdDefrag")
 
 
-class ClusterRef(Spec):
+class ClusterRef(SpecModel):
     """The cluster to work on, in the object's own namespace."""
 
     name: ObjectName
-    kind: Word[ClusterKind] = ClusterKind.ETCD_CLUSTER
+    kind: EnumValue[ClusterKind] = ClusterKind.ETCD_CLUSTER
 
 
-class RuleSpec(Spec):
+class RuleSpec(SpecModel):
     """The thresholds above which a member is defragmented, with their defaults filled in."""
 
     all: bool = False
-    free_space_above: Size = DEFAULT_FREE_SPACE_ABOVE
-    quota_usage_above: Share | None = None
-    fragmentation_above: Share | None = None
-    min_reclaim: Size = Field(
+    free_space_above: ByteQuantity = DEFAULT_FREE_SPACE_ABOVE
+    quota_usage_above: Percentage | None = None
+    fragmentation_above: Percentage | None = None
+    min_reclaim: ByteQuantity = Field(
         default_factory=lambda given: min(
             DEFAULT_MIN_RECLAIM, given.get("free_space_above", DEFAULT_FREE_SPACE_ABOVE)
         )
@@ -93,29 +93,29 @@ class RuleSpec(Spec):
         return self
 
 
-class RunSpec(Spec):
+class RunSpec(SpecModel):
     """The fields that an EtcdDefrag shares with an EtcdDefragPolicy, which passes them to its runs."""
 
     cluster_ref: ClusterRef
     rule: RuleSpec = Field(default_factory=RuleSpec)
     ttl_seconds_after_finished: Annotated[int, Field(ge=0, le=2**31 - 1)] | None = None
-    leader_transfer: Word[LeaderTransfer] = LeaderTransfer.ALWAYS
+    leader_transfer: EnumValue[LeaderTransfer] = LeaderTransfer.ALWAYS
     dry_run: bool = False
 
 
 class EtcdDefragSpec(RunSpec):
     """The spec of an EtcdDefrag, which is immutable. `max_turn` limits the seconds for one member."""
 
-    max_turn: MaxTurn | None = None
+    max_turn: MaxTurnSeconds | None = None
 
 
-class StatusRow(Status):
+class StatusRow(StatusModel):
     """One member's entry in `status.members`. Sizes are in bytes, and None while unknown."""
 
     name: Annotated[str, Field(min_length=1)]
     member_id: MemberId | None = None
-    role: Word[Role] | None = None
-    outcome: Word[Outcome] | None = None
+    role: EnumValue[MemberRole] | None = None
+    outcome: EnumValue[MemberOutcome] | None = None
     reason: str | None = None
     message: str | None = None
     db_size_before: Int64 | None = None
@@ -149,15 +149,15 @@ class DefragCondition(StrEnum):
 class EtcdDefragStatus(ResourceStatus):
     """The record of the run."""
 
-    phase: Word[Phase] | None = None
+    phase: EnumValue[RunPhase] | None = None
     dry_run: bool | None = None
-    cluster_kind: Word[ClusterKind] | None = None
+    cluster_kind: EnumValue[ClusterKind] | None = None
     started_at: Time | None = None
     completed_at: Time | None = None
-    defragmented: Count | None = None
+    defragmented: NonNegativeInt64 | None = None
     reclaimed_bytes: Int64 | None = None
     reclaimed: str | None = None
-    members: Annotated[tuple[StatusRow, ...], readable(StatusRow, "name")] = ()
+    members: Annotated[tuple[StatusRow, ...], valid_unique_rows(StatusRow, "name")] = ()
     plan: str | None = None
     blocked_seconds: Seconds | None = None
     blocked: str | None = None

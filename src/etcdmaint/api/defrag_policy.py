@@ -11,11 +11,11 @@ from typing import Annotated, Final
 from pydantic import Field, model_validator
 
 from etcdmaint.api.defrag import RunSpec
-from etcdmaint.api.fields import Count, MemberId, Share, Time, Word
+from etcdmaint.api.fields import EnumValue, MemberId, NonNegativeInt64, Percentage, Time
 from etcdmaint.api.metadata import CustomResource, ResourceStatus, is_dry_run, is_paused
 from etcdmaint.api.names import COZYSTACK_GROUP, COZYSTACK_VERSION, Resource
-from etcdmaint.api.schema import Spec, Status, readable
-from etcdmaint.api.vocabulary import Cause, ConcurrencyPolicy, Phase
+from etcdmaint.api.schema import SpecModel, StatusModel, valid_unique_rows
+from etcdmaint.api.vocabulary import ConcurrencyPolicy, RunCause, RunPhase
 from etcdmaint.errors import InvalidInput
 
 DEFRAG_POLICIES: Final = Resource(
@@ -23,7 +23,7 @@ DEFRAG_POLICIES: Final = Resource(
 )
 
 
-class ScheduleSpec(Spec):
+class ScheduleSpec(SpecModel):
     """A cron schedule. `jitter_seconds` is the most by which its runs are spread out."""
 
     cron: Annotated[str, Field(min_length=1, max_length=512)]
@@ -31,12 +31,12 @@ class ScheduleSpec(Spec):
     jitter_seconds: Annotated[int, Field(ge=0, le=86400)] = 0
 
 
-class WhenSpec(Spec):
+class WhenSpec(SpecModel):
     """The states of the cluster that trigger a run without waiting for the schedule."""
 
     no_space: bool = True
-    quota_usage_above: Share | None = None
-    fragmentation_above: Share | None = None
+    quota_usage_above: Percentage | None = None
+    fragmentation_above: Percentage | None = None
     min_interval_seconds: Annotated[int, Field(ge=0, le=2592000)] = 3600
 
     @model_validator(mode="after")
@@ -58,7 +58,7 @@ class EtcdDefragPolicySpec(RunSpec):
     schedule: ScheduleSpec | None = None
     when: WhenSpec | None = None
     suspend: bool = False
-    concurrency_policy: Word[ConcurrencyPolicy] = ConcurrencyPolicy.FORBID
+    concurrency_policy: EnumValue[ConcurrencyPolicy] = ConcurrencyPolicy.FORBID
     starting_deadline_seconds: Annotated[int, Field(ge=0, le=315360000)] | None = None
     history_limit: Annotated[int, Field(ge=0, le=2**31 - 1)] | None = None
 
@@ -69,31 +69,31 @@ class EtcdDefragPolicySpec(RunSpec):
         return self
 
 
-class ActiveRun(Status):
+class ActiveRun(StatusModel):
     """An EtcdDefrag of this policy that is not over."""
 
     name: Annotated[str, Field(min_length=1)]
 
 
-class LastRun(Status):
+class LastRun(StatusModel):
     """The newest EtcdDefrag of this policy, or the newest attempt to make one."""
 
     name: str
-    cause: Word[Cause] | None = None
-    phase: Word[Phase] | None = None
+    cause: EnumValue[RunCause] | None = None
+    phase: EnumValue[RunPhase] | None = None
     reason: str | None = None
     reclaimed: str | None = None
     completed_at: Time | None = None
 
 
-class DefragmentedMember(Status):
+class DefragmentedMember(StatusModel):
     """When a run of this policy defragmented a member last."""
 
     member_id: MemberId
     defragmented_at: Time
 
 
-class SkippedLeader(Status):
+class SkippedLeader(StatusModel):
     """The leader that the last complete run skipped, and its sizes then.
 
     Moving leadership would have delayed the expiry of too many leased keys. The leader can trigger a run again
@@ -102,8 +102,8 @@ class SkippedLeader(Status):
 
     member_id: MemberId
     skipped_at: Time
-    db_size: Count
-    db_size_in_use: Count | None = None
+    db_size: NonNegativeInt64
+    db_size_in_use: NonNegativeInt64 | None = None
     retry_at: Time | None = None
 
 
@@ -119,14 +119,14 @@ class EtcdDefragPolicyStatus(ResourceStatus):
     last_schedule_time: Time | None = None
     next_schedule_time: Time | None = None
     last_successful_time: Time | None = None
-    active: Annotated[tuple[ActiveRun, ...], readable(ActiveRun, "name")] = ()
+    active: Annotated[tuple[ActiveRun, ...], valid_unique_rows(ActiveRun, "name")] = ()
     last_run: LastRun | None = None
-    failures: Count | None = None
+    failures: NonNegativeInt64 | None = None
     awaits_free_space: bool | None = None
-    unsuccessful_ticks: Count | None = None
+    unsuccessful_ticks: NonNegativeInt64 | None = None
     skipped_leader: SkippedLeader | None = None
     members: Annotated[
-        tuple[DefragmentedMember, ...], readable(DefragmentedMember, "member_id")
+        tuple[DefragmentedMember, ...], valid_unique_rows(DefragmentedMember, "member_id")
     ] = ()
 
 

@@ -14,12 +14,12 @@ from typing import Annotated, Final, TypeVar
 
 from pydantic import AfterValidator, BeforeValidator, Field, PlainSerializer
 
-from etcdmaint.api.schema import Spec
+from etcdmaint.api.schema import SpecModel
 from etcdmaint.errors import InvalidInput
 from etcdmaint.quantities import (
+    explain_mistaken_unit,
     format_bytes,
-    kind,
-    mistaken_unit,
+    json_type_name,
     parse_bytes,
     parse_duration,
     parse_host_size,
@@ -35,7 +35,7 @@ MIN_KUBERNETES_COMPACTION_INTERVAL: Final = 300.0
 """The minimum for an etcd with Kubernetes objects: API servers promise their watchers this much history."""
 MAX_COMPACTION_INTERVAL: Final = 24 * 3600.0
 MAX_INTERVAL_LENGTH: Final = 32
-MAX_TURN: Final = 24 * 3600.0
+MAX_TURN_SECONDS: Final = 24 * 3600.0
 
 _DNS_NAME = re.compile(r"[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*")
 _MEMBER_ID = re.compile(r"[0-9a-f]{1,16}")
@@ -47,7 +47,7 @@ _RFC3339 = re.compile(
 def parse_time(text: str) -> datetime:
     """Parse an RFC 3339 time, and convert it to UTC. Raises InvalidInput."""
     if not isinstance(text, str):
-        raise InvalidInput("", f"must be a time, not {kind(text)}")
+        raise InvalidInput("", f"must be a time, not {json_type_name(text)}")
     try:
         if _RFC3339.fullmatch(text):
             return datetime.fromisoformat(text.upper()).astimezone(UTC)
@@ -80,7 +80,7 @@ def parse_interval(
     return _duration(written, limits, f"{words}, nor 0 for off", field)
 
 
-def parse_history(value: object, field: str = "") -> float:
+def parse_history_seconds(value: object, field: str = "") -> float:
     """Parse the seconds of history to keep: a Go duration from 1s to 24h. Raises InvalidInput."""
     return _duration(value, (1.0, MAX_COMPACTION_INTERVAL), "from 1s to 24h", field)
 
@@ -100,7 +100,7 @@ def _size(value: object) -> int:
         raise InvalidInput("", f"must be greater than 0, not {quoted(value)}")
     if size > MAX_SIZE:
         raise InvalidInput("", f"must be at most {format_bytes(MAX_SIZE)}, not {quoted(value)}")
-    if mistake := mistaken_unit(value):
+    if mistake := explain_mistaken_unit(value):
         raise InvalidInput("", mistake)
     return size
 
@@ -126,28 +126,29 @@ def _tuple(value: object) -> object:
     return tuple(value) if isinstance(value, list) else value
 
 
-Size = Annotated[int, BeforeValidator(_size)]
+ByteQuantity = Annotated[int, BeforeValidator(_size)]
 """Bytes, from 1 to 1Ei, written as a Kubernetes quantity."""
 
-HostSize = Annotated[int, BeforeValidator(_host_size)]
+HostByteQuantity = Annotated[int, BeforeValidator(_host_size)]
 """A Size from 1Mi on."""
 
-MaxTurn = Annotated[
-    float, BeforeValidator(lambda value: _duration(value, (1.0, MAX_TURN), "from 1s to 24h"))
+MaxTurnSeconds = Annotated[
+    float,
+    BeforeValidator(lambda value: _duration(value, (1.0, MAX_TURN_SECONDS), "from 1s to 24h")),
 ]
 """Seconds that one member's defragmentation may take, written as a Go duration from 1s to 24h."""
 
-Share = Annotated[Fraction, BeforeValidator(parse_percent)]
+Percentage = Annotated[Fraction, BeforeValidator(parse_percent)]
 """A part of a whole, written as a percentage."""
 
 ObjectName = Annotated[str, AfterValidator(_object_name)]
 WordT = TypeVar("WordT", bound=StrEnum)
 
-Word = Annotated[WordT, Field(strict=False)]
+EnumValue = Annotated[WordT, Field(strict=False)]
 """A member of an enum. It is parsed leniently, because strict parsing would refuse its JSON string."""
 
 Int64 = Annotated[int, Field(ge=-(2**63), le=2**63 - 1)]
-Count = Annotated[int, Field(ge=0, le=2**63 - 1)]
+NonNegativeInt64 = Annotated[int, Field(ge=0, le=2**63 - 1)]
 Seconds = Annotated[float, Field(ge=0, le=2**31 - 1)]
 """A measured time, with its fraction."""
 
@@ -169,7 +170,7 @@ AS_TUPLE = BeforeValidator(_tuple)
 """Annotates a tuple field, so that it accepts a JSON list."""
 
 
-class SecretRef(Spec):
+class SecretRef(SpecModel):
     """A Secret in the object's own namespace: no other can be named."""
 
     name: ObjectName

@@ -14,8 +14,8 @@ from etcdmaint.api.names import (
     PAUSED_ANNOTATION,
     WAIT_FOR_WRITES_ANNOTATION,
 )
-from etcdmaint.api.objects import part_of
-from etcdmaint.api.schema import OBJECTS, Model, Status, parse
+from etcdmaint.api.objects import nested_mapping
+from etcdmaint.api.schema import ONLY_DICTS, Model, StatusModel, parse
 
 
 def is_paused(annotations: object) -> bool:
@@ -33,8 +33,8 @@ def is_dry_run(annotations: object) -> bool:
 
 def asks_for_dry_run(run: Mapping[str, Any]) -> bool:
     """Whether an EtcdDefrag is a dry run, by its spec or its annotation. The spec may be invalid."""
-    annotations = part_of(run, "metadata").get("annotations")
-    return part_of(run, "spec").get("dryRun") is True or is_dry_run(annotations)
+    annotations = nested_mapping(run, "metadata").get("annotations")
+    return nested_mapping(run, "spec").get("dryRun") is True or is_dry_run(annotations)
 
 
 def waits_for_writes(annotations: object) -> bool:
@@ -78,18 +78,18 @@ class CustomResource(Model):
         return parse(cls, obj)
 
 
-class ResourceStatus(Status):
+class ResourceStatus(StatusModel):
     """What the status of every kind has; `conditions.set_conditions` edits the conditions."""
 
     observed_generation: Int64 | None = None
-    conditions: Annotated[tuple[dict[str, Any], ...], OBJECTS] = ()
+    conditions: Annotated[tuple[dict[str, Any], ...], ONLY_DICTS] = ()
 
     @classmethod
-    def of(cls, obj: Mapping[str, Any]) -> Self:
+    def from_object(cls, obj: Mapping[str, Any]) -> Self:
         """Parse the status of an object, even if its spec is invalid. Never raises."""
-        return cls.model_validate(dict(part_of(obj, "status")))
+        return cls.model_validate(dict(nested_mapping(obj, "status")))
 
 
 def generation_of(obj: Mapping[str, Any]) -> int:
     """Return the object's metadata.generation, or 0 if it has none."""
-    return int(part_of(obj, "metadata").get("generation") or 0)
+    return int(nested_mapping(obj, "metadata").get("generation") or 0)

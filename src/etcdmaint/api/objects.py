@@ -11,7 +11,7 @@ ClusterKey = tuple[str, str, str]
 """Namespace, name and kind of an object that leads to an etcd cluster."""
 
 
-def part_of(obj: Mapping[str, Any], *keys: str) -> Mapping[str, Any]:
+def nested_mapping(obj: Mapping[str, Any], *keys: str) -> Mapping[str, Any]:
     """Return the nested mapping at these keys, or {} if any of them is missing or is not a mapping."""
     for key in keys:
         child = obj.get(key)
@@ -21,8 +21,8 @@ def part_of(obj: Mapping[str, Any], *keys: str) -> Mapping[str, Any]:
     return obj
 
 
-def cluster_of(obj: Mapping[str, Any]) -> ClusterKey:
+def cluster_key_of(obj: Mapping[str, Any]) -> ClusterKey:
     """Return the namespace, name and kind in an object's clusterRef. `ClusterResolver` may change the kind."""
-    reference = part_of(obj, "spec", "clusterRef")
+    reference = nested_mapping(obj, "spec", "clusterRef")
     kind = reference.get("kind") or ClusterKind.ETCD_CLUSTER.value
     return str(obj["metadata"]["namespace"]), str(reference.get("name") or ""), str(kind)

@@ -14,13 +14,13 @@ from typing import Annotated, Final
 from pydantic import BeforeValidator
 
 from etcdmaint.api.brake import BrakeScope
-from etcdmaint.api.fields import Count, Seconds, Time, Word, parse_history
+from etcdmaint.api.fields import EnumValue, NonNegativeInt64, Seconds, Time, parse_history_seconds
 from etcdmaint.api.names import QUOTA_PROTECTION_ANNOTATION
-from etcdmaint.api.schema import Spec, Status, parse
+from etcdmaint.api.schema import SpecModel, StatusModel, parse
 from etcdmaint.errors import InvalidInput
 
 
-class FloodSource(Status):
+class FloodSource(StatusModel):
     """Who creates most of the new bytes, and where. Keys that are no objects have only a `prefix`."""
 
     resource: str | None = None
@@ -29,14 +29,14 @@ class FloodSource(Status):
     writer: str | None = None
 
 
-MIN_HISTORY: Final = 75.0
+MIN_HISTORY_SECONDS: Final = 75.0
 """Seconds. kube-apiserver's watch cache keeps as much, and paged lists usually end within it."""
-MIN_HISTORY_WHEN_CRITICAL: Final = 10.0
+MIN_CRITICAL_HISTORY_SECONDS: Final = 10.0
 
-_History = Annotated[float, BeforeValidator(parse_history)]
+_History = Annotated[float, BeforeValidator(parse_history_seconds)]
 
 
-class QuotaProtectionSpec(Spec):
+class QuotaProtectionSpec(SpecModel):
     """What may be done to keep etcd below its quota. Both actions shorten history."""
 
     early_compaction: bool = False
@@ -45,18 +45,18 @@ class QuotaProtectionSpec(Spec):
     min_history_when_critical: _History | None = None
 
     @property
-    def keep(self) -> float:
+    def keep_seconds(self) -> float:
         """The seconds of history that an early compaction keeps at least."""
-        return self.min_history or max(MIN_HISTORY, self.keep_when_critical)
+        return self.min_history or max(MIN_HISTORY_SECONDS, self.keep_seconds_when_critical)
 
     @property
-    def keep_when_critical(self) -> float:
-        """The seconds to keep if `keep` does not fit. A `minHistory` that is set alone applies here too."""
+    def keep_seconds_when_critical(self) -> float:
+        """The seconds to keep if `keep_seconds` does not fit. A `minHistory` that is set alone applies here too."""
         given = filter(None, (self.min_history, self.min_history_when_critical))
-        return min(given, default=MIN_HISTORY_WHEN_CRITICAL)
+        return min(given, default=MIN_CRITICAL_HISTORY_SECONDS)
 
 
-def annotated_protection(annotations: Mapping[str, str]) -> QuotaProtectionSpec:
+def parse_protection_annotation(annotations: Mapping[str, str]) -> QuotaProtectionSpec:
     """Read an annotation such as `earlyCompaction,rescue,minHistory=2m`. Raises InvalidInput."""
     fields: dict[str, object] = {}
     for item in annotations.get(QUOTA_PROTECTION_ANNOTATION, "").split(","):
@@ -77,24 +77,24 @@ class IncidentType(StrEnum):
     NO_SPACE = "NoSpace"
 
 
-class IncidentCause(Status):
+class IncidentCause(StatusModel):
     """Who wrote most of the latest revisions; `percent` is that share of their bytes."""
 
     resource: str
     namespace: str | None = None
     writer: str | None = None
-    percent: Count
+    percent: NonNegativeInt64
 
 
-class Incident(Status):
+class Incident(StatusModel):
     """A series of early compactions, or one period of NOSPACE."""
 
-    type: Word[IncidentType]
+    type: EnumValue[IncidentType]
     first_seen_at: Time
     last_seen_at: Time
     duration: str | None = None
     action: str | None = None
-    history_kept_seconds: Count | None = None
+    history_kept_seconds: NonNegativeInt64 | None = None
     cause: IncidentCause | None = None
     blocked_seconds: Seconds | None = None
 
@@ -107,17 +107,17 @@ class BrakeState(StrEnum):
     WITHDRAWN = "Withdrawn"
 
 
-class BrakeRecord(Status):
+class BrakeRecord(StatusModel):
     """The record of an EtcdBrake that the operator has set during the present flood of new objects."""
 
     resource: str
     namespace: str | None = None
     user: str | None = None
     manager: str | None = None
-    state: Word[BrakeState]
+    state: EnumValue[BrakeState]
 
     @classmethod
-    def of(cls, scope: BrakeScope, state: BrakeState) -> BrakeRecord:
+    def from_scope(cls, scope: BrakeScope, state: BrakeState) -> BrakeRecord:
         """Return the record of a scope."""
         return cls(state=state, **{name: value for name, value in asdict(scope).items() if value})
 

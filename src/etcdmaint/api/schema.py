@@ -42,7 +42,7 @@ class Model(BaseModel):
     )
 
 
-class Spec(Model):
+class SpecModel(Model):
     """The base of models that a person writes. Unknown fields and wrong types are refused."""
 
     model_config = ConfigDict(extra="forbid")
@@ -56,7 +56,7 @@ class Spec(Model):
         return {name: given for name, given in value.items() if given is not None}
 
 
-class Status(Model):
+class StatusModel(Model):
     """The base of models that a program writes. An unknown or unreadable field counts as absent.
 
     Python names of fields are taken too.
@@ -104,11 +104,11 @@ def _objects(value: object) -> tuple[Any, ...]:
     return tuple(item for item in items if isinstance(item, dict))
 
 
-OBJECTS = BeforeValidator(_objects)
+ONLY_DICTS = BeforeValidator(_objects)
 """Annotates a tuple of dicts, so that items of other types are dropped."""
 
 
-def readable(model: type[BaseModel], key: str, *more: str) -> BeforeValidator:
+def valid_unique_rows(model: type[BaseModel], key: str, *more: str) -> BeforeValidator:
     """Return a validator for a tuple of `model`, which drops unreadable items and duplicates.
 
     Items are duplicates if they agree in the attributes `key` and `more`. The first one stays.

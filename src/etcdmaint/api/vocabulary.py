@@ -9,7 +9,7 @@ from enum import StrEnum
 from typing import Final
 
 
-class Severity(StrEnum):
+class EventSeverity(StrEnum):
     """The type of a Kubernetes Event."""
 
     NORMAL = "Normal"
@@ -25,7 +25,7 @@ class SizeSource(StrEnum):
     OTHER_MEMBER = "OtherMember"
 
 
-class Phase(StrEnum):
+class RunPhase(StrEnum):
     """The phase of a defragmentation run. COMPLETE and FAILED are final, and NEW is never written."""
 
     NEW = ""
@@ -35,12 +35,12 @@ class Phase(StrEnum):
     FAILED = "Failed"
 
     @property
-    def terminal(self) -> bool:
+    def is_terminal(self) -> bool:
         """Whether nothing may change any more."""
-        return self in (Phase.COMPLETE, Phase.FAILED)
+        return self in (RunPhase.COMPLETE, RunPhase.FAILED)
 
 
-class Outcome(StrEnum):
+class MemberOutcome(StrEnum):
     """What became of a member in a run."""
 
     PENDING = "Pending"
@@ -49,7 +49,7 @@ class Outcome(StrEnum):
     FAILED = "Failed"
 
 
-class Role(StrEnum):
+class MemberRole(StrEnum):
     """A member's role in its cluster."""
 
     LEADER = "leader"
@@ -84,7 +84,7 @@ class ConcurrencyPolicy(StrEnum):
     ALLOW = "Allow"
 
 
-class Cause(StrEnum):
+class RunCause(StrEnum):
     """Why an EtcdDefragPolicy makes a run."""
 
     SCHEDULE = "Schedule"

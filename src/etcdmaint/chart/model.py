@@ -13,7 +13,7 @@ from typing import Annotated, Self
 from pydantic import BaseModel, ConfigDict, Field, ValidationError
 from pydantic.alias_generators import to_camel
 
-from etcdmaint.api.objects import part_of
+from etcdmaint.api.objects import nested_mapping
 from etcdmaint.api.schema import parse
 from etcdmaint.chart.fields import Fields, Json, Owner
 from etcdmaint.errors import InvalidInput
@@ -123,7 +123,7 @@ class AppliedValues(BaseModel):
         """Read an object's record. One that is damaged counts as none, which keeps every setting."""
         try:
             return cls.model_validate_json(
-                part_of(obj, "metadata", "annotations").get(RECORD_ANNOTATION, "")
+                nested_mapping(obj, "metadata", "annotations").get(RECORD_ANNOTATION, "")
             )
         except ValidationError:
             return None

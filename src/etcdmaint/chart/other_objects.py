@@ -13,7 +13,7 @@ from etcdmaint.api.compression import COMPRESSIONS
 from etcdmaint.api.connection import ETCD_CONNECTIONS
 from etcdmaint.api.defrag_policy import DEFRAG_POLICIES
 from etcdmaint.api.names import Resource
-from etcdmaint.api.objects import part_of
+from etcdmaint.api.objects import nested_mapping
 from etcdmaint.chart.change import ObjectChange
 from etcdmaint.chart.report import JobLog, actions_of, makes_real_runs, title
 from etcdmaint.kube.client import Forbidden, Json, KubeApi, NotFound
@@ -43,7 +43,7 @@ async def active_objects(
 
     sentences = []
     for each in await others(ETCD_CONNECTIONS):
-        same_id = part_of(each, "status").get("clusterID") in ids
+        same_id = nested_mapping(each, "status").get("clusterID") in ids
         if same_id or endpoints.intersection(each["spec"]["endpoints"]):
             clusters.add((each["metadata"]["namespace"], each["metadata"]["name"], each["kind"]))
             sentences += [f"{title(each)}: {path} is on for this etcd" for path in actions_of(each)]
@@ -54,7 +54,7 @@ async def active_objects(
     for each in await others(COMPRESSIONS):
         has_etcd = "clusterRef" in each["spec"]
         if has_etcd and await resolver.resolve(each, max_age=math.inf) in clusters:
-            if part_of(each, "spec", "migration").get("enabled"):
+            if nested_mapping(each, "spec", "migration").get("enabled"):
                 sentences.append(
                     f"{title(each)}: spec.migration.enabled rewrites objects in this etcd"
                 )

@@ -12,7 +12,7 @@ from dataclasses import dataclass
 from etcdmaint.api.conditions import find_condition
 from etcdmaint.api.connection import ConnectionCondition, EtcdConnectionStatus
 from etcdmaint.api.metadata import generation_of
-from etcdmaint.api.objects import part_of
+from etcdmaint.api.objects import nested_mapping
 from etcdmaint.chart.model import ChartRevision, ChartValues, ConnectMode
 from etcdmaint.chart.report import JobLog, title
 from etcdmaint.chart.revision import is_release_at_job_revision
@@ -79,13 +79,13 @@ async def _has_operator(api: KubeApi, revision: ChartRevision) -> bool:
     """
     with suppress(KubeError):
         deployment = await api.get(DEPLOYMENTS, revision.namespace, revision.name)
-        if part_of(deployment, "spec").get("replicas") == 0:
+        if nested_mapping(deployment, "spec").get("replicas") == 0:
             return False
-        if part_of(deployment, "status").get("replicas"):
+        if nested_mapping(deployment, "status").get("replicas"):
             return True
     with suppress(KubeError):
         lease = await api.get(LEASES, revision.namespace, revision.name)
-        return bool(part_of(lease, "spec").get("holderIdentity"))
+        return bool(nested_mapping(lease, "spec").get("holderIdentity"))
     return False
 
 
@@ -106,7 +106,7 @@ async def _wait(api: KubeApi, connections: Sequence[Json], clock: Clock) -> list
 
 def _report(connection: Json) -> _Report | None:
     """Read the operator's report from a connection's status. None until it has measured the present spec."""
-    status = EtcdConnectionStatus.of(connection)
+    status = EtcdConnectionStatus.from_object(connection)
     reachable = find_condition(status.conditions, ConnectionCondition.REACHABLE) or {}
     if reachable.get("status") not in ("True", "False"):
         return None

@@ -7,7 +7,7 @@ from collections.abc import Iterator, Sequence
 from typing import Protocol
 
 from etcdmaint.api.metadata import is_dry_run, is_paused
-from etcdmaint.api.objects import part_of
+from etcdmaint.api.objects import nested_mapping
 from etcdmaint.chart.change import (
     ACTION_FIELDS,
     POLICY_STOP_FIELDS,
@@ -43,7 +43,7 @@ def title(obj: Json) -> str:
 
 def makes_real_runs(policy: Json) -> bool:
     """Return whether a policy defragments, that is, it is not suspended, paused or a dry run."""
-    annotations = part_of(policy, "metadata", "annotations")
+    annotations = nested_mapping(policy, "metadata", "annotations")
     stopped = is_dry_run(annotations) or is_paused(annotations)
     return not (stopped or any(policy["spec"].get(name) for name in POLICY_STOP_FIELDS))
 

@@ -7,7 +7,7 @@ Deployment. The Job compares its own hash with the other two before it writes.
 from __future__ import annotations
 
 from etcdmaint.api.names import Resource
-from etcdmaint.api.objects import part_of
+from etcdmaint.api.objects import nested_mapping
 from etcdmaint.chart.model import ChartValues, ConnectMode
 from etcdmaint.chart.report import JobLog
 from etcdmaint.errors import ClusterNotReady
@@ -36,9 +36,9 @@ async def is_release_at_job_revision(api: KubeApi, log: JobLog, values: ChartVal
         wanted = await api.get(
             CONFIG_MAPS, revision.namespace, f"{prefix}{revision.name}-connect{suffix}"
         )
-        if part_of(wanted, "data").get("hash") != revision.hash:
+        if nested_mapping(wanted, "data").get("hash") != revision.hash:
             log.print_note(
-                f"This Job applies no values: Job {part_of(wanted, 'data').get('job')} has superseded it."
+                f"This Job applies no values: Job {nested_mapping(wanted, 'data').get('job')} has superseded it."
             )
             return False
         # kustomize updates a ConfigMap's name in the Job's Role, but not a Deployment's. So the Job has no
@@ -46,7 +46,7 @@ async def is_release_at_job_revision(api: KubeApi, log: JobLog, values: ChartVal
         if prefix or suffix:
             return True
         deployment = await api.get(DEPLOYMENTS, revision.namespace, revision.name)
-        if part_of(deployment, "metadata", "labels").get(_LABEL) == revision.hash:
+        if nested_mapping(deployment, "metadata", "labels").get(_LABEL) == revision.hash:
             return True
         if values.mode is ConnectMode.OFF and await _is_only_job(api, account):
             return True
@@ -74,7 +74,7 @@ async def _affixes(api: KubeApi, account: str) -> tuple[str, str]:
         review = await api.create(_WHO_AM_I, "", body)
     except (Forbidden, NotFound):
         return "", ""
-    user: str = part_of(review, "status", "userInfo").get("username", "")
+    user: str = nested_mapping(review, "status", "userInfo").get("username", "")
     prefix, found, suffix = user.rpartition(":")[2].partition(account)
     return (prefix, suffix) if found else ("", "")
 
@@ -87,7 +87,7 @@ async def _is_only_job(api: KubeApi, account: str) -> bool:
 async def accounts_of_connect_jobs(api: KubeApi, namespace: str) -> list[str]:
     """Return the ServiceAccount of each connect Job, of any release of the chart. Raises KubeError."""
     jobs = await api.list(JOBS, namespace, labels="app.kubernetes.io/component=connect")
-    pods = (part_of(job, "spec", "template", "spec") for job in jobs)
+    pods = (nested_mapping(job, "spec", "template", "spec") for job in jobs)
     accounts = (pod.get("serviceAccountName", "") for pod in pods)
     # Other charts can have that label too.
     return [account for account in accounts if account.endswith("-connector")]

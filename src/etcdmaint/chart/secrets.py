@@ -10,7 +10,7 @@ from collections.abc import Sequence
 from contextlib import suppress
 
 from etcdmaint.api.connection import ETCD_CONNECTIONS
-from etcdmaint.api.objects import part_of
+from etcdmaint.api.objects import nested_mapping
 from etcdmaint.chart.fields import flatten, owners
 from etcdmaint.chart.model import CHART_MANAGER, ChartRevision
 from etcdmaint.chart.report import JobLog, title
@@ -89,7 +89,7 @@ async def _connections(api: KubeApi, namespace: str) -> list[Json]:
 
 
 def _is_marked(secret: Json) -> bool:
-    return bool(part_of(secret, "metadata", "annotations").get(MADE_BY) == CHART_MANAGER)
+    return bool(nested_mapping(secret, "metadata", "annotations").get(MADE_BY) == CHART_MANAGER)
 
 
 def _reason_to_keep(secret: Json, connections: Sequence[Json]) -> str | None:
@@ -115,7 +115,7 @@ def _is_set_by_the_job(connection: Json, path: str) -> bool:
 def _other_writers(secret: Json) -> set[str]:
     """Return the field managers of the Secret's data, other than etcdmaint."""
     entries = secret["metadata"].get("managedFields") or ()
-    writers = {each["manager"] for each in entries if "f:data" in part_of(each, "fieldsV1")}
+    writers = {each["manager"] for each in entries if "f:data" in nested_mapping(each, "fieldsV1")}
     return writers - {FIELD_MANAGER}
 
 

@@ -113,8 +113,8 @@ def sentence(error: EtcdmaintError) -> str:
         # Loaded only here: a command that reads one value loads nothing of etcd.
         from etcdmaint.etcd.reachability import Unreachable
 
-        if error.observed == Unreachable.NOT_RESPONDING:
-            return f"{text}; {error_advice(error.observed) or _NO_ANSWER}"
+        if error.unreachable_reason == Unreachable.NOT_RESPONDING:
+            return f"{text}; {error_advice(error.unreachable_reason) or _NO_ANSWER}"
     for kind, advice in _ADVICE:
         if isinstance(error, kind):
             return text if advice in text else f"{text}; {error_advice(error.reason) or advice}"

@@ -22,7 +22,7 @@ from etcdmaint.cli.console import FORMATS
 from etcdmaint.cli.progress import hidden
 from etcdmaint.errors import InvalidInput
 from etcdmaint.quantities import (
-    mistaken_unit,
+    explain_mistaken_unit,
     parse_bytes,
     parse_duration,
     parse_host_size,
@@ -80,7 +80,7 @@ def _positive_type(
 
     def read(text: str) -> Any:
         value = parse(text, "")
-        if parse is parse_bytes and (mistake := mistaken_unit(text)):
+        if parse is parse_bytes and (mistake := explain_mistaken_unit(text)):
             raise InvalidInput("", mistake)
         if value < 0 or not (value or zero):
             raise InvalidInput("", f"must be {'at least' if zero else 'more than'} {zero_text}")

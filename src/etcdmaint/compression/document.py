@@ -16,10 +16,10 @@ from dataclasses import dataclass
 
 import yaml
 
-from etcdmaint.files import MOST_OF_A_FILE
+from etcdmaint.files import MAX_FILE_BYTES
 from etcdmaint.yaml_reader import UnreadableYaml, compose_all
 
-MAX_BYTES = MOST_OF_A_FILE
+MAX_BYTES = MAX_FILE_BYTES
 
 _TAG = "tag:yaml.org,2002:"
 # PyYAML reads `1:30` as a number in base 60. Go's decoder reads it as a string.

@@ -23,7 +23,7 @@ from dataclasses import replace
 from fractions import Fraction
 from typing import NamedTuple
 
-from etcdmaint.api.vocabulary import LOCK_KEY, Outcome, Severity
+from etcdmaint.api.vocabulary import LOCK_KEY, EventSeverity, MemberOutcome
 from etcdmaint.defrag.alarm_warning import LAST_SEEN, AlarmLeft, Blocker
 from etcdmaint.defrag.hold import end_hold, find_hold
 from etcdmaint.defrag.locking.run_lock import RunLock
@@ -146,7 +146,7 @@ def _blocker_for_advice(obstacle: _Obstacle, run: RunState) -> Blocker:
     """Return the cause to advise on. A wider rule helps only if the rule has skipped a member."""
     if obstacle.cause is not Blocker.NOT_DEFRAGMENTED:
         return obstacle.cause
-    skipped = {row.reason for row in run.with_outcome(Outcome.SKIPPED)} - {"Learner"}
+    skipped = {row.reason for row in run.with_outcome(MemberOutcome.SKIPPED)} - {"Learner"}
     if not skipped:
         return Blocker.TOO_MUCH_DATA
     return Blocker.NOT_DEFRAGMENTED if skipped == {"BelowThreshold"} else Blocker.FAILED
@@ -261,7 +261,9 @@ def _with_returning_members(lock: RunLock, observation: Observation) -> Observat
 
 def _report_left_out(lock: RunLock, observation: Observation) -> set[int]:
     """Add a note for each down member that was not defragmented. Return those that may still be running."""
-    defragmented = {row.member_id for row in lock.record.state.with_outcome(Outcome.DEFRAGMENTED)}
+    defragmented = {
+        row.member_id for row in lock.record.state.with_outcome(MemberOutcome.DEFRAGMENTED)
+    }
     may_be_running = set()
     for member in observation.down:
         if not member.started or member.id in defragmented:
@@ -324,12 +326,12 @@ async def _disarm(
             disarmed.append(name)
         except EtcdError as error:
             # One that fails does not stop the others.
-            record.event(Severity.WARNING, "AlarmDisarmFailed", f"member {name}: {error}")
+            record.event(EventSeverity.WARNING, "AlarmDisarmFailed", f"member {name}: {error}")
             text = f"NOSPACE could not be disarmed: member {name}: {error}"
             _record_still_armed(lock, Blocker.NOT_DISARMED, RunNote(NoteReason.DISARM_FAILED, text))
     if disarmed:
         names = ", ".join(disarmed)
-        record.event(Severity.NORMAL, "AlarmDisarmed", f"NOSPACE disarmed for {names}")
+        record.event(EventSeverity.NORMAL, "AlarmDisarmed", f"NOSPACE disarmed for {names}")
         record.note(RunNote(NoteReason.ALARM_DISARMED, f"NOSPACE was disarmed for {names}"))
     return len(disarmed) == len(armed)
 

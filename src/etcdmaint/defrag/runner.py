@@ -105,7 +105,7 @@ class Sweep:
           or the run is stopping and the write is forbidden.
         """
         state = state or RunState()
-        if state.phase.terminal:
+        if state.phase.is_terminal:
             return RunResult(state, ending_of(state))
         self._record.resume(state)
         self._view.start()

@@ -168,7 +168,7 @@ def check_one_cluster(answers: MemberLists, cluster_id: int) -> None:
             raise errors.WrongMember(
                 f"{where_seen} is now of cluster {format_id(other)}, not {format_id(cluster_id)}",
                 endpoint=where_seen,
-                observed=Unreachable.OTHER_CLUSTER,
+                unreachable_reason=Unreachable.OTHER_CLUSTER,
             )
 
 
@@ -203,7 +203,7 @@ def unreachable(what: str, faults: Sequence[Exception], endpoint: str = "") -> M
         f"{what}: {'; '.join(map(str, faults))}",
         code="UNAVAILABLE",
         endpoint=endpoint,
-        observed=observed,
+        unreachable_reason=observed,
     )
     error.__cause__ = next((each for each in faults if isinstance(each, errors.RPCTimeout)), None)
     return error

@@ -14,7 +14,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 
 from etcdmaint.errors import InvalidInput
-from etcdmaint.files import as_text, read_whole
+from etcdmaint.files import decode_utf8, read_whole
 
 DEFAULT_PORT = 2379
 
@@ -165,7 +165,7 @@ class AddressMap:
     def load(cls, path: Path | str, *, field: str = "") -> AddressMap:
         """Read a file; `InvalidInput` names the field or flag, the file and the line at fault."""
         where = f"{field}: {path}" if field else str(path)
-        text = as_text(read_whole(Path(path), field=where), field=where)
+        text = decode_utf8(read_whole(Path(path), field=where), field=where)
         return cls.parse(text, field=where)
 
     @classmethod

@@ -170,6 +170,6 @@ _BY_CLASS: dict[type[EtcdError], Unreachable] = {
 
 def why_unreachable(error: EtcdError) -> Unreachable:
     """Classify the error of a connection or a call."""
-    if error.observed:
-        return Unreachable(error.observed)
+    if error.unreachable_reason:
+        return Unreachable(error.unreachable_reason)
     return _BY_CLASS.get(type(error), Unreachable.UNKNOWN)

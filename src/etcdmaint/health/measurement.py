@@ -12,7 +12,7 @@ from datetime import datetime
 from etcdmaint.api.conditions import Condition
 from etcdmaint.api.connection import Absence, CompactionStatus, ConnectionMember
 from etcdmaint.api.protection import FloodSource
-from etcdmaint.api.vocabulary import Role
+from etcdmaint.api.vocabulary import MemberRole
 from etcdmaint.errors import ClusterNotHealthy, EtcdError, EtcdmaintError, SpaceExceeded
 from etcdmaint.etcd.host import Host
 from etcdmaint.etcd.known_cluster import Fingerprint
@@ -193,10 +193,10 @@ def _row(member: Member, observation: Observation, quota: int | None) -> Connect
     )
     if status is None:
         return row
-    role = Role.LEADER if status.leader == member.id else Role.FOLLOWER
+    role = MemberRole.LEADER if status.leader == member.id else MemberRole.FOLLOWER
     return row.model_copy(
         update={
-            "role": Role.LEARNER if member.is_learner else role,
+            "role": MemberRole.LEARNER if member.is_learner else role,
             "version": status.version,
             "db_size": status.db_size,
             "db_size_in_use": status.db_size_in_use,

@@ -27,7 +27,7 @@ from etcdmaint.etcd.cluster import ClusterClient
 from etcdmaint.etcd.metrics import MemberMetrics
 from etcdmaint.etcd.types import Alarm, AlarmKind, DesiredMember, Member, MemberStatus, format_id
 from etcdmaint.health.defragmenting import DEFRAGMENTING, find_defragmenting, with_backup
-from etcdmaint.quantities import format_count, format_part
+from etcdmaint.quantities import format_count, format_part_of_whole
 
 START_LAG = 1000
 """Raft entries that a voter may be behind when a member's defragmentation begins."""
@@ -267,7 +267,7 @@ def leadership_objections(seen: Observation) -> Objections:
     answering = len(seen.voters)
     voters = answering + sum(not member.is_learner for member in seen.down)
     if 2 * answering <= voters:
-        answer = format_part(answering, voters, "voter", "answers", "answer")
+        answer = format_part_of_whole(answering, voters, "voter", "answers", "answer")
         yield "NoQuorum", f"{answer}, which is no majority"
     leaders: dict[int, str] = {}
     terms: dict[int, str] = {}

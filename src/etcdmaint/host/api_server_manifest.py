@@ -16,7 +16,7 @@ from typing import Any, Final
 
 import yaml
 
-from etcdmaint.api.containers import containers_of, flag_spans, parse_flags, words_of
+from etcdmaint.api.containers import command_line_of, containers_of, flag_spans, parse_flags
 from etcdmaint.errors import InvalidInput
 from etcdmaint.etcd.endpoint import Endpoint
 from etcdmaint.files import read_whole
@@ -135,7 +135,7 @@ class ApiServerManifest:
             # No kubelet would start a malformed Pod.
             with suppress(AttributeError, TypeError):
                 for container in containers_of(pod):
-                    if {"gateway", "run"} <= set(words_of(container)):
+                    if {"gateway", "run"} <= set(command_line_of(container)):
                         flags = _flags(container)
                         urls = (flags.get(f, "").split(",") for f in ("--listen", "--endpoints"))
                         members.update(zip(*urls, strict=False))
@@ -171,12 +171,14 @@ def flags_of(pod: Pod) -> dict[str, str]:
 def _api_server(pod: Pod) -> dict[str, Any]:
     containers = pod["spec"]["containers"]
     container: dict[str, Any]
-    (container,) = (c for c in containers if "".join(words_of(c)[:1]).endswith("kube-apiserver"))
+    (container,) = (
+        c for c in containers if "".join(command_line_of(c)[:1]).endswith("kube-apiserver")
+    )
     return container
 
 
 def _flags(container: Mapping[str, Any]) -> dict[str, str]:
-    return parse_flags(words_of(container))
+    return parse_flags(command_line_of(container))
 
 
 def _set_flag(container: dict[str, Any], flag: str, value: str) -> None:

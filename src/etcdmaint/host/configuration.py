@@ -19,13 +19,13 @@ from typing import Any
 
 from etcdmaint.api.containers import (
     Json,
+    command_line_of,
     containers_of,
+    literal_env_of,
     parse_flags,
     program_flags,
-    variables_of,
-    words_of,
 )
-from etcdmaint.api.objects import part_of
+from etcdmaint.api.objects import nested_mapping
 from etcdmaint.health.control_plane.controllers import renew_deadline_of
 from etcdmaint.host.profiles import Profile
 from etcdmaint.host.root import HostRoot, exists
@@ -161,8 +161,8 @@ class HostConfiguration:
 
     def _read_container(self, blank: Settings, container: Json) -> None:
         """Record the flags of a gateway, etcd or Kubernetes container. `blank` has its file and mounts."""
-        words = words_of(container)
-        variables = _variable_flags(variables_of(container))
+        words = command_line_of(container)
+        variables = _variable_flags(literal_env_of(container))
         # `etcdmaint gateway run` forwards the nth URL of --listen to the nth of --endpoints.
         if {"gateway", "run"} <= set(words):
             urls = (parse_flags(words).get(f, "").split(",") for f in ("--listen", "--endpoints"))
@@ -202,7 +202,7 @@ class HostConfiguration:
 def config_file_flags(root: HostRoot, file: PurePath) -> dict[str, str]:
     """Read the file of etcd's --config-file as flags; empty if that fails."""
     content = root.mapping(file)
-    content |= part_of(content, "client-transport-security")
+    content |= nested_mapping(content, "client-transport-security")
     return {f"--{k}": _text(v) for k, v in content.items() if isinstance(v, str | int | float)}
 
 
@@ -230,7 +230,8 @@ def _variable_flags(variables: Mapping[str, str]) -> dict[str, str]:
 def _memory_limit(pod: Json, container: Json) -> int | None:
     """Return the smaller of the container's and the Pod's memory limit, or None if neither has one."""
     limits = (
-        part_of(each, "resources", "limits").get("memory") for each in (container, pod["spec"])
+        nested_mapping(each, "resources", "limits").get("memory")
+        for each in (container, pod["spec"])
     )
     return min(filter(None, map(size_or_none, limits)), default=None)
 

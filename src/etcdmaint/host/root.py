@@ -7,7 +7,7 @@ from pathlib import Path, PurePath
 from typing import Any
 
 from etcdmaint.errors import InvalidInput
-from etcdmaint.files import as_text, read_whole
+from etcdmaint.files import decode_utf8, read_whole
 
 _MAX_LINKS = 40
 
@@ -83,7 +83,7 @@ class HostRoot:
         """Read a text file; "" if that fails."""
         path = self.path(on_host)
         try:
-            return as_text(self.data(on_host), field=str(path))
+            return decode_utf8(self.data(on_host), field=str(path))
         except InvalidInput as error:
             self.problems.append(f"{path} {error.fault}")
             return ""

@@ -12,7 +12,7 @@ import math
 from functools import partial
 
 from etcdmaint.api.conditions import Condition
-from etcdmaint.api.vocabulary import Severity
+from etcdmaint.api.vocabulary import EventSeverity
 from etcdmaint.clock import wait_for_event
 from etcdmaint.compaction.compactor import Compactors, Participant
 from etcdmaint.compression.resources import Keyspace
@@ -123,7 +123,7 @@ class ProtectionService:
                         cluster, Keyspace(prefix.encode()), self.protector.sampler.sizes
                     )
             if (flooded := self.watch.condition) and not was_flooded:
-                self._deps.recorder.event(Severity.WARNING, flooded.reason, flooded.message)
+                self._deps.recorder.event(EventSeverity.WARNING, flooded.reason, flooded.message)
 
     async def _step(self) -> float:
         """Connect, take one step of the protector, and return the seconds until the next."""
@@ -170,4 +170,4 @@ class ProtectionService:
                     f"The memory of member {sampler.observation.name(member_id)} is "
                     f"{host.memory or 'not known'}, and its volume is {host.volume or 'not known'}."
                 )
-                self._deps.recorder.event(Severity.NORMAL, "HostSizes", message)
+                self._deps.recorder.event(EventSeverity.NORMAL, "HostSizes", message)

@@ -8,15 +8,15 @@ from __future__ import annotations
 from etcdmaint.api.compression import CompressionCondition, StorageCompressionStatus
 from etcdmaint.api.conditions import find_condition
 from etcdmaint.api.metadata import generation_of
-from etcdmaint.api.objects import part_of
+from etcdmaint.api.objects import nested_mapping
 from etcdmaint.kube.client import Json
 
 
 def controls_gateways(obj: Json) -> bool:
     """Return whether the operator writes this object's policy to etcd, or may be about to."""
-    if "gateway" not in part_of(obj, "spec") or obj["metadata"].get("deletionTimestamp"):
+    if "gateway" not in nested_mapping(obj, "spec") or obj["metadata"].get("deletionTimestamp"):
         return False
-    status = StorageCompressionStatus.of(obj)
+    status = StorageCompressionStatus.from_object(obj)
     if status.gateways is not None:
         return True
     # It has published nothing. That is final if it is for another etcd, or the operator has seen this spec.

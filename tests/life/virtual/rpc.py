@@ -88,7 +88,7 @@ class Network:
                 f"{caller.endpoint}: no connection within {seconds:.2g} s",
                 code="UNAVAILABLE",
                 endpoint=str(caller.endpoint),
-                observed=Unreachable.CONNECT_TIMEOUT,
+                unreachable_reason=Unreachable.CONNECT_TIMEOUT,
             )
         call.member, call.boot = caller.link = member, member.boot
 

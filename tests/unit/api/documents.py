@@ -7,7 +7,7 @@ from typing import Any
 
 from etcdmaint.api.connection import CompactionStatus, ConnectionMember, EtcdConnectionStatus
 from etcdmaint.api.defrag import EtcdDefrag, EtcdDefragSpec, EtcdDefragStatus, StatusRow
-from etcdmaint.api.vocabulary import Outcome, Phase, Role
+from etcdmaint.api.vocabulary import MemberOutcome, MemberRole, RunPhase
 from tests.unit.api.cases import ABSENT
 
 METADATA = {
@@ -34,8 +34,8 @@ NOON = datetime(2026, 11, 29, 12, 0, 0, tzinfo=UTC)
 ROW = StatusRow(
     name="etcd-0",
     member_id=0x8E9E05C52164694D,
-    role=Role.LEARNER,
-    outcome=Outcome.PENDING,
+    role=MemberRole.LEARNER,
+    outcome=MemberOutcome.PENDING,
     reason="InFlight",
     message="120Mi reclaimable",
     db_size_before=2,
@@ -48,7 +48,7 @@ ROW = StatusRow(
     blocked_seconds=0.25,
 )
 FULL = EtcdDefragStatus(
-    phase=Phase.RUNNING,
+    phase=RunPhase.RUNNING,
     started_at=NOON,
     completed_at=NOON,
     defragmented=2,
@@ -68,7 +68,7 @@ FULL_CONNECTION = EtcdConnectionStatus(
             member_id=1,
             name="etcd-0",
             endpoint="https://10.0.0.11:2379",
-            role=Role.LEADER,
+            role=MemberRole.LEADER,
             version="3.7.3",
             db_size=2,
             db_size_in_use=1,

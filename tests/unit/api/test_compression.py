@@ -76,10 +76,13 @@ def test_any_json_is_refused_or_read(obj: Any, spec: Any) -> None:
 @given(status=ANYTHING)
 def test_no_status_stops_an_object_from_being_read(status: Any) -> None:
     """A status may be written by anybody."""
-    once = StorageCompressionStatus.of({"status": status}).to_wire()
+    once = StorageCompressionStatus.from_object({"status": status}).to_wire()
     json.dumps(once)
-    assert StorageCompressionStatus.of({"status": once}).to_wire() == once
+    assert StorageCompressionStatus.from_object({"status": once}).to_wire() == once
 
 
 def test_a_full_status_is_read_back_as_it_was_written() -> None:
-    assert StorageCompressionStatus.of({"status": FULL_COMPRESSION.to_wire()}) == FULL_COMPRESSION
+    assert (
+        StorageCompressionStatus.from_object({"status": FULL_COMPRESSION.to_wire()})
+        == FULL_COMPRESSION
+    )

@@ -10,8 +10,8 @@ import pytest
 from etcdmaint.api.conditions import (
     MAX_MESSAGE,
     Condition,
+    combine_into_ready,
     find_condition,
-    ready,
     set_conditions,
 )
 
@@ -61,8 +61,8 @@ def test_a_long_message_is_cut() -> None:
 
 def test_ready_is_the_first_that_does_not_hold() -> None:
     well, bad = Condition(True, "Fine", "Well."), Condition(None, "Unsure", "?")
-    assert ready(well, bad) is bad
-    assert ready(well, well) == Condition(True, "Ready", "Well. Well.")
+    assert combine_into_ready(well, bad) is bad
+    assert combine_into_ready(well, well) == Condition(True, "Ready", "Well. Well.")
 
 
 def test_a_condition_is_found() -> None:

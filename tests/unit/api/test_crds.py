@@ -20,7 +20,13 @@ from etcdmaint.api.defrag_policy import (
 )
 from etcdmaint.api.names import Resource
 from etcdmaint.api.schema import wire_name
-from etcdmaint.api.vocabulary import ClusterKind, LeaderTransfer, Outcome, Phase, Role
+from etcdmaint.api.vocabulary import (
+    ClusterKind,
+    LeaderTransfer,
+    MemberOutcome,
+    MemberRole,
+    RunPhase,
+)
 from etcdmaint.defrag.rule import Rule
 from tests.unit.api.cases import REF
 from tests.unit.api.documents import spec_of
@@ -202,12 +208,12 @@ def enum(crd: str, *path: str) -> list[str]:
 
 def test_the_closed_sets_are_one_set_each() -> None:
     crd = DEFRAG
-    assert enum(crd, "status", "phase") == [phase for phase in Phase if phase]
-    assert enum(crd, "status", "members", "outcome") == list(Outcome)
-    assert sorted(enum(crd, "status", "members", "role")) == sorted(Role)
+    assert enum(crd, "status", "phase") == [phase for phase in RunPhase if phase]
+    assert enum(crd, "status", "members", "outcome") == list(MemberOutcome)
+    assert sorted(enum(crd, "status", "members", "role")) == sorted(MemberRole)
     assert enum(crd, "spec", "leaderTransfer") == list(LeaderTransfer)
     assert enum(crd, "spec", "clusterRef", "kind") == list(ClusterKind)
-    assert sorted(enum(CONNECTION, "status", "members", "role")) == sorted(Role)
+    assert sorted(enum(CONNECTION, "status", "members", "role")) == sorted(MemberRole)
 
 
 def test_the_domain_has_the_same_defaults() -> None:

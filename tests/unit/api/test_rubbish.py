@@ -81,17 +81,17 @@ def test_no_status_stops_an_object_from_being_read(status: Any) -> None:
     """A status may be written by anybody."""
     obj = {"metadata": METADATA, "spec": {"clusterRef": {"name": "etcd"}}, "status": status}
     EtcdDefrag.parse(obj)
-    json.dumps(EtcdDefragStatus.of(obj).to_wire())
+    json.dumps(EtcdDefragStatus.from_object(obj).to_wire())
     obj["spec"] = {"endpoints": ["etcd"]}
     EtcdConnection.parse(obj)
-    json.dumps(EtcdConnectionStatus.of(obj).to_wire())
+    json.dumps(EtcdConnectionStatus.from_object(obj).to_wire())
 
 
 @FEW
 @given(status=st.dictionaries(WORDS, ANYTHING))
 def test_what_is_written_is_read_back_as_it_was(status: Any) -> None:
-    once = EtcdDefragStatus.of({"status": status}).to_wire()
-    assert EtcdDefragStatus.of({"status": once}).to_wire() == once
+    once = EtcdDefragStatus.from_object({"status": status}).to_wire()
+    assert EtcdDefragStatus.from_object({"status": once}).to_wire() == once
     twice = EtcdConnectionStatus.model_validate(status).to_wire()
     assert EtcdConnectionStatus.model_validate(twice).to_wire() == twice
 

@@ -9,7 +9,7 @@ from etcdmaint.api.connection import EtcdConnectionStatus
 from etcdmaint.api.defrag import EtcdDefrag, EtcdDefragStatus, StatusRow
 from etcdmaint.api.fields import format_time, parse_time
 from etcdmaint.api.metadata import is_dry_run, is_paused
-from etcdmaint.api.vocabulary import Outcome, Phase
+from etcdmaint.api.vocabulary import MemberOutcome, RunPhase
 from etcdmaint.errors import InvalidInput
 from tests.unit.api.cases import REF
 from tests.unit.api.documents import FULL, FULL_CONNECTION, NOON, ROW, stored
@@ -43,7 +43,7 @@ def test_what_is_unknown_is_not_written() -> None:
 
 def test_a_status_is_read_back_as_it_was_written() -> None:
     """A run goes on from its status."""
-    assert EtcdDefragStatus.of(stored({"clusterRef": REF}, FULL.to_wire())) == FULL
+    assert EtcdDefragStatus.from_object(stored({"clusterRef": REF}, FULL.to_wire())) == FULL
     wire = FULL_CONNECTION.to_wire()
     assert EtcdConnectionStatus.model_validate(wire) == FULL_CONNECTION
     assert wire["clusterID"] == "cdf818194e3a8c32"
@@ -64,7 +64,7 @@ def test_a_status_is_read_back_as_it_was_written() -> None:
 )
 def test_a_field_that_cannot_be_understood_counts_as_not_there(field: str, value: Any) -> None:
     """A status is writable by anybody."""
-    (row,) = EtcdDefragStatus.of(
+    (row,) = EtcdDefragStatus.from_object(
         {"status": {"members": [{"name": "etcd-0", field: value}]}}
     ).members
     assert row == StatusRow(name="etcd-0")
@@ -81,13 +81,13 @@ def test_what_a_member_tells_and_no_status_can_hold_does_not_keep_the_rest_from_
 def test_a_row_without_a_name_is_none_and_of_two_with_one_name_the_first_counts() -> None:
     members = [None, 5, [], {}, {"name": 5}, {"name": ""}, {"outcome": "Failed"}]
     twice = [{"name": "a", "outcome": "Failed"}, {"name": "a"}, {"name": "b"}]
-    rows = EtcdDefragStatus.of({"status": {"members": [*members, *twice]}}).members
-    assert rows == (StatusRow(name="a", outcome=Outcome.FAILED), StatusRow(name="b"))
+    rows = EtcdDefragStatus.from_object({"status": {"members": [*members, *twice]}}).members
+    assert rows == (StatusRow(name="a", outcome=MemberOutcome.FAILED), StatusRow(name="b"))
 
 
 @pytest.mark.parametrize("phase", ["", "Started", "complete", 5, None, [], True])
 def test_a_phase_that_is_none_is_no_phase(phase: Any) -> None:
-    assert not EtcdDefragStatus.of({"status": {"phase": phase}}).phase
+    assert not EtcdDefragStatus.from_object({"status": {"phase": phase}}).phase
 
 
 @pytest.mark.parametrize(
@@ -95,14 +95,18 @@ def test_a_phase_that_is_none_is_no_phase(phase: Any) -> None:
     [("Pending", False), ("Running", False), ("Complete", True), ("Failed", True)],
 )
 def test_the_last_two_phases_are_the_end(phase: str, finished: bool) -> None:
-    found = EtcdDefragStatus.of({"status": {"phase": phase}}).phase
+    found = EtcdDefragStatus.from_object({"status": {"phase": phase}}).phase
     assert found is not None
-    assert found.terminal is finished
+    assert found.is_terminal is finished
 
 
 def test_the_status_of_an_object_without_a_spec_is_read() -> None:
-    assert EtcdDefragStatus.of({"status": {"phase": "Failed"}}).phase is Phase.FAILED
-    assert EtcdDefragStatus.of({}) == EtcdDefragStatus.of({"status": 5}) == EtcdDefragStatus()
+    assert EtcdDefragStatus.from_object({"status": {"phase": "Failed"}}).phase is RunPhase.FAILED
+    assert (
+        EtcdDefragStatus.from_object({})
+        == EtcdDefragStatus.from_object({"status": 5})
+        == EtcdDefragStatus()
+    )
 
 
 @pytest.mark.parametrize(

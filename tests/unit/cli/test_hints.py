@@ -40,7 +40,7 @@ ERRORS = [
     for each in vars(errors).values()
     if isinstance(each, type) and issubclass(each, errors.EtcdError)
 ]
-ERRORS += [errors.MemberUnreachable("it failed", observed=each) for each in Unreachable]
+ERRORS += [errors.MemberUnreachable("it failed", unreachable_reason=each) for each in Unreachable]
 
 
 @pytest.fixture
@@ -108,7 +108,7 @@ def test_each_command_gives_the_advice_of_its_way(run, refused, command, way):
         errors.AuthenticationFailed("it failed"),
         errors.PermissionDenied("it failed"),
         errors.TLSFailed("it failed"),
-        errors.MemberUnreachable("it failed", observed=Unreachable.REFUSED),
+        errors.MemberUnreachable("it failed", unreachable_reason=Unreachable.REFUSED),
     ):
         said = run(command, way, error=error)
         assert "it failed" in said
@@ -152,7 +152,7 @@ def test_connect_does_not_ask_for_the_user_that_it_refuses(run, refused):
 
 
 def test_a_client_certificate_is_asked_for_in_the_way_that_it_was_given(run, hosting, tmp_path):
-    error = errors.TLSFailed("it failed", observed=Unreachable.CLIENT_CERTIFICATE)
+    error = errors.TLSFailed("it failed", unreachable_reason=Unreachable.CLIENT_CERTIFICATE)
     pki = tmp_path / "etc/kubernetes/pki/etcd"
     files = [f"--cert={pki}/healthcheck-client.crt", f"--key={pki}/healthcheck-client.key"]
     said = run("status", "--statefulset", *files, f"--cacert={pki}/ca.crt", error=error)

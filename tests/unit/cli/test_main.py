@@ -249,7 +249,7 @@ def test_every_etcd_error_that_a_person_can_do_something_about_says_what() -> No
 
 @pytest.mark.parametrize("observed", ["NotResponding", "ConnectionRefused"])
 def test_only_an_address_that_accepts_and_is_silent_may_need_more_time(observed) -> None:
-    told = sentence(errors.MemberUnreachable("x", observed=observed))
+    told = sentence(errors.MemberUnreachable("x", unreachable_reason=observed))
     assert ("--dial-timeout" in told) is (observed == "NotResponding")
 
 

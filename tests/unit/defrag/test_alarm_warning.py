@@ -4,7 +4,7 @@ from dataclasses import dataclass, field, replace
 
 import pytest
 
-from etcdmaint.api.vocabulary import Severity
+from etcdmaint.api.vocabulary import EventSeverity
 from etcdmaint.defrag import alarms
 from etcdmaint.defrag.alarm_warning import AlarmLeft, Blocker, alarm_warning
 from etcdmaint.defrag.locking.tickets import HOLD_MARK
@@ -27,8 +27,8 @@ class Operator(Scene):
     warnings: list = field(default_factory=list)
 
     def event(self, severity, reason, message):
-        if (severity, reason) == (Severity.WARNING, "NoSpaceAlarm"):
-            assert self.state.phase.terminal
+        if (severity, reason) == (EventSeverity.WARNING, "NoSpaceAlarm"):
+            assert self.state.phase.is_terminal
             self.warnings.append(message)
 
     def run(self, **request):
@@ -147,7 +147,7 @@ def test_an_end_that_is_written_at_the_second_try_is_told_once(scene):
     record = scene.record
 
     async def failing(state):
-        if state.phase.terminal and failures:
+        if state.phase.is_terminal and failures:
             raise failures.pop()
         await record(state)
 

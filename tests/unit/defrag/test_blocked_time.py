@@ -38,7 +38,7 @@ def test_a_rescue_that_ends_with_an_error_has_blocked_its_members_too(prepared, 
         if state.defragmented == 1:
             leader = process.world.members[1]
             leader.in_use = leader.db_size
-        if state.defragmented and state.phase.terminal:
+        if state.defragmented and state.phase.is_terminal:
             refused = AsyncMock(side_effect=MemberUnreachable("connection refused"))
             monkeypatch.setattr(PretendedClient, "alarms", refused)
 

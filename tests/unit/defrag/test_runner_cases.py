@@ -10,7 +10,7 @@ from typing import Any
 
 import pytest
 
-from etcdmaint.api.vocabulary import LOCK_KEY, LeaderTransfer, Outcome, Phase, Role
+from etcdmaint.api.vocabulary import LOCK_KEY, LeaderTransfer, MemberOutcome, MemberRole, RunPhase
 from etcdmaint.defrag.admission import RunQueue
 from etcdmaint.defrag.duration.turn_limit import Turn, restart_of
 from etcdmaint.defrag.locking.lock import LockValue
@@ -46,7 +46,7 @@ from .pretended import (
 def rows(world: World, **changes: Any) -> RunState:
     """A run that has begun; nobody has had a turn, but for what is changed of the first row."""
     found = tuple(MemberRow(name=f"m{i}", member_id=i) for i in world.members)
-    return RunState(phase=Phase.RUNNING, rows=(replace(found[0], **changes), *found[1:]))
+    return RunState(phase=RunPhase.RUNNING, rows=(replace(found[0], **changes), *found[1:]))
 
 
 def in_flight(state: RunState) -> bool:
@@ -369,11 +369,11 @@ class TestTheLock:
             with contextlib.suppress(asyncio.CancelledError):
                 await Process(world, "1").sweep().run(world.state)
             await asyncio.sleep(1)
-            if not world.state.phase.terminal:
+            if not world.state.phase.is_terminal:
                 await Process(world, "2").sweep().run(world.state)
 
         timeless(main())
-        assert world.state.phase is Phase.COMPLETE
+        assert world.state.phase is RunPhase.COMPLETE
         assert (world.state.rows[0].reason, world.members[1].asked) == ("InferredFromSize", 0)
 
     def test_without_it_no_alarm_is_disarmed(self) -> None:
@@ -530,7 +530,7 @@ class TestTheLastChecks:
         assert "LeadershipTransferred" in process.events
         assert "LeadershipTransferFailed" not in process.events
         assert "leadership moved to m2" in result.state.rows[0].message
-        assert result.state.rows[0].role is Role.LEADER
+        assert result.state.rows[0].role is MemberRole.LEADER
 
 
 class TestTheWayThere:
@@ -746,8 +746,8 @@ class TestWaiting:
             # The sizes are waited for by then, under the lock.
             asyncio.get_running_loop().call_later(0.2, setattr, world, "stopping", True)
             result = await process.sweep().run()
-            assert (result.ending, result.state.phase) == (Ending.STOPPED, Phase.PENDING)
-            assert (world.state.phase, process.events) == (Phase.PENDING, [])
+            assert (result.ending, result.state.phase) == (Ending.STOPPED, RunPhase.PENDING)
+            assert (world.state.phase, process.events) == (RunPhase.PENDING, [])
             assert world.longest_ttl > 0
             assert world.lock() is None
 
@@ -768,7 +768,7 @@ class TestTheEnd:
 
         process.cluster = Mixed
         result = timeless(process.sweep().run())
-        assert result.state.phase is Phase.COMPLETE
+        assert result.state.phase is RunPhase.COMPLETE
         assert "two clusters" in result.state.message
         assert world.nospace
 
@@ -827,8 +827,8 @@ class TestARecordThatMayNotBeWritten:
         world = World([1.0])
 
         def over(state: RunState) -> bool:
-            world.stopping = world.stopping or state.phase.terminal
-            return state.phase.terminal
+            world.stopping = world.stopping or state.phase.is_terminal
+            return state.phase.is_terminal
 
         process = Refused(world, over, 1e9)
         result = timeless(process.sweep().run())
@@ -843,7 +843,7 @@ class TestOnResume:
         before = rows(world, reason=IN_FLIGHT, db_size_before=600 * MIB)
         result = timeless(Process(world, "1").sweep(dry_run=True).run(before))
         assert result.ending is Ending.DONE
-        assert {row.outcome for row in result.state.rows} == {Outcome.DEFRAGMENTED}
+        assert {row.outcome for row in result.state.rows} == {MemberOutcome.DEFRAGMENTED}
 
     def test_a_paused_run_still_looks_after_its_member_in_flight(self) -> None:
         """No further member is touched."""
@@ -852,7 +852,7 @@ class TestOnResume:
         process.target = replace(process.target, paused="somebody says so")
         result = timeless(process.sweep(patience=60.0).run(rows(world, reason=IN_FLIGHT)))
         assert result.state.reason == "Paused"
-        assert {row.outcome for row in result.state.rows} == {Outcome.SKIPPED}
+        assert {row.outcome for row in result.state.rows} == {MemberOutcome.SKIPPED}
         assert [member.asked for member in world.members.values()] == [0, 0]
 
     @pytest.mark.parametrize("after", [0.0, 0.01])
@@ -869,7 +869,7 @@ class TestOnResume:
             asyncio.get_running_loop().call_later(after, setattr, world, "stopping", True)
             result = await stopped
             assert result.ending is Ending.STOPPED
-            assert result.state.rows[0].outcome is Outcome.DEFRAGMENTED
+            assert result.state.rows[0].outcome is MemberOutcome.DEFRAGMENTED
 
         world.members[1].takes = 100.0
         world.nospace_changed = 0.0
@@ -877,7 +877,7 @@ class TestOnResume:
 
     def test_a_member_in_doubt_that_is_removed_is_waited_for_no_more(self) -> None:
         world = World([1.0, 1.0])
-        before = rows(world, outcome=Outcome.FAILED, reason="RPCTimeout")
+        before = rows(world, outcome=MemberOutcome.FAILED, reason="RPCTimeout")
         world.members.pop(1)
 
         async def main() -> None:
@@ -975,7 +975,7 @@ class TestAMemberThatRestartsInItsTurn:
             later = await run("2")
             assert (later.ending, later.state.reason) == (Ending.FAILED, "MemberRestarted")
             outcomes = [row.outcome for row in later.state.rows]
-            assert outcomes == [Outcome.SKIPPED, Outcome.DEFRAGMENTED]
+            assert outcomes == [MemberOutcome.SKIPPED, MemberOutcome.DEFRAGMENTED]
             assert world.members[1].asked == 1
             # Whoever allows more time gets the member defragmented, and then it is as any other.
             world.members[1].broken_off, world.members[1].takes = 0, 1.0
@@ -1002,7 +1002,7 @@ class TestTheTimeThatATurnMayTake:
         result, process = self.run(self.LIVENESS)
         assert (result.ending, result.state.reason) == (Ending.FAILED, "TurnTooLong")
         for row in result.state.rows:
-            assert (row.outcome, row.reason) == (Outcome.SKIPPED, "TurnTooLong")
+            assert (row.outcome, row.reason) == (MemberOutcome.SKIPPED, "TurnTooLong")
             assert "assumed 50 MB/s" in row.message
             assert "Pod kube-system/etcd-m1 allows 11s" in row.message
         assert not any(member.asked for member in process.world.members.values())

@@ -15,7 +15,7 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from etcdmaint.api.vocabulary import Outcome, Phase
+from etcdmaint.api.vocabulary import MemberOutcome, RunPhase
 from etcdmaint.defrag.record import Ending, RunResult
 from etcdmaint.errors import LeadershipLost
 
@@ -43,7 +43,7 @@ async def _play(world: World) -> RunResult | None:
         left.append(task)
         if not process.gone.is_set():
             result = await task
-            if result.state.phase.terminal:
+            if result.state.phase.is_terminal:
                 break
             assert result.ending is Ending.STOPPED
             world.stopping = False
@@ -57,14 +57,14 @@ async def _play(world: World) -> RunResult | None:
 def check(world: World) -> None:
     """What must be true when all is over."""
     told = "\n".join(world.trail)
-    assert world.state.phase.terminal, told
+    assert world.state.phase.is_terminal, told
     for row in world.state.rows:
         member = world.members[row.member_id]
-        if row.outcome is Outcome.DEFRAGMENTED:
+        if row.outcome is MemberOutcome.DEFRAGMENTED:
             assert member.db_size == member.in_use, f"{row.name} never was\n{told}"
         # Again only where the first one came to nothing.
         assert member.asked <= 1 + member.broken_off, f"{row.name} was asked twice\n{told}"
-        assert row.outcome is not Outcome.PENDING, told
+        assert row.outcome is not MemberOutcome.PENDING, told
 
 
 def test_without_faults_every_member_is_done_and_nothing_is_left() -> None:
@@ -72,7 +72,7 @@ def test_without_faults_every_member_is_done_and_nothing_is_left() -> None:
     result = play(world)
     assert result is not None
     assert result.ending is Ending.DONE
-    assert {row.outcome for row in world.state.rows} == {Outcome.DEFRAGMENTED}
+    assert {row.outcome for row in world.state.rows} == {MemberOutcome.DEFRAGMENTED}
     check(world)
     assert not any(until for _, until in world.leases.values())
 
@@ -98,10 +98,10 @@ def test_left_at_any_await_the_run_is_completed_by_the_next_process(
         check(world)
         if not tells and world.state.reason == "MemberRestarted":
             # Left between the mark and the RPC: without metrics that looks like a restart.
-            (failed,) = world.state.with_outcome(Outcome.FAILED)
+            (failed,) = world.state.with_outcome(MemberOutcome.FAILED)
             assert not world.members[failed.member_id].asked
             continue
-        assert world.state.phase is Phase.COMPLETE, "\n".join(world.trail)
+        assert world.state.phase is RunPhase.COMPLETE, "\n".join(world.trail)
         assert world.state.defragmented == 2, "\n".join(world.trail)
 
 
@@ -143,5 +143,5 @@ def test_two_that_know_nothing_of_each_other_never_touch_two_members(
         return [await first, await second]
 
     results = timeless(both())
-    assert all(result.state.phase.terminal for result in results)
+    assert all(result.state.phase.is_terminal for result in results)
     assert all(member.asked <= 1 for member in world.members.values())

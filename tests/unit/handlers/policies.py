@@ -12,7 +12,7 @@ from etcdmaint.api.conditions import Condition
 from etcdmaint.api.connection import ETCD_CONNECTIONS, ConnectionMember
 from etcdmaint.api.defrag import ETCD_DEFRAGS
 from etcdmaint.api.defrag_policy import DEFRAG_POLICIES, EtcdDefragPolicyStatus
-from etcdmaint.api.vocabulary import Role
+from etcdmaint.api.vocabulary import MemberRole
 from etcdmaint.defrag.admission import RunQueue
 from etcdmaint.errors import ClusterNotReady
 from etcdmaint.handlers.defrag.policy_controller import PolicyController
@@ -127,7 +127,9 @@ class World:
         return copy.deepcopy(self.api.put(DEFRAG_POLICIES, obj))
 
     def status(self, name: str = "hourly") -> EtcdDefragPolicyStatus:
-        return EtcdDefragPolicyStatus.of(self.api.objects["etcddefragpolicies", "ns", name])
+        return EtcdDefragPolicyStatus.from_object(
+            self.api.objects["etcddefragpolicies", "ns", name]
+        )
 
     async def finish(self, run: Json, **status: Any) -> None:
         """The run is over."""
@@ -152,7 +154,7 @@ class World:
 def full(cluster_id: int = 1) -> Measurement:
     """A cluster whose NOSPACE alarm is armed."""
     member = ConnectionMember(
-        member_id=1, role=Role.LEADER, db_size=100, db_size_in_use=1, quota=100
+        member_id=1, role=MemberRole.LEADER, db_size=100, db_size_in_use=1, quota=100
     )
     armed = Condition(False, "NoSpaceAlarm", "armed")
     return Measurement(Condition(True, "AllMembersAnswer", ""), armed, cluster_id, (member,))

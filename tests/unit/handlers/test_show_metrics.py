@@ -139,7 +139,7 @@ def test_whatever_a_status_has_is_read_without_an_error(status: dict[str, Any]) 
 @pytest.mark.parametrize("phase", ["Pending", "Failed", "failed", "", None, [], {}, 1])
 def test_a_phase_is_read_as_the_whole_status_would_be(phase):
     obj = {"status": {"phase": phase}}
-    assert phase_of(obj) is (EtcdDefragStatus.of(obj).phase or phase_of({}))
+    assert phase_of(obj) is (EtcdDefragStatus.from_object(obj).phase or phase_of({}))
 
 
 def test_a_run_is_parsed_again_only_when_it_has_changed_and_is_forgotten_with_its_object():
@@ -147,7 +147,7 @@ def test_a_run_is_parsed_again_only_when_it_has_changed_and_is_forgotten_with_it
     labels = {"operation": "defragment"}
     with shown(known_runs.show_metrics) as value:
         assert value("runs", phase="Running", **labels) == 1
-        with patch.object(EtcdDefragStatus, "of", side_effect=AssertionError):
+        with patch.object(EtcdDefragStatus, "from_object", side_effect=AssertionError):
             assert value("runs", phase="Running", **labels) == 1
         known(known_runs, "run-0", "a", status={"phase": "Complete"})
         assert value("runs", phase="Complete", **labels) == 1

@@ -6,7 +6,7 @@ from itertools import permutations
 
 import pytest
 
-from etcdmaint.api.protection import Incident, IncidentCause, annotated_protection
+from etcdmaint.api.protection import Incident, IncidentCause, parse_protection_annotation
 from etcdmaint.errors import InvalidInput
 from etcdmaint.protection.incidents import describe, with_incident
 
@@ -56,11 +56,16 @@ def test_a_series_of_compactions_is_one_incident_and_the_last_five_stay():
     ],
 )
 def test_an_annotation_says_what_the_spec_says(text, meant):
-    spec = annotated_protection({"etcdmaint.io/quota-protection": text})
-    assert (spec.early_compaction, spec.rescue, spec.keep, spec.keep_when_critical) == meant
+    spec = parse_protection_annotation({"etcdmaint.io/quota-protection": text})
+    assert (
+        spec.early_compaction,
+        spec.rescue,
+        spec.keep_seconds,
+        spec.keep_seconds_when_critical,
+    ) == meant
 
 
 @pytest.mark.parametrize("text", ["true", "rescue=yes", "minHistory", "minHistory=0s", "=1"])
 def test_an_annotation_that_cannot_be_read_is_refused(text):
     with pytest.raises(InvalidInput, match="quota-protection"):
-        annotated_protection({"etcdmaint.io/quota-protection": text})
+        parse_protection_annotation({"etcdmaint.io/quota-protection": text})

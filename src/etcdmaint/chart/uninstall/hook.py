@@ -9,7 +9,7 @@ from __future__ import annotations
 from dataclasses import dataclass, replace
 from typing import Self
 
-from etcdmaint.api.objects import part_of
+from etcdmaint.api.objects import nested_mapping
 from etcdmaint.kube.client import Json, KubeApi, NotFound, read_exactly
 from etcdmaint.kube.resources import ObjectRef
 
@@ -49,12 +49,12 @@ class UninstallHook:
     async def read(cls, api: KubeApi, job: ObjectRef, deployment: ObjectRef) -> Self:
         """Read the Job. Raises KubeError."""
         metadata = (await read_exactly(api, job))["metadata"]
-        annotations = part_of(metadata, "annotations")
+        annotations = nested_mapping(metadata, "annotations")
         # The field manager that owns the Pod template is the program that has created the Job.
         creators = [
             str(entry.get("manager"))
             for entry in metadata.get("managedFields") or ()
-            if "f:template" in part_of(entry, "fieldsV1", "f:spec")
+            if "f:template" in nested_mapping(entry, "fieldsV1", "f:spec")
         ]
         by_argo = any(each.startswith("argocd") for each in creators)
         post_delete = annotations.get("helm.sh/hook", "").strip() == "post-delete" or (
@@ -95,5 +95,5 @@ class UninstallHook:
         if self.by_argo:
             return True  # it runs hooks, and makes no release
         # The Deployment's annotation shows a Helm release. If the Deployment is gone, one is assumed.
-        released = operator is None or _RELEASE in part_of(operator, "annotations")
+        released = operator is None or _RELEASE in nested_mapping(operator, "annotations")
         return released and not self.applied_as_manifest

@@ -12,7 +12,7 @@ from typing import Any
 
 from etcdmaint.api.conditions import Condition, find_condition, set_conditions
 from etcdmaint.api.connection import ETCD_CONNECTIONS, ConnectionCondition
-from etcdmaint.api.objects import part_of
+from etcdmaint.api.objects import nested_mapping
 from etcdmaint.kube.client import Conflict, Json, KubeApi, NotFound, read_exactly
 from etcdmaint.kube.resources import PODS, ObjectRef
 
@@ -35,7 +35,7 @@ async def release_lease(api: KubeApi, ref: ObjectRef) -> None:
     """Free a Lease whose holder's Pod is gone, so that the next install need not wait. Raises KubeError."""
     with suppress(NotFound, Conflict):  # a conflict is a renewal, or a new holder
         lease = await read_exactly(api, ref)
-        if holder := part_of(lease, "spec").get("holderIdentity"):
+        if holder := nested_mapping(lease, "spec").get("holderIdentity"):
             try:
                 await api.get(PODS, ref.namespace, holder)
             except NotFound:
@@ -55,7 +55,7 @@ async def _mark(api: KubeApi, connection: Json) -> None:
     metadata = connection["metadata"]
     ref = ObjectRef(ETCD_CONNECTIONS, metadata["namespace"], metadata["name"], metadata["uid"])
     with suppress(NotFound):
-        while patch := _status_patch(part_of(connection, "status"), api.server_now()):
+        while patch := _status_patch(nested_mapping(connection, "status"), api.server_now()):
             try:
                 await api.patch_status(ref, patch, connection["metadata"]["resourceVersion"])
             except Conflict:

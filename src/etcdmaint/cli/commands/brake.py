@@ -75,7 +75,9 @@ class Brakes(console.CommandResult):
 def _row(brake: Brake, state: str) -> BrakeRow:
     scope = brake.scope
     narrowing = scope.namespace or None, scope.user or None, scope.manager or None
-    return BrakeRow(brake.name, scope.resource, *narrowing, brake.ends, brake.automatic, state)
+    return BrakeRow(
+        brake.name, scope.resource, *narrowing, brake.until_rfc3339, brake.automatic, state
+    )
 
 
 def _line(text: str) -> str:
@@ -194,7 +196,8 @@ async def _delete_ended(api: KubeApi, *, dry_run: bool) -> Brakes:
         ended = [each for each in ended if await delete_if_ended(api, each.name)]
     state, done = ("DryRun", "would be") if dry_run else ("Lifted", "is")
     messages = [
-        f"EtcdBrake {each.name} ended at {each.ends}, and {done} deleted." for each in ended
+        f"EtcdBrake {each.name} ended at {each.until_rfc3339}, and {done} deleted."
+        for each in ended
     ]
     rows = [_row(each, state) for each in ended]
     return Brakes(rows, messages or ["There is no ended brake to delete."])
@@ -235,11 +238,11 @@ async def _set(
     except KubeError as error:
         if "database space exceeded" not in str(error):
             raise
-        # The rescue needs a narrowing. If there is none, `advised` has the placeholder USER.
+        # The rescue needs a narrowing. If there is none, `with_user_placeholder` has the placeholder USER.
         flags = shlex.join(
             [
                 f"--brake={scope.resource}",
-                *(scope.flags("--brake-") or scope.advised.flags("--brake-")),
+                *(scope.flags("--brake-") or scope.with_user_placeholder.flags("--brake-")),
             ]
         )
         raise click.ClickException(
@@ -249,7 +252,7 @@ async def _set(
     if dry_run:
         return Brakes(
             [_row(new, "DryRun")],
-            [f"A brake would deny new {scope} until {new.ends}. Nothing was changed."],
+            [f"A brake would deny new {scope} until {new.until_rfc3339}. Nothing was changed."],
         )
     with working("waiting until the API server enforces the brake"):
         confirmed = await is_in_force(
@@ -266,7 +269,7 @@ async def _set(
     chosen = (f"--{flag}={value}" for flag, value in lift_flags.items() if value)
     lift_command = shlex.join(["etcdmaint", "brake", scope.resource, "--lift", *chosen])
     messages = [
-        f"EtcdBrake {new.name} denies new {scope} until {new.ends}.",
+        f"EtcdBrake {new.name} denies new {scope} until {new.until_rfc3339}.",
         f"To lift it earlier: {lift_command}",
     ]
     # `lacks_user`: the scope is so wide that it also denies clients that do not flood etcd.

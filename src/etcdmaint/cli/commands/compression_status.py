@@ -101,7 +101,7 @@ async def _read(connection: ConnectionOptions) -> CompressionResult:
         obj = await objects.find_unless_elsewhere() or {}
         fleet = await read_fleet(api)
         spec = obj.get("spec", {})
-        reported = StorageCompressionStatus.of(obj)
+        reported = StorageCompressionStatus.from_object(obj)
         policy = file_of(spec).policy
         # Whether `kubeadm upgrade` would keep the API servers' flags; None if that does not apply.
         upgrade = await survives_upgrade(api, fleet, policy)

@@ -107,7 +107,7 @@ def validate(file: str, stage: str | None, oldest: str, render: bool, style: str
     from etcdmaint.compression.policy import file_hash
 
     source = sys.stdin.buffer if file == "-" else Path(file)
-    data = read_whole(source, field=file, most=MAX_BYTES)
+    data = read_whole(source, field=file, max_bytes=MAX_BYTES)
     checked = _check(data, stage, oldest, render)
     first = checked[0]
     several = len(checked) > 1

@@ -66,14 +66,14 @@ class CompressionObject:
 
     async def _found_by_fallback(self, objects: list[Json]) -> list[Json]:
         """Return the objects that reach this EtcdConnection by its name alone, as the operator finds them."""
-        from etcdmaint.api.objects import part_of
+        from etcdmaint.api.objects import nested_mapping
         from etcdmaint.kube.targets.resolver import ClusterResolver
 
         resolver = ClusterResolver(self._api)
         return [
             each
             for each in objects
-            if part_of(each, "spec", "clusterRef").get("name") == self._connection.name
+            if nested_mapping(each, "spec", "clusterRef").get("name") == self._connection.name
             and (await resolver.resolve(each))[-1] == self._cluster["kind"]
         ]
 
@@ -171,7 +171,7 @@ class CompressionObject:
         """
         from etcdmaint.api.conditions import find_condition
         from etcdmaint.api.defrag import ETCD_DEFRAGS, DefragCondition, EtcdDefragStatus
-        from etcdmaint.api.vocabulary import Phase
+        from etcdmaint.api.vocabulary import RunPhase
         from etcdmaint.defrag.record import AT_WORK
         from etcdmaint.rollout.migration.by_api import defragmentation
 
@@ -182,9 +182,9 @@ class CompressionObject:
         # Neither normal progress nor a reason that was printed already gets a line.
         skipped_reasons = set(AT_WORK)
         async for current in self.newest(ETCD_DEFRAGS, created):
-            status = EtcdDefragStatus.of(current or {})
-            if status.phase and status.phase.terminal:
-                return status.phase is Phase.COMPLETE, f"EtcdDefrag {name}: {status.phase}"
+            status = EtcdDefragStatus.from_object(current or {})
+            if status.phase and status.phase.is_terminal:
+                return status.phase is RunPhase.COMPLETE, f"EtcdDefrag {name}: {status.phase}"
             ready = find_condition(status.conditions, DefragCondition.READY) or {}
             if (reason := ready.get("reason", "")) not in skipped_reasons:
                 skipped_reasons.add(reason)
@@ -218,7 +218,7 @@ def _is_in_effect(obj: Json) -> bool:
     from etcdmaint.api.conditions import find_condition
     from etcdmaint.rollout.gateway_control import controls_gateways
 
-    conditions = StorageCompressionStatus.of(obj).conditions
+    conditions = StorageCompressionStatus.from_object(obj).conditions
     # For another cluster's etcd, this condition is Unknown or absent.
     converged = find_condition(conditions, CompressionCondition.CONVERGED) or {}
     if converged.get("reason") == "Conflict":
@@ -228,11 +228,11 @@ def _is_in_effect(obj: Json) -> bool:
 
 def describe_other(obj: Json) -> str:
     """Name the object that this cluster follows, and say how a command reaches it."""
-    from etcdmaint.api.objects import part_of
+    from etcdmaint.api.objects import nested_mapping
 
     namespace = obj["metadata"]["namespace"]
     text = f"this cluster follows the StorageCompressionConfiguration {namespace}/{obj['metadata']['name']}"
-    if name := part_of(obj, "spec", "clusterRef").get("name"):
+    if name := nested_mapping(obj, "spec", "clusterRef").get("name"):
         return f"{text}: name etcd by --connection={namespace}/{name}"
     return text
 

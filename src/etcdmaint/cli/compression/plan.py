@@ -152,7 +152,7 @@ class ControlPlane:
 
         With the seconds of `history` that a compaction keeps, it also names the batches of the migration.
         """
-        status = StorageCompressionStatus.of(obj).migration or MigrationStatus()
+        status = StorageCompressionStatus.from_object(obj).migration or MigrationStatus()
         # While this file goes from host to host as the first policy, only it can have written the frames of
         # the resources that it compresses. Those frames follow the policy already.
         is_first_rollout = all(

@@ -10,7 +10,7 @@ from dataclasses import replace
 import click
 
 from etcdmaint.api.connection import ETCD_CONNECTIONS
-from etcdmaint.api.vocabulary import Severity
+from etcdmaint.api.vocabulary import EventSeverity
 from etcdmaint.cli import console
 from etcdmaint.cli.exits import one_line
 from etcdmaint.cli.signals import run
@@ -44,5 +44,5 @@ async def _post(connection: ConnectionOptions, ref: ObjectRef, error: Exception)
             ref = replace(ref, uid=live_object["metadata"]["uid"])
         events = EventSink(api, SystemClock(), instance=socket.gethostname())
         await events.send(
-            ref, Severity.WARNING, reason, one_line(f"The connect Job failed: {error}")
+            ref, EventSeverity.WARNING, reason, one_line(f"The connect Job failed: {error}")
         )

@@ -10,10 +10,10 @@ from collections.abc import Iterator, Sequence
 import click
 
 from etcdmaint.api.connection import ETCD_CONNECTIONS, EtcdConnectionStatus
-from etcdmaint.api.containers import containers_of, words_of
+from etcdmaint.api.containers import command_line_of, containers_of
 from etcdmaint.api.defrag_policy import DEFRAG_POLICIES
 from etcdmaint.api.names import Resource
-from etcdmaint.api.objects import part_of
+from etcdmaint.api.objects import nested_mapping
 from etcdmaint.chart.fields import owners
 from etcdmaint.chart.writes import stored
 from etcdmaint.cli import console
@@ -194,7 +194,7 @@ async def _write(api: KubeApi, objects: list[Json], cluster_id: int, given: Json
     """
     spec = objects[0]["spec"]
     if before := await stored(api, objects[0]):
-        is_same = EtcdConnectionStatus.of(before).cluster_id == cluster_id
+        is_same = EtcdConnectionStatus.from_object(before).cluster_id == cluster_id
         if not is_same and set(spec["endpoints"]).isdisjoint(before["spec"]["endpoints"]):
             raise click.ClickException(
                 f"EtcdConnection {before['metadata']['name']} exists, and may describe another etcd. Print "
@@ -223,7 +223,7 @@ async def _write(api: KubeApi, objects: list[Json], cluster_id: int, given: Json
                 raise
             fault = f"the CRD of {each['kind']} is older than this command: upgrade the chart first"
             raise click.ClickException(fault) from None
-    return dict(part_of(before or {}, "spec"))
+    return dict(nested_mapping(before or {}, "spec"))
 
 
 async def _hosts_for_operator(api: KubeApi, statefulset: StatefulSet) -> list[Host] | None:
@@ -269,7 +269,7 @@ async def _other_defragmenters(api: KubeApi, statefulset: StatefulSet) -> list[s
         with naming_missing_right("list", CRON_JOBS.plural, statefulset.namespace):
             for job in await api.list(CRON_JOBS, statefulset.namespace):
                 if not job["spec"].get("suspend"):
-                    template = part_of(job, "spec", "jobTemplate", "spec", "template")
+                    template = nested_mapping(job, "spec", "jobTemplate", "spec", "template")
                     others[f"CronJob {job['metadata']['name']}"] = containers_of(template)
     except KubeError as error:
         warnings.append(f"whether a CronJob defragments too is not known: {error}")
@@ -279,6 +279,6 @@ async def _other_defragmenters(api: KubeApi, statefulset: StatefulSet) -> list[s
         if any(
             "defrag" in word
             for container in containers
-            for word in (name, container.get("image", ""), *words_of(container))
+            for word in (name, container.get("image", ""), *command_line_of(container))
         )
     ]

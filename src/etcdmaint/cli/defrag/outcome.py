@@ -14,7 +14,7 @@ from collections.abc import Collection
 from dataclasses import dataclass, replace
 from typing import Any
 
-from etcdmaint.api.vocabulary import Outcome, Phase, Role
+from etcdmaint.api.vocabulary import MemberOutcome, MemberRole, RunPhase
 from etcdmaint.cli.console import CommandResult, document_of, print_line, print_note, print_table
 from etcdmaint.cli.defrag.refusals import BREAK_LOCK, next_step
 from etcdmaint.cli.defrag.run import took
@@ -34,7 +34,7 @@ from etcdmaint.errors import LockHeld, PermissionDenied
 from etcdmaint.etcd.reachability import SET_SERVER_NAME
 from etcdmaint.health.consistency import DIFFERENCES
 from etcdmaint.health.defragmenting import DEFRAGMENTING
-from etcdmaint.quantities import format_part, format_size
+from etcdmaint.quantities import format_part_of_whole, format_size
 
 
 def for_wrong_name(message: str, step: str) -> tuple[str, str]:
@@ -146,7 +146,7 @@ class DefragResult(CommandResult):
                 reason="WHY",
             )
             print_line()
-        if state.phase is Phase.COMPLETE:
+        if state.phase is RunPhase.COMPLETE:
             # The message ends with the notes. Cut them off, to print only those that are new.
             summary = state.message.removesuffix("".join(f". {note}" for note in state.note_texts))
             notes = [n for n in state.note_texts if n not in known and n not in summary]
@@ -158,7 +158,7 @@ class DefragResult(CommandResult):
                 print_line(line)
         elif state.rows:
             print_line(
-                f"{format_part(state.defragmented, len(state.rows), 'member')} defragmented, "
+                f"{format_part_of_whole(state.defragmented, len(state.rows), 'member')} defragmented, "
                 f"{format_size(state.reclaimed_bytes)} reclaimed"
             )
 
@@ -174,11 +174,20 @@ def _cells(row: MemberRow, *, wide: bool, dry_run: bool) -> list[str]:
 
 def _outcome_cells(row: MemberRow, *, wide: bool) -> list[str]:
     why = _why(row)
-    if row.outcome is Outcome.DEFRAGMENTED and not (row.reason or wide) and sys.stdout.isatty():
+    if (
+        row.outcome is MemberOutcome.DEFRAGMENTED
+        and not (row.reason or wide)
+        and sys.stdout.isatty()
+    ):
         why = ""  # the figures say enough
     reclaimed = None if row.reclaimed_bytes is None else max(0, row.reclaimed_bytes)
     sizes = _sizes(row.db_size_before, row.db_size_after, reclaimed)
-    return [row.outcome.value, *sizes, "" if row.outcome is Outcome.SKIPPED else took(row), why]
+    return [
+        row.outcome.value,
+        *sizes,
+        "" if row.outcome is MemberOutcome.SKIPPED else took(row),
+        why,
+    ]
 
 
 def _dry_run_cells(row: MemberRow) -> list[str]:
@@ -251,7 +260,7 @@ def _before_real_run(reason: str) -> str:
 
 def _none_is_due(rows: Collection[MemberRow]) -> bool:
     # Whether the rule has selected no voter. Learners do not count, because they are never defragmented.
-    return all(row.reason == "BelowThreshold" for row in rows if row.role != Role.LEARNER)
+    return all(row.reason == "BelowThreshold" for row in rows if row.role != MemberRole.LEARNER)
 
 
 def _not_due(result: RunResult, rule: Rule) -> str:

@@ -15,7 +15,7 @@ from collections.abc import Coroutine
 from dataclasses import replace
 from typing import Any, TypeVar
 
-from etcdmaint.api.vocabulary import Outcome, Severity
+from etcdmaint.api.vocabulary import EventSeverity, MemberOutcome
 from etcdmaint.cli import signals
 from etcdmaint.cli.console import ProgressLine
 from etcdmaint.cli.source.connection import ConnectionOptions
@@ -170,16 +170,16 @@ class TerminalRun:
                 self.say(f"If it exits right after each start, leave, and run `{diagnose}`.")
         self._activity = f"waiting: {state.message}" if state.waiting else "checking the cluster"
 
-    def event(self, severity: Severity, reason: str, message: str) -> None:
+    def event(self, severity: EventSeverity, reason: str, message: str) -> None:
         """Show an event, unless the progress or the result shows the same."""
         if reason == "DefragDeferred" and self._is_compacting:
             self._progress.tick()  # This wait is no fault, and the progress line names it.
         elif reason not in TOLD_OTHERWISE:
-            self.say(f"warning: {message}" if severity is Severity.WARNING else message)
+            self.say(f"warning: {message}" if severity is EventSeverity.WARNING else message)
 
     def turn(self, turn: MemberTurn) -> None:
         """Say which member's turn begins, or how it went."""
-        if turn.row.outcome is Outcome.PENDING:
+        if turn.row.outcome is MemberOutcome.PENDING:
             self._turn_began = self.clock.monotonic()
             self._turn = turn
             self.say(f"{_describe_start(turn)}; {_next_action(turn)}")
@@ -255,7 +255,7 @@ def _next_action(turn: MemberTurn) -> str:
 
 
 def _describe_end(row: MemberRow) -> str:
-    if row.outcome is not Outcome.DEFRAGMENTED:
+    if row.outcome is not MemberOutcome.DEFRAGMENTED:
         return f"{row.name}: {row.outcome}, {row.reason}: {row.message}".rstrip(": ")
     seconds = f" in {took(row)}" if took(row) else ""
     if row.db_size_before is None or row.db_size_after is None:

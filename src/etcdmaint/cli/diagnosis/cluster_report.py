@@ -15,7 +15,7 @@ from etcdmaint.diagnosis.summary import ClusterSummary, read_summary
 from etcdmaint.etcd.types import AlarmKind
 from etcdmaint.health.check_result import CheckName
 from etcdmaint.health.room.quota import NEARLY_FULL, has_room
-from etcdmaint.quantities import format_part
+from etcdmaint.quantities import format_part_of_whole
 
 if TYPE_CHECKING:
     from etcdmaint.api.connection import ForecastStatus
@@ -86,7 +86,9 @@ class ClusterReport(ClusterSummary, CommandResult):
         if not_answering := [
             each.name for each in self.members if each.error and not each.defragmenting
         ]:
-            part = format_part(len(not_answering), len(self.members), "member", "gives", "give")
+            part = format_part_of_whole(
+                len(not_answering), len(self.members), "member", "gives", "give"
+            )
             leaderless = self.read_error and all(each.role != "leader" for each in self.members)
             state = "No member that answers is the leader, and reads fail. " if leaderless else ""
             return f"{state}{part} no status: {', '.join(not_answering)}.\n{_DIAGNOSE}"
@@ -139,7 +141,7 @@ async def read_forecast(connection: ConnectionOptions) -> ForecastStatus | None:
     try:
         async with asyncio.timeout(connection.command_timeout), connection.kubernetes.api() as api:
             obj = await api.get(ETCD_CONNECTIONS, ref.namespace, ref.name)
-            forecast = EtcdConnectionStatus.of(obj).forecast or forecast
+            forecast = EtcdConnectionStatus.from_object(obj).forecast or forecast
     except (KubeError, TimeoutError) as error:
         unknown = f"not known: {error or 'no answer in time'}"
     words = {"in_use": forecast.in_use or unknown, "file": forecast.file or unknown}

@@ -13,7 +13,7 @@ from typing import Any
 
 from etcdmaint.api.connection import ETCD_CONNECTIONS
 from etcdmaint.api.defrag import ETCD_DEFRAGS, EtcdDefragStatus
-from etcdmaint.api.vocabulary import Outcome
+from etcdmaint.api.vocabulary import MemberOutcome
 from etcdmaint.cli.source.connection import ConnectionOptions
 from etcdmaint.errors import KubeError, NoDiskSpace
 
@@ -35,12 +35,12 @@ async def read_failed_copies(connection: ConnectionOptions) -> frozenset[int]:
 def failed_copies(runs: Iterable[Mapping[str, Any]]) -> frozenset[int]:
     """Return the members that have filled their disk, and were not defragmented since."""
     turns = sorted(
-        (row.finished_at, row.member_id, row.outcome is Outcome.FAILED)
+        (row.finished_at, row.member_id, row.outcome is MemberOutcome.FAILED)
         for run in runs
-        for row in EtcdDefragStatus.of(run).members
+        for row in EtcdDefragStatus.from_object(run).members
         if row.finished_at and row.member_id
-        if row.outcome is Outcome.DEFRAGMENTED
-        or (row.outcome, row.reason) == (Outcome.FAILED, NoDiskSpace.reason)
+        if row.outcome is MemberOutcome.DEFRAGMENTED
+        or (row.outcome, row.reason) == (MemberOutcome.FAILED, NoDiskSpace.reason)
     )
     last = {member_id: failed for _, member_id, failed in turns}
     return frozenset(member_id for member_id, failed in last.items() if failed)

@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING, Final
 
 import click
 
-from etcdmaint.api.brake import INSTALL_POLICY, Brake, BrakeScope
+from etcdmaint.api.brake import INSTALL_POLICY_COMMAND, Brake, BrakeScope
 from etcdmaint.api.names import Resource
 from etcdmaint.cli.console import print_note
 from etcdmaint.clock import SystemClock
@@ -88,7 +88,7 @@ class BrakeRequest:
                 "RESOURCE",
                 f"{scope.resource} cannot be braked, because a cluster needs them to run",
             )
-        served = await served_resource(api, *scope.stored_as)
+        served = await served_resource(api, *scope.group_and_plural)
         if served is None:
             raise InvalidInput(
                 "RESOURCE",
@@ -102,7 +102,7 @@ class BrakeRequest:
         if policy is None:
             raise click.ClickException(
                 "the admission policy for brakes is not installed. While etcd takes writes, run "
-                f"`{with_api(self.api_flags, *INSTALL_POLICY.split())}`"
+                f"`{with_api(self.api_flags, *INSTALL_POLICY_COMMAND.split())}`"
             )
         if not policy.covers(scope.resource):
             raise InvalidInput(
@@ -204,7 +204,7 @@ async def prepare_late_brake(
                 return not_braked(f"{error}. Run `{command}` now.")
         if not confirmed:
             return not_braked(f"the API server does not enforce EtcdBrake {brake.name}.")
-        message = f"EtcdBrake {brake.name} denies new {brake.scope} until {brake.ends}."
+        message = f"EtcdBrake {brake.name} denies new {brake.scope} until {brake.until_rfc3339}."
         return BrakeOutcome(is_in_force=True, message=message)
 
     return LateBrake(limit, set_late), step

@@ -16,7 +16,7 @@ from contextlib import suppress
 
 import click
 
-from etcdmaint.api.objects import part_of
+from etcdmaint.api.objects import nested_mapping
 from etcdmaint.cli.console import print_note
 from etcdmaint.cli.source.connection import ConnectionOptions
 from etcdmaint.cli.source.statefulset import EtcdInPods
@@ -89,8 +89,8 @@ def _images_of_milvus(pod: EtcdPod) -> set[str]:
     Return none for any other hook or image, or if a volume is mounted over the script.
     """
     container = etcd_container(pod.obj)
-    command = part_of(container, "lifecycle", "preStop", "exec").get("command")
-    statuses = part_of(pod.obj, "status").get("containerStatuses") or ()
+    command = nested_mapping(container, "lifecycle", "preStop", "exec").get("command")
+    statuses = nested_mapping(pod.obj, "status").get("containerStatuses") or ()
     spec_and_status = (each for each in (container, *statuses) if each["name"] == container["name"])
     images = {each["image"] for each in spec_and_status if each.get("image")}
     is_image_script = command == [_PRESTOP_SCRIPT] and not pod.mounted(_PRESTOP_SCRIPT)[0]
@@ -113,13 +113,17 @@ def _risks(pods: EtcdInPods, down: Collection[str]) -> Iterator[str]:
         restores = pod.settings.get("disaster-recovery", "").lower() in ("1", "yes", "true")
         if restores and statefulset.pods[1:]:
             yield "ETCD_DISASTER_RECOVERY may replace their data with a snapshot, at any restart"
-        hook = part_of(etcd_container(pod.obj), "lifecycle", "preStop")
+        hook = nested_mapping(etcd_container(pod.obj), "lifecycle", "preStop")
         if hook and statefulset.pods[1:] and not _images_of_milvus(pod):
             yield "their preStop hook may remove each member from etcd, also when the probe restarts it"
-        if down or part_of(pod.obj, "status").get("phase") != "Running" or pods.tunnels.broken:
+        if (
+            down
+            or nested_mapping(pod.obj, "status").get("phase") != "Running"
+            or pods.tunnels.broken
+        ):
             yield "a Pod is down or out of reach, and may hold up the others"
         if (
-            part_of(pod.obj, "metadata", "labels").get("controller-revision-hash")
+            nested_mapping(pod.obj, "metadata", "labels").get("controller-revision-hash")
             != statefulset.revision
         ):
             yield "the StatefulSet has a change that is not rolled out, which they would get too"

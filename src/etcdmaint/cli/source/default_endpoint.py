@@ -34,7 +34,7 @@ def nothing_listens(error: BaseException) -> bool:
     from etcdmaint.etcd.reachability import Unreachable
 
     no_listener = (Unreachable.REFUSED, Unreachable.CONNECT_TIMEOUT, Unreachable.NO_ROUTE)
-    return isinstance(error, MemberUnreachable) and error.observed in no_listener
+    return isinstance(error, MemberUnreachable) and error.unreachable_reason in no_listener
 
 
 @contextmanager

@@ -18,7 +18,7 @@ from etcdmaint.cli.options import SIZE, TEXT, Parsed, option
 from etcdmaint.cli.progress import working
 from etcdmaint.cli.signals import interruptible
 from etcdmaint.errors import EtcdmaintError, InvalidInput
-from etcdmaint.files import MOST_UNPACKED
+from etcdmaint.files import MAX_UNPACKED_BYTES
 from etcdmaint.quantities import format_bytes, format_size
 
 if TYPE_CHECKING:
@@ -46,7 +46,7 @@ FILE_OPTIONS = (
         "--max-unpacked-size",
         "Unpack at most this much of --file, into a temporary file in $TMPDIR.",
         type=SIZE,
-        default=format_bytes(MOST_UNPACKED),
+        default=format_bytes(MAX_UNPACKED_BYTES),
     ),
 )
 

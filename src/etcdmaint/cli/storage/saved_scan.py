@@ -49,7 +49,7 @@ def _group_and_size(row: dict[str, Any]) -> tuple[Group, int]:
 
 def read_earlier(path: Path, by: By) -> dict[Group, int]:
     """Read the bytes of each group from an earlier scan's JSON. Raises InvalidInput."""
-    data = read_whole(path, field="--since", most=_MAX_REPORT_BYTES, name=str(path))
+    data = read_whole(path, field="--since", max_bytes=_MAX_REPORT_BYTES, name=str(path))
     try:
         document = json.loads(data)
         if "groups" not in document and "member" in document:

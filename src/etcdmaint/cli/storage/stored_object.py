@@ -23,7 +23,7 @@ from etcdmaint.compression import frame
 from etcdmaint.compression.other_keys import only_looks_framed
 from etcdmaint.compression.stored_value import ENCRYPTED_MAGIC, PROTOBUF_MAGIC, Content, identify
 from etcdmaint.errors import DecryptionFailed, EncryptionKeyMissing, InvalidInput
-from etcdmaint.files import MOST_OF_A_VALUE, as_text, read_whole
+from etcdmaint.files import MAX_VALUE_BYTES, decode_utf8, read_whole
 from etcdmaint.objects import decoding
 
 if TYPE_CHECKING:
@@ -205,11 +205,11 @@ def _given(file: str, is_hex: bool, etcd_key: bytes) -> tuple[bytes, bytes]:
     """Read FILE, and return its bytes, decoded from hex if --hex is set, and the key of --etcd-key."""
     name = input_name(file)
     data = read_whole(
-        sys.stdin.buffer if file == "-" else Path(file), field=name, most=MOST_OF_A_VALUE
+        sys.stdin.buffer if file == "-" else Path(file), field=name, max_bytes=MAX_VALUE_BYTES
     )
     if not is_hex:
         return data, etcd_key
-    digits = as_text(data, field=name).replace("\\x", "")
+    digits = decode_utf8(data, field=name).replace("\\x", "")
     try:
         return bytes.fromhex(digits), etcd_key
     except ValueError:

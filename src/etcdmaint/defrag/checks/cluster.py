@@ -15,7 +15,7 @@ from __future__ import annotations
 import random
 
 from etcdmaint.api.names import ALLOW_UNSAFE_VERSION_ANNOTATION
-from etcdmaint.api.vocabulary import Outcome, Severity
+from etcdmaint.api.vocabulary import EventSeverity, MemberOutcome
 from etcdmaint.clock import wait_for_event
 from etcdmaint.defrag.checks import quota
 from etcdmaint.defrag.checks.context import CheckContext
@@ -94,7 +94,7 @@ def safe_release(context: CheckContext) -> RunCheckResult:
     for version in versions:
         for _, sentence in find_hazards(version):
             if context.record.note(RunNote(NoteReason.OTHER, sentence)):
-                context.record.event(Severity.WARNING, UnsafeEtcdVersion.reason, sentence)
+                context.record.event(EventSeverity.WARNING, UnsafeEtcdVersion.reason, sentence)
     return GO
 
 
@@ -175,7 +175,10 @@ def room_for_run(context: CheckContext) -> RunCheckResult:
     ):
         row = MemberRow(name=context.seen.name(voter.id), member_id=voter.id)
         # The row stays Pending if the member is due.
-        if judge_member(request.rule, target, context.seen, row, now).outcome is Outcome.PENDING:
+        if (
+            judge_member(request.rule, target, context.seen, row, now).outcome
+            is MemberOutcome.PENDING
+        ):
             result = quota.check_writes(context.view.load.inputs(target, voter.id, 0.0))
             if result.verdict is Verdict.WAIT:
                 return result

@@ -12,7 +12,7 @@ from collections.abc import Awaitable, Callable
 from dataclasses import replace
 from typing import TypeVar
 
-from etcdmaint.api.vocabulary import Outcome
+from etcdmaint.api.vocabulary import MemberOutcome
 from etcdmaint.defrag.checks.result import GO, RunCheckResult, Verdict
 from etcdmaint.defrag.cluster.inputs import MemberInputs
 from etcdmaint.defrag.duration.turn_limit import Turn
@@ -96,7 +96,7 @@ class Candidate(CheckContext):
 
     def skip(self, reason: str, message: str) -> RunCheckResult:
         """Mark the member's row as Skipped, and return the verdict SKIP."""
-        self.row = self.row.ended(Outcome.SKIPPED, reason, message, self.deps.clock.now())
+        self.row = self.row.ended(MemberOutcome.SKIPPED, reason, message, self.deps.clock.now())
         return RunCheckResult(Verdict.SKIP, reason, message)
 
 

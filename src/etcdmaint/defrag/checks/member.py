@@ -16,7 +16,7 @@ from dataclasses import replace
 from datetime import timedelta
 from functools import partial
 
-from etcdmaint.api.vocabulary import LeaderTransfer, Outcome, Role, SizeSource
+from etcdmaint.api.vocabulary import LeaderTransfer, MemberOutcome, MemberRole, SizeSource
 from etcdmaint.clock import wait_for_event
 from etcdmaint.defrag.checks import quota
 from etcdmaint.defrag.checks.context import Candidate
@@ -55,7 +55,7 @@ def selected_by_rule(candidate: Candidate) -> RunCheckResult:
         candidate.row,
         candidate.deps.clock.now(),
     )
-    return GO if row.outcome is Outcome.PENDING else candidate.skip(row.reason, row.message)
+    return GO if row.outcome is MemberOutcome.PENDING else candidate.skip(row.reason, row.message)
 
 
 async def room_on_disk(candidate: Candidate) -> RunCheckResult:
@@ -161,7 +161,7 @@ async def sizes_are_current(candidate: Candidate) -> RunCheckResult:
         candidate.view.load.inputs(
             candidate.view.target, candidate.row.member_id, candidate.expected
         ),
-        due=candidate.row.outcome is Outcome.PENDING,
+        due=candidate.row.outcome is MemberOutcome.PENDING,
         compaction_wait=await candidate.compactions.wait_left(
             candidate.seen, candidate.row.member_id
         ),
@@ -225,7 +225,7 @@ async def leadership_may_move(candidate: Candidate) -> RunCheckResult:
 
     A transfer delays the expiry of leased keys, which must then still fit in the quota.
     """
-    if not candidate.inputs.due or candidate.row.role is not Role.LEADER:
+    if not candidate.inputs.due or candidate.row.role is not MemberRole.LEADER:
         return GO
     # `backups.fresh` is the reading that `no_uncounted_backup` has just taken, if any. A dry run takes none.
     metrics = (
@@ -251,7 +251,7 @@ async def warn_of_transfer(candidate: Candidate) -> None:
     target = candidate.view.target
     row = candidate.record.state.row(candidate.seen.leader)
     row = judge_member(request.rule, target, candidate.seen, row, candidate.deps.clock.now())
-    if row.outcome is Outcome.PENDING and request.defragment:
+    if row.outcome is MemberOutcome.PENDING and request.defragment:
         expected, _ = await candidate.turns.estimate(row.member_id, row.db_size_in_use_before or 0)
         inputs = candidate.view.load.inputs(target, row.member_id, expected)
         result = await _decide_transfer(

@@ -10,7 +10,7 @@ import contextlib
 import math
 from dataclasses import dataclass, field, replace
 
-from etcdmaint.api.vocabulary import LeaderTransfer, Outcome, Severity
+from etcdmaint.api.vocabulary import EventSeverity, LeaderTransfer, MemberOutcome
 from etcdmaint.clock import wait_for_event
 from etcdmaint.defrag.cluster.inputs import TransferInputs
 from etcdmaint.defrag.locking.run_lock import RunLock
@@ -104,7 +104,9 @@ class Leadership:
 
     async def move(self, observation: Observation, row: MemberRow) -> None:
         """Ask the leader to hand over, once. An EtcdError is only recorded, and `confirm` judges the result."""
-        defragmented = {r.member_id for r in self._record.state.with_outcome(Outcome.DEFRAGMENTED)}
+        defragmented = {
+            r.member_id for r in self._record.state.with_outcome(MemberOutcome.DEFRAGMENTED)
+        }
         attempts = self._attempts.get(row.member_id, _Attempts())
         target = transferee(
             observation, defragmented, failed=attempts.reached, earlier=self._view.first
@@ -182,7 +184,7 @@ class Leadership:
         self.outcomes[row.member_id] = f"leadership moved to {leader}"
         self._deps.instrumentation.leadership_transfer("moved")
         message = f"leadership moved from {row.name} to {leader}"
-        self._record.event(Severity.NORMAL, "LeadershipTransferred", message)
+        self._record.event(EventSeverity.NORMAL, "LeadershipTransferred", message)
 
     def _report_failed(self, row: MemberRow, target: str, why: str) -> None:
         self.outcomes[row.member_id] = f"leadership could not be moved to {target}: {why}"
@@ -191,4 +193,4 @@ class Leadership:
             f"leadership could not be moved from {row.name} to {target}, so {row.name} is defragmented in "
             f"place: {why}"
         )
-        self._record.event(Severity.WARNING, "LeadershipTransferFailed", message)
+        self._record.event(EventSeverity.WARNING, "LeadershipTransferFailed", message)

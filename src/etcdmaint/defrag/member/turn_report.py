@@ -15,7 +15,7 @@ import math
 from contextlib import suppress
 from dataclasses import dataclass
 
-from etcdmaint.api.vocabulary import Outcome, Severity
+from etcdmaint.api.vocabulary import EventSeverity, MemberOutcome
 from etcdmaint.defrag.duration import turn_limit
 from etcdmaint.defrag.locking.run_lock import RunLock
 from etcdmaint.defrag.member.control_plane import GUIDE, ControlPlaneFinder
@@ -42,7 +42,7 @@ class FinishedTurn:
     def is_open_ended(self) -> bool:
         """Whether the member may have worked for longer."""
         has_worked = (
-            self.row.outcome is Outcome.DEFRAGMENTED or self.row.reason == "MemberRestarted"
+            self.row.outcome is MemberOutcome.DEFRAGMENTED or self.row.reason == "MemberRestarted"
         )
         return has_worked and not (self.is_answered and self.seconds)
 
@@ -145,7 +145,7 @@ class TurnReport:
         self._warned.add((member_id, reason))
         record = self._record
         with_time = f"{what}: {turn}, and {why}"
-        record.event(Severity.WARNING, EVENT_REASONS[reason], with_time)
+        record.event(EventSeverity.WARNING, EVENT_REASONS[reason], with_time)
         # The note of an earlier process stays, because its time is not known here.
         if turn.seconds > self._longest.get(reason, math.inf):
             record.drop_notes(reason)

@@ -15,7 +15,7 @@ from etcdmaint.api.connection import ConnectionMember
 from etcdmaint.api.defrag import EtcdDefragStatus
 from etcdmaint.api.defrag_policy import EtcdDefragPolicyStatus, LastRun
 from etcdmaint.api.metadata import allowed_unsafe_version
-from etcdmaint.api.objects import part_of
+from etcdmaint.api.objects import nested_mapping
 from etcdmaint.defrag.scheduling.policy_record import NOTHING_TO_DO, Situation
 from etcdmaint.defrag.scheduling.withheld import Withheld, backing_off, found_nothing
 from etcdmaint.errors import UnsafeEtcdVersion
@@ -68,7 +68,7 @@ def _has_grown(situation: Situation, last: LastRun, member: ConnectionMember) ->
     """
     sizes = {each.member_id: each.db_size for each in situation.samples[0].members}
     for run in (each for each in situation.runs if each.name == last.name):
-        rows = EtcdDefragStatus.of(run.obj).members
+        rows = EtcdDefragStatus.from_object(run.obj).members
         sizes |= {row.member_id: row.db_size_before for row in rows if row.member_id is not None}
     if not (before := sizes.get(member.member_id)):
         return False
@@ -98,4 +98,4 @@ def _has_new_override(situation: Situation, last: LastRun) -> bool:
     run = next((each for each in situation.runs if each.name == last.name), None)
     if last.reason != UnsafeEtcdVersion.reason or not allowed or run is None:
         return False
-    return allowed != allowed_unsafe_version(part_of(run.obj, "metadata", "annotations"))
+    return allowed != allowed_unsafe_version(nested_mapping(run.obj, "metadata", "annotations"))

@@ -24,12 +24,12 @@ from typing import Final
 from etcdmaint.api.conditions import Condition, find_condition
 from etcdmaint.api.defrag_policy import EtcdDefragPolicyStatus
 from etcdmaint.api.vocabulary import (
-    Cause,
     ClusterKind,
     ConcurrencyPolicy,
-    Phase,
     PolicyCondition,
     PolicyResult,
+    RunCause,
+    RunPhase,
 )
 from etcdmaint.defrag.scheduling import withheld
 from etcdmaint.defrag.scheduling.back_off import back_off
@@ -136,7 +136,7 @@ def decide(it: Situation) -> Decision:
         last_run = status.last_run
         succeeded = last_run is not None and (last_run.name, last_run.phase) == (
             attempt.run.name,
-            Phase.COMPLETE,
+            RunPhase.COMPLETE,
         )
         status = status.model_copy(
             update={
@@ -216,7 +216,7 @@ def _at_tick(
     spec = situation.policy.spec
     tick = ticks.newest(due)
     name = f"{situation.policy.metadata.name}-{_epoch_minutes(tick)}"
-    run = NewRun(name=name, cause=Cause.SCHEDULE, tick=tick, shares={})
+    run = NewRun(name=name, cause=RunCause.SCHEDULE, tick=tick, shares={})
     if any(own.name == name for own in situation.runs):
         return _Choice(run=run)  # It exists already. Creating it again checks that it is the same.
     late = timedelta(seconds=int((situation.now - tick - ticks.jitter).total_seconds()))
@@ -225,7 +225,7 @@ def _at_tick(
         return _refused(run, PolicyResult.MISSED, withheld.missed(tick))
     if wait := back_off(situation, status):
         return _refused(run, PolicyResult.BACKING_OFF, wait)
-    unfinished = [own.name for own in situation.runs if not own.phase.terminal]
+    unfinished = [own.name for own in situation.runs if not own.phase.is_terminal]
     # `Forbid` permits no unfinished run, and `Allow` one.
     if len(unfinished) > (spec.concurrency_policy is ConcurrencyPolicy.ALLOW):
         message = f"No run is made, since {unfinished[0]} is not over."
@@ -236,12 +236,12 @@ def _at_tick(
 def _on_condition(situation: Situation, status: EtcdDefragPolicyStatus) -> _Choice:
     """Decide whether a condition in `spec.when` creates a run now."""
     cause = trigger(situation, status)
-    if not isinstance(cause, Cause):
+    if not isinstance(cause, RunCause):
         return _Choice(reason=cause)
     name = f"{triggered_run_prefix(situation.policy)}{_epoch_minutes(situation.now)}"
     run = NewRun(name=name, cause=cause, shares=thresholds_of(situation, cause))
     # The last run lacked free space, and there is some now. A back-off would only prolong the outage.
-    freed = cause is Cause.NO_SPACE and is_space_freed(situation, status)
+    freed = cause is RunCause.NO_SPACE and is_space_freed(situation, status)
     if not freed and (wait := back_off(situation, status)):
         return _refused(run, PolicyResult.BACKING_OFF, wait)
     if status.last_run is not None and status.last_run.name == name:
@@ -275,7 +275,7 @@ def _first_dry_run(situation: Situation, status: EtcdDefragPolicyStatus) -> _Cho
         return _Choice(reason=withheld.OTHER_RUN)
     if not situation.room:
         return _Choice(reason=withheld.NO_SLOT)
-    return _Choice(run=NewRun(name=name, cause=Cause.SCHEDULE, shares={}))
+    return _Choice(run=NewRun(name=name, cause=RunCause.SCHEDULE, shares={}))
 
 
 def _build_decision(
@@ -303,7 +303,9 @@ def _build_decision(
     # The policy allows no real run now, so those that have not begun are deleted.
     stopped = situation.refusal is None and (situation.policy.suspended or situation.policy.dry_run)
     waiting = (
-        run for run in situation.runs if run.phase in (Phase.NEW, Phase.PENDING) and not run.dry
+        run
+        for run in situation.runs
+        if run.phase in (RunPhase.NEW, RunPhase.PENDING) and not run.dry
     )
     return Decision(
         status=status,

@@ -18,7 +18,7 @@ from typing import Final
 
 from etcdmaint.api.conditions import Condition, find_condition
 from etcdmaint.api.defrag_policy import EtcdDefragPolicyStatus
-from etcdmaint.api.vocabulary import Cause, PolicyCondition, PolicyResult
+from etcdmaint.api.vocabulary import PolicyCondition, PolicyResult, RunCause
 from etcdmaint.defrag.scheduling import withheld
 from etcdmaint.defrag.scheduling.back_off import back_off, end_of_back_off
 from etcdmaint.defrag.scheduling.policy_record import Situation
@@ -73,7 +73,7 @@ def _present_reason(
     """Return the reason to name: no slot, else an unfinished run, else the back-off, else a member's wait."""
     if withheld_by is withheld.NO_SLOT:
         return withheld_by
-    unfinished = [run for run in situation.runs if not run.phase.terminal]
+    unfinished = [run for run in situation.runs if not run.phase.is_terminal]
     if unfinished:
         return withheld.under_way(
             max(unfinished, key=lambda run: run.name == _last_run_name(status))
@@ -85,7 +85,7 @@ def _present_reason(
         return _first_named(_waits_in_force(situation, status), stored_message) or withheld_by
     if withheld_by in (None, withheld.UNDECIDED):
         in_force = _waits_in_force(situation, status)
-        in_force.append(withheld.LITTLE_TO_RECLAIM[Cause.FRAGMENTATION])
+        in_force.append(withheld.LITTLE_TO_RECLAIM[RunCause.FRAGMENTATION])
         if status.last_schedule_time:
             in_force.append(withheld.missed(status.last_schedule_time))
         # A threshold counts only from its second measurement. No run is promised for it meanwhile.

@@ -26,7 +26,7 @@ from etcdmaint.api.defrag_policy import (
     EtcdDefragPolicyStatus,
     LastRun,
 )
-from etcdmaint.api.vocabulary import Cause, Outcome, Phase, PolicyResult, Role
+from etcdmaint.api.vocabulary import MemberOutcome, MemberRole, PolicyResult, RunCause, RunPhase
 from etcdmaint.defrag.checks.quota import EXPIRING_KEYS
 from etcdmaint.defrag.rule import MemberSizes
 from etcdmaint.defrag.scheduling.policy_record import (
@@ -71,7 +71,7 @@ def _newly_finished(situation: Situation) -> list[OwnRun]:
     uncounted = {run.name for run in situation.status.active}
     if situation.attempt is not None and situation.attempt.result is PolicyResult.CREATED:
         uncounted.add(situation.attempt.run.name)
-    finished = (run for run in situation.runs if run.phase.terminal and run.name in uncounted)
+    finished = (run for run in situation.runs if run.phase.is_terminal and run.name in uncounted)
     return sorted(finished, key=lambda run: run.ended)
 
 
@@ -104,7 +104,7 @@ class _Results:
         if attempt.result is PolicyResult.CREATED:
             reason = RECHECKING if self._is_empty_streak else None
             self._last_run = LastRun(
-                name=run.name, cause=run.cause, phase=Phase.PENDING, reason=reason
+                name=run.name, cause=run.cause, phase=RunPhase.PENDING, reason=reason
             )
             # A skipped leader triggers a run early if its bytes in use fall well below the stored figure.
             # Store the present low, or the same fall would trigger another run after this one.
@@ -115,7 +115,7 @@ class _Results:
             self._last_run = LastRun(
                 name=run.name,
                 cause=run.cause,
-                phase=Phase.FAILED,
+                phase=RunPhase.FAILED,
                 reason=attempt.result.value,
                 completed_at=self._situation.now,
             )
@@ -123,7 +123,7 @@ class _Results:
 
     def add_finished_run(self, run: OwnRun) -> None:
         """Count a finished run, record what it did to the members, and make it the last run."""
-        run_status = EtcdDefragStatus.of(run.obj)
+        run_status = EtcdDefragStatus.from_object(run.obj)
         last_run = self._last_run
         # The status keeps the cause of the last run only.
         cause = last_run.cause if last_run and last_run.name == run.name else None
@@ -131,7 +131,7 @@ class _Results:
         was_empty = bool(thresholds) and is_empty(run_status)
         was_futile = any(_was_futile(self._situation, each, run) for each in thresholds)
         self._update_streak(run, cause, was_empty=was_empty, was_futile=was_futile)
-        if run.phase is Phase.COMPLETE:
+        if run.phase is RunPhase.COMPLETE:
             now = self._situation.now
             self._unsuccessful_ticks = None
             self._skipped_leader = skipped_leader(run_status, self._skipped_leader, now)
@@ -149,25 +149,30 @@ class _Results:
         )
 
     def _update_streak(
-        self, run: OwnRun, cause: Cause | None, *, was_empty: bool, was_futile: bool
+        self, run: OwnRun, cause: RunCause | None, *, was_empty: bool, was_futile: bool
     ) -> None:
         """Lengthen the streak after an empty, failed or futile run, and end it after a success."""
         if was_empty != self._is_empty_streak:
             self._streak = 0  # Empty runs and failed ones do not lengthen each other's waits.
         self._is_empty_streak = was_empty
-        if was_empty or was_futile or run.phase is Phase.FAILED:
+        if was_empty or was_futile or run.phase is RunPhase.FAILED:
             self._streak += 1
         # A success ends the streak, with two exceptions. `check_alarm` judges a run for NOSPACE. And a dry run
         # proves nothing, whether it was scheduled or its cause is unknown. One for a threshold has counted
         # as empty or futile above.
-        elif cause is not Cause.NO_SPACE and not (cause in (None, Cause.SCHEDULE) and run.dry):
+        elif cause is not RunCause.NO_SPACE and not (
+            cause in (None, RunCause.SCHEDULE) and run.dry
+        ):
             self._streak = 0
 
     def check_alarm(self) -> None:
         """Judge a completed run for NOSPACE by the newest measurement, if that is healthy and later."""
         last_run = self._last_run
         samples = self._situation.samples
-        if last_run is None or (last_run.cause, last_run.phase) != (Cause.NO_SPACE, Phase.COMPLETE):
+        if last_run is None or (last_run.cause, last_run.phase) != (
+            RunCause.NO_SPACE,
+            RunPhase.COMPLETE,
+        ):
             return
         if not samples or not samples[-1].healthy or was_before(samples[-1], last_run.completed_at):
             return
@@ -176,7 +181,7 @@ class _Results:
         if not samples[-1].no_space:
             self._streak = 0
             if is_counted:
-                self._last_run = last_run.model_copy(update={"reason": str(Phase.COMPLETE)})
+                self._last_run = last_run.model_copy(update={"reason": str(RunPhase.COMPLETE)})
         elif not is_counted:
             self._streak += 1
             self._last_run = last_run.model_copy(update={"reason": SpaceExceeded.reason})
@@ -184,7 +189,7 @@ class _Results:
     def check_deleted_run(self) -> None:
         """Mark the last run as deleted if it has disappeared before it was seen to finish."""
         last_run = self._last_run
-        if last_run is None or last_run.phase is not Phase.PENDING:
+        if last_run is None or last_run.phase is not RunPhase.PENDING:
             return
         if all(run.name != last_run.name for run in self._situation.runs):
             self._last_run = last_run.model_copy(update={"phase": None, "reason": "Deleted"})
@@ -195,7 +200,7 @@ class _Results:
     def to_status(self) -> EtcdDefragPolicyStatus:
         """Return the policy's status with these results, and with the unfinished runs as `active`."""
         situation = self._situation
-        unfinished = sorted(run.name for run in situation.runs if not run.phase.terminal)
+        unfinished = sorted(run.name for run in situation.runs if not run.phase.is_terminal)
         return situation.status.model_copy(
             update={
                 "observed_generation": situation.generation,
@@ -219,13 +224,15 @@ def _defragmentation_times(run: EtcdDefragStatus) -> dict[int, datetime]:
     return {
         row.member_id: row.finished_at
         for row in run.members
-        if row.outcome is Outcome.DEFRAGMENTED and row.member_id is not None and row.finished_at
+        if row.outcome is MemberOutcome.DEFRAGMENTED
+        and row.member_id is not None
+        and row.finished_at
     }
 
 
 def _triggering_thresholds(
     situation: Situation, run: OwnRun, last_run: LastRun | None
-) -> list[Cause]:
+) -> list[RunCause]:
     """Return the thresholds that may have triggered a run. A scheduled run has none."""
     if last_run is None or last_run.cause is None:
         return []
@@ -237,13 +244,13 @@ def _triggering_thresholds(
     if when is None or not run.name.startswith(triggered_run_prefix(situation.policy)):
         return []
     thresholds = {
-        Cause.QUOTA_USAGE: when.quota_usage_above,
-        Cause.FRAGMENTATION: when.fragmentation_above,
+        RunCause.QUOTA_USAGE: when.quota_usage_above,
+        RunCause.FRAGMENTATION: when.fragmentation_above,
     }
     return [cause for cause, threshold in thresholds.items() if threshold is not None]
 
 
-def _was_futile(situation: Situation, cause: Cause, run: OwnRun) -> bool:
+def _was_futile(situation: Situation, cause: RunCause, run: OwnRun) -> bool:
     """Return whether the run defragmented nothing, or left a voter above the threshold `cause`.
 
     This goes by the sizes that the run recorded, because an idle etcd does not update its size in use.
@@ -252,14 +259,14 @@ def _was_futile(situation: Situation, cause: Cause, run: OwnRun) -> bool:
     when = situation.policy.spec.when
     if when is None:
         return False
-    rows = EtcdDefragStatus.of(run.obj).members
+    rows = EtcdDefragStatus.from_object(run.obj).members
     if run.dry or not any(
-        row.outcome is Outcome.DEFRAGMENTED or row.reason == EXPIRING_KEYS for row in rows
+        row.outcome is MemberOutcome.DEFRAGMENTED or row.reason == EXPIRING_KEYS for row in rows
     ):
         return True
     for row in rows:
         size = row.db_size_before if row.db_size_after is None else row.db_size_after
-        if size is not None and row.role is not Role.LEARNER and row.reason != EXPIRING_KEYS:
+        if size is not None and row.role is not MemberRole.LEARNER and row.reason != EXPIRING_KEYS:
             sizes = MemberSizes(size, row.db_size_in_use_before or 0, row.quota_bytes)
             if exceeds_share(when, cause, sizes):
                 return True

@@ -14,7 +14,7 @@ from typing import Final
 from etcdmaint.api.connection import ConnectionMember
 from etcdmaint.api.defrag import EtcdDefragStatus
 from etcdmaint.api.defrag_policy import EtcdDefragPolicyStatus, SkippedLeader
-from etcdmaint.api.vocabulary import Role
+from etcdmaint.api.vocabulary import MemberRole
 from etcdmaint.defrag.checks.quota import EXPIRING_KEYS
 
 _SHORTEST_WAIT: Final = timedelta(minutes=5)
@@ -67,7 +67,7 @@ def skipped_until(
 ) -> datetime | None:
     """Return until when this member triggers no run because it was skipped as the leader, or None."""
     skipped = status.skipped_leader
-    if skipped is None or (member.member_id, member.role) != (skipped.member_id, Role.LEADER):
+    if skipped is None or (member.member_id, member.role) != (skipped.member_id, MemberRole.LEADER):
         return None
     quota = member.quota or 0
     in_use = skipped.db_size_in_use or 0

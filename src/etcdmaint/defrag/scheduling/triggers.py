@@ -17,7 +17,7 @@ from fractions import Fraction
 
 from etcdmaint.api.connection import ConnectionMember
 from etcdmaint.api.defrag_policy import EtcdDefragPolicyStatus, WhenSpec
-from etcdmaint.api.vocabulary import Cause, Phase, PolicyResult, Role
+from etcdmaint.api.vocabulary import MemberRole, PolicyResult, RunCause, RunPhase
 from etcdmaint.defrag.rule import UNKNOWN_QUOTA, MemberSizes, Rule, evaluate
 from etcdmaint.defrag.scheduling import withheld
 from etcdmaint.defrag.scheduling.back_off import after_empty_runs
@@ -33,7 +33,7 @@ from etcdmaint.defrag.scheduling.withheld import Withheld
 from etcdmaint.health.room.quota import HEADROOM_LIMIT
 
 
-def trigger(situation: Situation, status: EtcdDefragPolicyStatus) -> Cause | Withheld | None:
+def trigger(situation: Situation, status: EtcdDefragPolicyStatus) -> RunCause | Withheld | None:
     """Return the cause of a run to create now, or why none is created, or None if no condition is met.
 
     `status` is the one that this decision has built, and `situation.status` the stored one. A missing or
@@ -47,7 +47,7 @@ def trigger(situation: Situation, status: EtcdDefragPolicyStatus) -> Cause | Wit
     if not situation.samples[-1].healthy:
         is_lasting = len(situation.samples) > 1 and not situation.samples[-2].healthy
         return withheld.UNHEALTHY if is_lasting else withheld.UNDECIDED
-    unfinished = situation.busy or any(not run.phase.terminal for run in situation.runs)
+    unfinished = situation.busy or any(not run.phase.is_terminal for run in situation.runs)
     last_end = status.last_run.completed_at if status.last_run else None
     # Sizes from before the last run, any defragmentation or the end of a pause are outdated.
     samples = [
@@ -57,17 +57,17 @@ def trigger(situation: Situation, status: EtcdDefragPolicyStatus) -> Cause | Wit
     ]
     if when.no_space and samples and samples[-1].no_space:
         may_begin = not unfinished or _passes_paused_runs(situation, status)
-        return Cause.NO_SPACE if may_begin else withheld.OTHER_RUN
+        return RunCause.NO_SPACE if may_begin else withheld.OTHER_RUN
     if len(samples) < 2:
         return withheld.UNDECIDED
     outcome = _trigger_by_threshold(situation, status, when, samples)
     # Paused runs count here: a new run for a threshold would undo the pause at once.
-    return withheld.OTHER_RUN if unfinished and isinstance(outcome, Cause) else outcome
+    return withheld.OTHER_RUN if unfinished and isinstance(outcome, RunCause) else outcome
 
 
 def _trigger_by_threshold(
     situation: Situation, status: EtcdDefragPolicyStatus, when: WhenSpec, samples: Sequence[Sample]
-) -> Cause | Withheld | None:
+) -> RunCause | Withheld | None:
     """Return the threshold that one member exceeds in all samples, if that member may trigger a run now.
 
     If each such member must wait, return the wait that ends first.
@@ -125,7 +125,7 @@ def earliest_member_wait(situation: Situation, status: EtcdDefragPolicyStatus) -
         return None
     if when.quota_usage_above is None and when.fragmentation_above is None:
         return None
-    voters = [each for each in situation.samples[-1].members if each.role is not Role.LEARNER]
+    voters = [each for each in situation.samples[-1].members if each.role is not MemberRole.LEARNER]
     waits = [member_waits(situation, status, each) for each in voters]
     return _first_to_end(waits) if all(waits) else None
 
@@ -143,8 +143,8 @@ def _passes_paused_runs(situation: Situation, status: EtcdDefragPolicyStatus) ->
     """
     last_run = status.last_run
     is_for_no_space = last_run is not None and (last_run.cause, last_run.phase) == (
-        Cause.NO_SPACE,
-        Phase.PENDING,
+        RunCause.NO_SPACE,
+        RunPhase.PENDING,
     )
     return situation.only_paused and not is_for_no_space
 
@@ -165,13 +165,13 @@ def awaits_free_space(situation: Situation) -> bool:
         return False
     last_attempt = situation.attempt and (situation.attempt.run.cause, situation.attempt.result)
     return not _would_disarm(situation) or (
-        stored and last_attempt != (Cause.NO_SPACE, PolicyResult.CREATED)
+        stored and last_attempt != (RunCause.NO_SPACE, PolicyResult.CREATED)
     )
 
 
 def is_space_freed(situation: Situation, status: EtcdDefragPolicyStatus) -> bool:
     """Return whether the last run lacked only free space, and a new run would now disarm NOSPACE."""
-    complete = status.last_run is not None and status.last_run.phase is Phase.COMPLETE
+    complete = status.last_run is not None and status.last_run.phase is RunPhase.COMPLETE
     return (
         bool(status.awaits_free_space)
         and complete
@@ -182,12 +182,12 @@ def is_space_freed(situation: Situation, status: EtcdDefragPolicyStatus) -> bool
 
 def _would_disarm(situation: Situation) -> bool:
     """Return whether a run would leave each file as small as `alarms.why_kept` asks, by the last sample."""
-    rule = _rule_for(situation, Cause.NO_SPACE)
+    rule = _rule_for(situation, RunCause.NO_SPACE)
     members = [each for each in situation.samples[-1].members if each.db_size]
     full_size = max((_sizes(each).db_size for each in members), default=0)
     for member in members:
         sizes = _sizes(member)
-        due = member.role is not Role.LEARNER and evaluate(rule, sizes)[0]
+        due = member.role is not MemberRole.LEARNER and evaluate(rule, sizes)[0]
         # 90 % of the quota. If that is unknown, the largest file stands in for it, and half of that is the
         # limit.
         limit = HEADROOM_LIMIT * sizes.quota if sizes.quota else Fraction(full_size, 2)
@@ -202,15 +202,15 @@ def _sizes(member: ConnectionMember) -> MemberSizes:
     )
 
 
-def _exceeds(when: WhenSpec, cause: Cause, rule: Rule, member: ConnectionMember) -> bool:
+def _exceeds(when: WhenSpec, cause: RunCause, rule: Rule, member: ConnectionMember) -> bool:
     """Return whether a voter exceeds the threshold, and `rule` selects it, so that a run would help."""
-    if member.role in (None, Role.LEARNER) or member.db_size is None:
+    if member.role in (None, MemberRole.LEARNER) or member.db_size is None:
         return False
     sizes = _sizes(member)
     return exceeds_share(when, cause, sizes) and evaluate(rule, sizes)[0]
 
 
-def _rule_for(situation: Situation, cause: Cause) -> Rule:
+def _rule_for(situation: Situation, cause: RunCause) -> Rule:
     """Return the rule of a run for this cause: the policy's, with the lower of the two thresholds.
 
     A run for NOSPACE selects files above 90 % of the quota, which would keep the alarm armed.
@@ -219,15 +219,15 @@ def _rule_for(situation: Situation, cause: Cause) -> Rule:
     rule = Rule(**dict(situation.policy.spec.rule))
     if when is None or rule.all:
         return rule
-    if cause is Cause.FRAGMENTATION:
+    if cause is RunCause.FRAGMENTATION:
         return replace(
             rule, fragmentation_above=_lower(rule.fragmentation_above, when.fragmentation_above)
         )
-    share = when.quota_usage_above if cause is Cause.QUOTA_USAGE else HEADROOM_LIMIT
+    share = when.quota_usage_above if cause is RunCause.QUOTA_USAGE else HEADROOM_LIMIT
     return replace(rule, quota_usage_above=_lower(rule.quota_usage_above, share))
 
 
-def thresholds_of(situation: Situation, cause: Cause) -> dict[str, str]:
+def thresholds_of(situation: Situation, cause: RunCause) -> dict[str, str]:
     """Return the thresholds in the rule of a run for this cause, as fields of an EtcdDefrag's spec."""
     rule = _rule_for(situation, cause)
     thresholds = {

@@ -15,7 +15,7 @@ from etcdmaint.api.defrag import DefragCondition, EtcdDefragStatus
 from etcdmaint.api.defrag_policy import EtcdDefragPolicy, EtcdDefragPolicyStatus
 from etcdmaint.api.metadata import is_paused
 from etcdmaint.api.names import PAUSED_ANNOTATION
-from etcdmaint.api.vocabulary import Cause
+from etcdmaint.api.vocabulary import RunCause
 from etcdmaint.defrag.cluster.view import PAUSED
 from etcdmaint.defrag.hold import HOLD_REASON
 from etcdmaint.defrag.scheduling.policy_record import OwnRun
@@ -46,11 +46,11 @@ UNMEASURED: Final = Withheld(
 UNHEALTHY: Final = Withheld("spec.when triggers no run until etcd is reachable and healthy again.")
 OTHER_RUN: Final = Withheld("A run is due, and waits until another EtcdDefrag for this etcd ends.")
 LITTLE_TO_RECLAIM: Final = {
-    Cause.QUOTA_USAGE: Withheld(
+    RunCause.QUOTA_USAGE: Withheld(
         "A member is above spec.when.quotaUsageAbove, but has too little to reclaim for "
         "spec.rule.minReclaim. A run follows when deletions or a compaction have freed more."
     ),
-    Cause.FRAGMENTATION: Withheld(
+    RunCause.FRAGMENTATION: Withheld(
         "A member was above spec.when.fragmentationAbove, but had too little to reclaim for "
         "spec.rule.minReclaim. For a run at that size, lower that and set spec.rule.fragmentationAbove."
     ),
@@ -89,7 +89,7 @@ def suspension(policy: EtcdDefragPolicy) -> str:
 
 def under_way(run: OwnRun) -> Withheld:
     """Return the reason for a run of the policy that has not ended."""
-    conditions = EtcdDefragStatus.of(run.obj).conditions
+    conditions = EtcdDefragStatus.from_object(run.obj).conditions
     progress = find_condition(conditions, DefragCondition.PROGRESSING) or {}
     otherwise = "has not ended. Its status says what it does or waits for"
     state = _LASTING_WAITS.get(str(progress.get("reason")), otherwise)

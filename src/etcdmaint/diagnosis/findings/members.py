@@ -45,7 +45,7 @@ from etcdmaint.etcd.reachability import Unreachable, why_unreachable
 from etcdmaint.etcd.types import AlarmKind
 from etcdmaint.health.consistency import MIXED_CLUSTERS
 from etcdmaint.health.defragmenting import BEHIND_BACKUP, MAYBE_BEHIND_BACKUP
-from etcdmaint.quantities import format_part
+from etcdmaint.quantities import format_part_of_whole
 
 CHECK_PEERS = (
     "Check that the members reach each other at their peer URLs (`etcdctl member list`): firewalls, DNS and "
@@ -149,7 +149,7 @@ def not_connected(error: EtcdmaintError, *, leaderless: bool, login: bool, way: 
     # Pods that crash-loop one after another have no majority either, and need no restore.
     pods = sum(why_unreachable(each) is Unreachable.POD_NOT_RUNNING for each in faults)
     if 2 * pods >= len(faults) > 0:
-        error = MemberUnreachable(str(error), observed=Unreachable.POD_NOT_RUNNING)
+        error = MemberUnreachable(str(error), unreachable_reason=Unreachable.POD_NOT_RUNNING)
     # That finding is for endpoints that accept connections and do not answer.
     if isinstance(error, EtcdError) and (finding := serves_nothing(error, leaderless=leaderless)):
         if finding.state is State.UNKNOWN:
@@ -312,7 +312,7 @@ def _judge_majority(facts: Facts) -> tuple[State, str]:
     """Return the state of an etcd with silent voters, and a sentence on its majority."""
     voters = len(facts.voters)
     answering = voters - len(facts.silent)
-    counted = format_part(answering, voters, "member", "answers", "answer")
+    counted = format_part_of_whole(answering, voters, "member", "answers", "answer")
     if not answering and facts.majority is not False:
         return State.UNKNOWN, "No member gave its status, so sizes and alarms are not known."
     if facts.majority is False or (2 * answering <= voters and not facts.majority):

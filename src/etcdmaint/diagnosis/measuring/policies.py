@@ -21,7 +21,7 @@ _CHECK: Final = "Check that the operator runs, and read its log."
 def policy_report(policy: Mapping[str, Any], measured_at: datetime | None, now: datetime) -> str:
     """Repeat the policy's message, unless it is out of date. `measured_at` is that of its EtcdConnection."""
     name = f"EtcdDefragPolicy {policy['metadata']['name']}"
-    conditions = EtcdDefragPolicyStatus.of(policy).conditions
+    conditions = EtcdDefragPolicyStatus.from_object(policy).conditions
     active = find_condition(conditions, PolicyCondition.ACTIVE) or {}
     if measured_at is None:
         return f"The operator has never reported on this etcd, so {name} may make no runs. {_CHECK}"

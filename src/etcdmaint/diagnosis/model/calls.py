@@ -76,7 +76,7 @@ class AdvisedCall:
         flags = ["--without-alarm", "--keep=5s"] * self.without_alarm
         flags += ["--move-leader=auto"] * self.leader_may_stay
         if brake := self.brake:
-            flags += [f"--brake={brake.resource}", *brake.advised.flags("--brake-")]
+            flags += [f"--brake={brake.resource}", *brake.with_user_placeholder.flags("--brake-")]
         flags += [f"--member={name}" for name in sorted(rule.members)] or ["--all"] * rule.all
         flags += [f"--accept-down={name}" for name in self.accept_down]
         shares = {"quota-usage": rule.quota_usage_above, "fragmentation": rule.fragmentation_above}

@@ -6,7 +6,7 @@ modules of `planning/` add the steps. The `cause` is the group of objects that g
 
 `facts.brake_policy` says whether that policy is installed, and is None where no brake could be set. A scope
 that `lacks_user` would be too wide without the writer's user name, so its command has the placeholder USER.
-`scope.advised` puts that in. `scope.is_exempt` means that the policy never denies this resource or namespace.
+`scope.with_user_placeholder` puts that in. `scope.is_exempt` means that the policy never denies this resource or namespace.
 
 `route.for_objects` words a command for the Kubernetes cluster that stores its objects in this etcd.
 `route.identity` says whether the user's kubeconfig leads there. A step gets it as `through`, for a warning.
@@ -18,7 +18,7 @@ from collections.abc import Iterator
 from dataclasses import replace
 from typing import TYPE_CHECKING
 
-from etcdmaint.api.brake import BRAKE_POLICY, INSTALL_POLICY, BrakeScope
+from etcdmaint.api.brake import BRAKE_POLICY_NAME, INSTALL_POLICY_COMMAND, BrakeScope
 from etcdmaint.compression.resources import Keyspace, Location
 from etcdmaint.diagnosis.analysis.space_analysis import reported_flood
 from etcdmaint.diagnosis.facts import Evidence, Facts, Role, Step
@@ -36,7 +36,7 @@ _REPLACE_USER = " Replace USER with the writer's user name, which the audit log 
 async def has_brake_policy(member: MemberClient, keyspace: Keyspace) -> bool:
     """Whether the cluster of this etcd has the admission policy for brakes. Raises EtcdError."""
     binding = Location(
-        "admissionregistration.k8s.io", "validatingadmissionpolicybindings", "", BRAKE_POLICY
+        "admissionregistration.k8s.io", "validatingadmissionpolicybindings", "", BRAKE_POLICY_NAME
     )
     return bool(
         (await member.range(keyspace.key(binding), count_only=True, serializable=True)).count
@@ -59,7 +59,7 @@ def brake_now(facts: Facts, cause: Evidence) -> Iterator[Step]:
     if not facts.brake_policy:
         yield Step(
             "If you cannot stop the writer, install the admission policy for brakes:",
-            route.for_objects(*INSTALL_POLICY.split()),
+            route.for_objects(*INSTALL_POLICY_COMMAND.split()),
             role=Role.ALTERNATIVE,
             through=route.identity,
         )
@@ -70,7 +70,9 @@ def brake_now(facts: Facts, cause: Evidence) -> Iterator[Step]:
     # That is possible only if the policy is installed.
     call = AdvisedCall(Verb.BRAKE, brake=scope) if facts.brake_policy else None
     role = Role.ALTERNATIVE if call else Role.SEQUEL
-    command = route.for_objects("etcdmaint", "brake", scope.resource, *scope.advised.flags())
+    command = route.for_objects(
+        "etcdmaint", "brake", scope.resource, *scope.with_user_placeholder.flags()
+    )
     yield Step(text, command, call, role=role, effect=Effect.STOPS_WRITER, through=route.identity)
 
 
@@ -89,7 +91,7 @@ def _run_scope(cause: Evidence) -> BrakeScope | None:
     A brake matches the manager that creates a run, and not the controller that writes it later.
     """
     if (runs := many_runs_of(cause)) and (submitter := runs.submitter).resource:
-        return BrakeScope.of_writer(submitter.resource, cause.namespace, submitter.manager)
+        return BrakeScope.for_writer(submitter.resource, cause.namespace, submitter.manager)
     return None
 
 
@@ -127,7 +129,9 @@ def _scope_of(facts: Facts, cause: Evidence) -> BrakeScope | None:
         return None
     if cause.has_many_writers:  # A brake on all of them could stop the nodes.
         return None
-    scope = _run_scope(cause) or BrakeScope.of_writer(cause.resource, cause.namespace, cause.writer)
+    scope = _run_scope(cause) or BrakeScope.for_writer(
+        cause.resource, cause.namespace, cause.writer
+    )
     # On a part of Kubernetes, a wider brake would deny the objects of every workload.
     is_wide = acts_for_others(cause) and (scope.lacks_user or not scope.namespace)
     return None if scope.is_exempt or is_wide else scope

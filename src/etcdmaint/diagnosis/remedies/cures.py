@@ -21,7 +21,7 @@ import math
 from collections.abc import Iterator
 
 from etcdmaint.api.fields import MIN_KUBERNETES_COMPACTION_INTERVAL
-from etcdmaint.api.protection import MIN_HISTORY, MIN_HISTORY_WHEN_CRITICAL
+from etcdmaint.api.protection import MIN_CRITICAL_HISTORY_SECONDS, MIN_HISTORY_SECONDS
 from etcdmaint.diagnosis.analysis import volume
 from etcdmaint.diagnosis.analysis.quotas import (
     LARGEST_QUOTA,
@@ -45,7 +45,7 @@ _CONFIG_FILE = (
     "With --config-file, etcd ignores flags: change that file instead. If an ETCD_ variable has the setting, "
     "change the variable: with both, etcd does not start."
 )
-_RETENTIONS = (MIN_HISTORY_WHEN_CRITICAL, 15, 20, 30, 45, 60, 120, 180, USUAL_INTERVAL)
+_RETENTIONS = (MIN_CRITICAL_HISTORY_SECONDS, 15, 20, 30, 45, 60, 120, 180, USUAL_INTERVAL)
 # History peaks at two intervals. The third is for the compaction itself, and for a rate that varies.
 _INTERVALS = 3
 _RAISES = Effect.RAISES_QUOTA | Effect.RECONFIGURES
@@ -330,7 +330,10 @@ def _protection(facts: Facts) -> Step:
     if facts.has_operator:
         fields = "earlyCompaction and rescue in spec.quotaProtection"
         return _prevention(f"{lead} Set {fields} of this etcd's EtcdConnection. {chart}{sizes}")
-    keep = f"--keep={MIN_HISTORY:g}s", f"--keep-when-critical={MIN_HISTORY_WHEN_CRITICAL:g}s"
+    keep = (
+        f"--keep={MIN_HISTORY_SECONDS:g}s",
+        f"--keep-when-critical={MIN_CRITICAL_HISTORY_SECONDS:g}s",
+    )
     operator = ", or set spec.quotaProtection of its EtcdConnection" if facts.kubernetes else ""
     return _prevention(
         f"{lead} Run `{facts.command('protect', *keep)}` as a service{operator}.{sizes}"

@@ -16,7 +16,7 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from etcdmaint.api.protection import MIN_HISTORY_WHEN_CRITICAL
+from etcdmaint.api.protection import MIN_CRITICAL_HISTORY_SECONDS
 from etcdmaint.compression.resources import INTERNAL
 from etcdmaint.diagnosis.analysis.groups import (
     disposable_bytes,
@@ -228,7 +228,7 @@ def _purge(
         flags.append(f"--storage-prefix={prefix}")
     # Each deletion takes room until it is compacted.
     if AlarmKind.NOSPACE not in facts.alarms:
-        flags.append(f"--history={MIN_HISTORY_WHEN_CRITICAL:g}s")
+        flags.append(f"--history={MIN_CRITICAL_HISTORY_SECONDS:g}s")
     if role is Role.SEQUEL:
         text = f"{text[:-1]}:"
     elif deletes:

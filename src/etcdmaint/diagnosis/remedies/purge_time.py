@@ -8,7 +8,7 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import Final
 
-from etcdmaint.api.protection import MIN_HISTORY_WHEN_CRITICAL
+from etcdmaint.api.protection import MIN_CRITICAL_HISTORY_SECONDS
 from etcdmaint.diagnosis.analysis.groups import group_bytes, plural_of, resource_of, selection_of
 from etcdmaint.diagnosis.facts import Evidence, Facts
 from etcdmaint.etcd.types import AlarmKind
@@ -67,11 +67,11 @@ def _compacting(facts: Facts, group: Evidence, number: int) -> CompactionCount:
     values = ValueSizes.of([(value_size, facts.live / value_size)])
     deletions = DeletionsNeedingRoom(number, size, size)
     shrunk = QuotaUsage(facts.live, member.quota, member.quota - facts.live, values)
-    count = count_compactions(shrunk, deletions, MIN_HISTORY_WHEN_CRITICAL)
+    count = count_compactions(shrunk, deletions, MIN_CRITICAL_HISTORY_SECONDS)
     file = max(member.db_size or 0, facts.live)
     # A full file is made smaller first.
     if file >= member.quota or any(each.alarms for each in facts.members):
         return count
     present = replace(shrunk, spare=member.quota - file)
-    most = count_compactions(present, deletions, MIN_HISTORY_WHEN_CRITICAL).most
-    return replace(count, most=max(count.most, most), history=MIN_HISTORY_WHEN_CRITICAL)
+    most = count_compactions(present, deletions, MIN_CRITICAL_HISTORY_SECONDS).most
+    return replace(count, most=max(count.most, most), history=MIN_CRITICAL_HISTORY_SECONDS)

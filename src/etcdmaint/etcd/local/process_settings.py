@@ -10,7 +10,7 @@ from contextlib import suppress
 from pathlib import Path, PurePath
 
 from etcdmaint.api.containers import parse_flags
-from etcdmaint.files import MOST_OF_A_FILE
+from etcdmaint.files import MAX_FILE_BYTES
 
 
 def flags_of(process: Path) -> dict[str, str]:
@@ -46,7 +46,7 @@ def _read_config(process: Path, file: PurePath) -> dict[str, str]:
     )
     with suppress(OSError, yaml.YAMLError, ValueError):
         # A pipe would block.
-        if path.is_file() and path.stat().st_size <= MOST_OF_A_FILE:
+        if path.is_file() and path.stat().st_size <= MAX_FILE_BYTES:
             content = yaml_reader.load(path.read_bytes())
             if isinstance(content, dict):
                 return {f"--{name}": str(value) for name, value in content.items()}

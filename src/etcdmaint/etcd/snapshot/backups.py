@@ -24,7 +24,7 @@ from etcdmaint.errors import DamagedArchive, InvalidInput
 from etcdmaint.etcd.snapshot.bolt import meta_pages
 from etcdmaint.etcd.snapshot.database_file import FIELD, DatabaseFile
 from etcdmaint.etcd.snapshot.ownership import user_name
-from etcdmaint.files import MOST_UNPACKED
+from etcdmaint.files import MAX_UNPACKED_BYTES
 
 # Files next to a member's database: a copy that a leader has sent, or that a defragmentation has left.
 _LEFTOVER = re.compile(r"(^|/)snap/([0-9a-f]{16}\.snap\.db|db\.tmp[.\d]*|tmp\d+)$")
@@ -34,7 +34,11 @@ Note = Callable[[str], object]
 
 
 def open_backup(
-    path: Path, *, entry: str | None = None, limit: int = MOST_UNPACKED, note: Note = lambda _: None
+    path: Path,
+    *,
+    entry: str | None = None,
+    limit: int = MAX_UNPACKED_BYTES,
+    note: Note = lambda _: None,
 ) -> DatabaseFile:
     """Open the only database at `path` (`-`: standard input), or the one named `entry`. Raises InvalidInput.
 

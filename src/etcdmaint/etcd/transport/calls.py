@@ -447,7 +447,9 @@ class Caller:
         raise WrongMember(
             f"{rpc.method} at {self.endpoint}: {what} {format_id(got)} answered, "
             f"not {format_id(expected)}",
-            observed=Unreachable.OTHER_CLUSTER if what == "cluster" else Unreachable.OTHER_MEMBER,
+            unreachable_reason=Unreachable.OTHER_CLUSTER
+            if what == "cluster"
+            else Unreachable.OTHER_MEMBER,
             endpoint=str(self.endpoint),
         )
 

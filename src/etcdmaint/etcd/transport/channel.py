@@ -99,13 +99,16 @@ class MemberConnection:
             what = "it accepts a connection, but gives no answer" if hangs else "no connection"
             why: EtcdError = self._tunnel_fault or MemberUnreachable(
                 f"{what} within {round(limit or max(deadline - begun, 0), 2):g} s",
-                observed=self._timeout_reason,
+                unreachable_reason=self._timeout_reason,
             )
         except EtcdError as fault:
             why = fault
         where = str(self._endpoint)
         raise type(why)(
-            f"{where}: {why}", code="UNAVAILABLE", endpoint=where, observed=why.observed
+            f"{where}: {why}",
+            code="UNAVAILABLE",
+            endpoint=where,
+            unreachable_reason=why.unreachable_reason,
         )
 
     async def _connect(self, seconds: float) -> None:
@@ -113,11 +116,11 @@ class MemberConnection:
         if self._tls is not None and not self._endpoint.secure:
             raise TLSFailed(
                 "http:// is not dialled where TLS is configured",
-                observed=Unreachable.TLS_NOT_SERVED,
+                unreachable_reason=Unreachable.TLS_NOT_SERVED,
             )
         if self._tls is None and self._endpoint.secure:
             raise TLSFailed(
-                "https:// needs a CA to verify it with", observed=Unreachable.TLS_REQUIRED
+                "https:// needs a CA to verify it with", unreachable_reason=Unreachable.TLS_REQUIRED
             )
         self._channel = self._tunnel_fault = None
         since = time.monotonic()

@@ -102,9 +102,9 @@ async def diagnose(dialled: Endpoint | Path, tls: Tls | None, server_name: str) 
         async with connection(dialled, unverified, host):
             return TLSFailed(
                 "this port speaks TLS: use https:// and give the CA",
-                observed=Unreachable.TLS_REQUIRED,
+                unreachable_reason=Unreachable.TLS_REQUIRED,
             )
-    return MemberUnreachable("it closes connections at once", observed=Unreachable.CLOSED)
+    return MemberUnreachable("it closes connections at once", unreachable_reason=Unreachable.CLOSED)
 
 
 def _unusable_key(certificate: bytes) -> str:
@@ -155,20 +155,22 @@ def refusal(fault: Exception, *, secure: bool) -> EtcdError:
             return TLSFailed(f"the {fault.field} {fault.fault}")
         case ssl.SSLError():
             observed, text = _handshake_fault(fault)
-            return TLSFailed(text, observed=observed)
+            return TLSFailed(text, unreachable_reason=observed)
         case socket.gaierror():
             return MemberUnreachable(
-                "the name does not resolve", observed=Unreachable.NAME_NOT_RESOLVED
+                "the name does not resolve", unreachable_reason=Unreachable.NAME_NOT_RESOLVED
             )
         case ConnectionResetError() if secure:
             return TLSFailed(_CLOSED)
         case OSError(errno=None):
-            return MemberUnreachable("it does not answer", observed=Unreachable.CONNECT_TIMEOUT)
+            return MemberUnreachable(
+                "it does not answer", unreachable_reason=Unreachable.CONNECT_TIMEOUT
+            )
         case OSError():
             # asyncio puts the address into strerror.
             number = fault.errno or 0
             return MemberUnreachable(
-                os.strerror(number).lower(), observed=_BY_ERRNO.get(number, "")
+                os.strerror(number).lower(), unreachable_reason=_BY_ERRNO.get(number, "")
             )
         case _:
             return NotEtcd("what answers there is not etcd")

@@ -5,7 +5,7 @@ Nothing is ever written to the object, neither a status nor a finalizer. Events 
 
 from __future__ import annotations
 
-from etcdmaint.api.vocabulary import Severity
+from etcdmaint.api.vocabulary import EventSeverity
 from etcdmaint.errors import InvalidInput
 from etcdmaint.handlers.clusters.cluster_object import ClusterObject, ClusterObjectController
 from etcdmaint.handlers.compaction.interval import interval_of
@@ -47,7 +47,7 @@ class ClusterController(ClusterObjectController):
                 tracked.fault = str(error)
                 self._deps.events.post(
                     tracked.ref,
-                    Severity.WARNING,
+                    EventSeverity.WARNING,
                     "InvalidCompactionInterval",
                     f"Not compacted: {error}",
                 )

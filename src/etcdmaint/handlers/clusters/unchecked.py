@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from etcdmaint.api.conditions import find_condition
 from etcdmaint.api.connection import ConnectionCondition
-from etcdmaint.api.objects import part_of
+from etcdmaint.api.objects import nested_mapping
 from etcdmaint.defrag.checks.unchecked import PROBES_UNKNOWN, unchecked
 from etcdmaint.etcd.target import Target
 from etcdmaint.health.observation import Observation
@@ -30,6 +30,6 @@ def describe_unchecked(target: Target, observation: Observation, *, probes_unkno
 
 def says_probes_unknown(connection: Json) -> bool:
     """Return whether the stored status says that a run could not read the liveness probes."""
-    conditions = part_of(connection, "status").get("conditions") or ()
+    conditions = nested_mapping(connection, "status").get("conditions") or ()
     stored = find_condition(conditions, ConnectionCondition.CHECKS_PASSED) or {}
     return PROBES_UNKNOWN in stored.get("message", "")

@@ -21,7 +21,7 @@ from etcdmaint.api.connection import AwaitedCompaction
 from etcdmaint.api.fields import MIN_KUBERNETES_COMPACTION_INTERVAL, format_time
 from etcdmaint.api.metadata import is_paused
 from etcdmaint.api.names import PAUSED_ANNOTATION
-from etcdmaint.api.vocabulary import Severity
+from etcdmaint.api.vocabulary import EventSeverity
 from etcdmaint.compaction.compactor import Compactor, Compactors, Participant
 from etcdmaint.compaction.progress import Progress, longest_gap
 from etcdmaint.errors import EtcdError, EtcdmaintError, NoDiskSpace, PermissionDenied, SpaceExceeded
@@ -230,11 +230,13 @@ class CompactionRequest:
         """Post one Event when compaction stops, and one when it works again."""
         if condition.reason in (STALLED, TOO_SHORT) and condition.reason != self._told:
             self._told = condition.reason
-            self._deps.events.post(self._ref, Severity.WARNING, condition.reason, condition.message)
+            self._deps.events.post(
+                self._ref, EventSeverity.WARNING, condition.reason, condition.message
+            )
         elif condition.status and self._told:
             self._told = ""
             self._deps.events.post(
-                self._ref, Severity.NORMAL, "CompactionResumed", condition.message
+                self._ref, EventSeverity.NORMAL, "CompactionResumed", condition.message
             )
 
 

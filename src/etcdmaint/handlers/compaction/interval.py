@@ -6,7 +6,7 @@ from etcdmaint.api.connection import ETCD_CONNECTIONS, EtcdConnection
 from etcdmaint.api.fields import parse_compaction_interval
 from etcdmaint.api.metadata import is_paused
 from etcdmaint.api.names import COMPACTION_INTERVAL_ANNOTATION, Resource
-from etcdmaint.api.objects import part_of
+from etcdmaint.api.objects import nested_mapping
 from etcdmaint.errors import InvalidInput
 from etcdmaint.kube.client import Json
 
@@ -16,7 +16,7 @@ def interval_of(resource: Resource, obj: Json) -> float:
     if resource == ETCD_CONNECTIONS:
         compaction = EtcdConnection.parse(obj).spec.compaction
         return compaction.interval if compaction else 0.0
-    text = part_of(obj, "metadata", "annotations").get(COMPACTION_INTERVAL_ANNOTATION, "0")
+    text = nested_mapping(obj, "metadata", "annotations").get(COMPACTION_INTERVAL_ANNOTATION, "0")
     return parse_compaction_interval(
         text, f"metadata.annotations[{COMPACTION_INTERVAL_ANNOTATION}]"
     )

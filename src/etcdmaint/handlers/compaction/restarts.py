@@ -23,7 +23,7 @@ class CompactionWait:
     """
 
     def __init__(self, obj: Json, interval: float) -> None:
-        status = EtcdConnectionStatus.of(obj)
+        status = EtcdConnectionStatus.from_object(obj)
         self._inherited = status.compaction.awaited if status.compaction else None
         self.awaited = self._inherited
         self.is_overdue = False

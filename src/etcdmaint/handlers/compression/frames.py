@@ -23,15 +23,15 @@ from typing import Final
 
 from etcdmaint.api.compression import (
     COMPRESSIONS,
-    DEFAULT_AUDIT_RATE,
+    DEFAULT_AUDIT_BYTES_PER_SECOND,
     AuditStatus,
     StorageCompressionStatus,
 )
 from etcdmaint.api.conditions import Condition
 from etcdmaint.api.connection import ETCD_CONNECTIONS
 from etcdmaint.api.defrag import ClusterRef
-from etcdmaint.api.objects import part_of
-from etcdmaint.api.vocabulary import ClusterKind, Severity
+from etcdmaint.api.objects import nested_mapping
+from etcdmaint.api.vocabulary import ClusterKind, EventSeverity
 from etcdmaint.compression.resources import Keyspace
 from etcdmaint.errors import ClusterNotHealthy, EtcdmaintError
 from etcdmaint.etcd.cluster import ClusterClient
@@ -129,7 +129,7 @@ class FrameController(Controller[FrameState]):
 
     async def reconcile(self, it: FrameState) -> float | None:
         """Check the etcd (`_examine`), and post a Warning for each new problem."""
-        if it.deleting or not (it.used or "kubernetesStorage" in part_of(it.obj, "spec")):
+        if it.deleting or not (it.used or "kubernetesStorage" in nested_mapping(it.obj, "spec")):
             return None
         ref = ClusterRef(kind=ClusterKind.ETCD_CONNECTION, name=it.ref.name)
         try:
@@ -150,7 +150,7 @@ class FrameController(Controller[FrameState]):
                 previous is None or previous.reason != condition.reason
             ):
                 self._deps.events.post(
-                    it.ref, Severity.WARNING, condition.reason, condition.message
+                    it.ref, EventSeverity.WARNING, condition.reason, condition.message
                 )
         it.conditions = conditions
         # `interval` is the short period (30 s by default), and `routes` the long one between checks of routes.
@@ -265,9 +265,9 @@ class FrameController(Controller[FrameState]):
             )
             progress = ScanProgress(spans_of([(each, prefix_end(each)) for each in prefixes]))
             timeout = 2 * self._intervals.rpc_timeout
-            await background_scanner(self._deps, cluster, DEFAULT_AUDIT_RATE, timeout).feed(
-                progress, count.add
-            )
+            await background_scanner(
+                self._deps, cluster, DEFAULT_AUDIT_BYTES_PER_SECOND, timeout
+            ).feed(progress, count.add)
             with_frames = list(count.resources)
             state.growth = count.file_growth
             state.count_due = now + _CHECKS_PER_COUNT * self._intervals.routes
@@ -300,7 +300,7 @@ class FrameController(Controller[FrameState]):
         """
         names = {*keys.stopped, *kept}
         for each in self._configurations:
-            gateways = StorageCompressionStatus.of(each.obj).gateways
+            gateways = StorageCompressionStatus.from_object(each.obj).gateways
             if each.etcd.cluster_id == cluster.cluster_id and gateways and not each.deleting:
                 names.difference_update(gateways.verified)
         if not names:
@@ -345,11 +345,11 @@ class FrameController(Controller[FrameState]):
 
 def _controls(configuration: TrackedConfiguration, connection: ObjectRef) -> bool:
     """Return whether a configuration asks for gateways, and names this EtcdConnection."""
-    spec = part_of(configuration.obj, "spec")
+    spec = nested_mapping(configuration.obj, "spec")
     return (
         "gateway" in spec
         and configuration.ref.namespace == connection.namespace
-        and part_of(spec, "clusterRef").get("name") == connection.name
+        and nested_mapping(spec, "clusterRef").get("name") == connection.name
     )
 
 

@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import Final
 
-from etcdmaint.api.compression import DEFAULT_AUDIT_RATE
+from etcdmaint.api.compression import DEFAULT_AUDIT_BYTES_PER_SECOND
 from etcdmaint.compression.resources import Keyspace
 from etcdmaint.errors import ClusterNotHealthy
 from etcdmaint.etcd.cluster import ClusterClient
@@ -49,7 +49,9 @@ class RoomToStop:
         count = FrameCount(Keyspace(keys.prefix.encode()))
         prefixes = map(keys.prefix_of, names)
         progress = ScanProgress(spans_of([(each, prefix_end(each)) for each in prefixes]))
-        scanner = background_scanner(self._deps, cluster, DEFAULT_AUDIT_RATE, self._timeout)
+        scanner = background_scanner(
+            self._deps, cluster, DEFAULT_AUDIT_BYTES_PER_SECOND, self._timeout
+        )
         await scanner.feed(progress, count.add)
         self._growth = count.file_growth
         self._counted = sorted(names)

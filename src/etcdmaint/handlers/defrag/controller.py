@@ -29,8 +29,8 @@ from typing import Any
 
 from etcdmaint.api.defrag import ETCD_DEFRAGS, EtcdDefrag, EtcdDefragStatus
 from etcdmaint.api.metadata import waits_for_writes
-from etcdmaint.api.objects import ClusterKey, part_of
-from etcdmaint.api.vocabulary import ClusterKind, Phase, Severity
+from etcdmaint.api.objects import ClusterKey, nested_mapping
+from etcdmaint.api.vocabulary import ClusterKind, EventSeverity, RunPhase
 from etcdmaint.defrag.record import RunGone
 from etcdmaint.defrag.rule import Rule
 from etcdmaint.defrag.run import RunDependencies, RunRequest
@@ -117,7 +117,7 @@ class DefragController(Controller[SharedObject]):
         # a run that was left to it (`deferral`) has finished. `deadline_floor` is an hour by default.
         if status_writer(obj):
             deps = self._deps
-            finished = phase_of(tracked.obj).terminal
+            finished = phase_of(tracked.obj).is_terminal
             # A restarted watch lists every finished run again, and old runs need no second warning.
             recent = not finished or deps.api.age(tracked.obj) < deps.timing.deadline_floor
             if (recent and tracked.note_writer(obj, deps.events)) or (
@@ -146,7 +146,9 @@ class DefragController(Controller[SharedObject]):
     def is_settled(self, it: Tracked) -> bool:
         """Return whether the run is finished, and has no finalizer, no TTL and no status to fix."""
         stays = (
-            phase_of(it.obj).terminal and not has_finalizer(it.obj) and _expiry_time(it.obj) is None
+            phase_of(it.obj).is_terminal
+            and not has_finalizer(it.obj)
+            and _expiry_time(it.obj) is None
         )
         return stays and corrected_status(it.obj, self._deps.clock.now()) is None
 
@@ -179,7 +181,7 @@ class DefragController(Controller[SharedObject]):
 
         Return the seconds until the next reconcile, or None to wait until the object changes.
         """
-        if phase_of(it.obj).terminal and not has_finalizer(it.obj):
+        if phase_of(it.obj).is_terminal and not has_finalizer(it.obj):
             it.deferral = None
             # A finished run no longer changes. Skip the GET, of which each start could need a thousand.
             return await self._apply_ttl(it)
@@ -244,7 +246,7 @@ class DefragController(Controller[SharedObject]):
             ids = await self._member_ids(tracked, environment) if rows_lack_ids(tracked.obj) else {}
             sweep = self._build_sweep(tracked, defrag, environment, run.stop)
             state = (await sweep.run(read_state(tracked.obj, ids))).state
-            message = "a run has ended" if state.phase.terminal else "a run is left for later"
+            message = "a run has ended" if state.phase.is_terminal else "a run is left for later"
             log.info(message, extra={**log_fields, "phase": state.phase, "reason": state.reason})
         except InvalidInput as error:
             await self._fail_invalid(tracked, error)
@@ -326,14 +328,14 @@ class DefragController(Controller[SharedObject]):
         reason = error.reason
         state = replace(
             read_state(tracked.obj),
-            phase=Phase.FAILED,
+            phase=RunPhase.FAILED,
             reason=reason,
             message=str(error),
             completed_at=deps.clock.now(),
         )
         await write_record(deps, tracked.ref, state)
-        deps.events.post(tracked.ref, Severity.WARNING, "DefragFailed", f"{reason}: {error}")
-        deps.instrumentation.run_finished(Phase.FAILED, reason)
+        deps.events.post(tracked.ref, EventSeverity.WARNING, "DefragFailed", f"{reason}: {error}")
+        deps.instrumentation.run_finished(RunPhase.FAILED, reason)
 
     def show_metrics(self) -> None:
         """Set the gauges: the runs in each phase, and each cluster's last results and longest member time."""
@@ -375,15 +377,17 @@ class DefragController(Controller[SharedObject]):
 
 def _is_unfinished(tracked: Tracked) -> bool:
     """Return whether the run must go on. That of a deleted object must only while a member is in flight."""
-    return member_at_stake(tracked.obj) if tracked.deleting else not phase_of(tracked.obj).terminal
+    return (
+        member_at_stake(tracked.obj) if tracked.deleting else not phase_of(tracked.obj).is_terminal
+    )
 
 
 def _expiry_time(obj: Json) -> datetime | None:
     """Return when `ttlSecondsAfterFinished` ends, or None for an unfinished run or without a valid TTL."""
-    ttl = part_of(obj, "spec").get("ttlSecondsAfterFinished")
+    ttl = nested_mapping(obj, "spec").get("ttlSecondsAfterFinished")
     if not isinstance(ttl, int) or isinstance(ttl, bool) or ttl < 0:
         return None
-    status = EtcdDefragStatus.of(obj)
-    if status.completed_at is None or not (status.phase and status.phase.terminal):
+    status = EtcdDefragStatus.from_object(obj)
+    if status.completed_at is None or not (status.phase and status.phase.is_terminal):
         return None
     return status.completed_at + timedelta(seconds=ttl)

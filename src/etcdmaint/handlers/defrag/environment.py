@@ -16,8 +16,8 @@ from dataclasses import dataclass, field, replace
 from etcdmaint.api.defrag import ClusterRef, EtcdDefrag
 from etcdmaint.api.defrag_policy import DEFRAG_POLICIES
 from etcdmaint.api.metadata import asks_for_dry_run, is_paused
-from etcdmaint.api.objects import cluster_of, part_of
-from etcdmaint.api.vocabulary import ClusterKind, Phase, Severity
+from etcdmaint.api.objects import cluster_key_of, nested_mapping
+from etcdmaint.api.vocabulary import ClusterKind, EventSeverity, RunPhase
 from etcdmaint.defrag.record import RunGone, RunState
 from etcdmaint.defrag.run import MemberTurn
 from etcdmaint.errors import (
@@ -81,7 +81,7 @@ class DefragEnvironment:
         deps = self.deps
         try:
             obj = await _read(deps, self.ref)
-            if phase_of(obj) is not Phase.RUNNING:
+            if phase_of(obj) is not RunPhase.RUNNING:
                 current = EtcdDefrag.parse(obj)
                 if (current.spec, current.dry_run) != (self.defrag.spec, self.defrag.dry_run):
                     raise StopRequested("the EtcdDefrag has changed meanwhile")
@@ -118,7 +118,7 @@ class DefragEnvironment:
             raise
         self._written[:] = [obj]
 
-    def event(self, severity: Severity, reason: str, message: str) -> None:
+    def event(self, severity: EventSeverity, reason: str, message: str) -> None:
         """Post an Event on the EtcdDefrag, which is also logged."""
         self.deps.events.post(self.ref, severity, reason, message)
 
@@ -185,7 +185,7 @@ async def write_record(
 
     def wanted(obj: Json) -> Json:
         phase = phase_of(obj)
-        if phase.terminal and state.phase is not phase:
+        if phase.is_terminal and state.phase is not phase:
             raise RunGone(f"EtcdDefrag {ref} is {phase} already")
         _require_ours(deps, obj)
         message = state.message
@@ -193,7 +193,7 @@ async def write_record(
             message = f"{message.rstrip('.')}. {how_to_change_spec(obj)}"
         status = write_state(obj, replace(state, message=message), deps.clock.now())
         # The clusterRef was resolved to another kind than the object shows. Record which.
-        if cluster_kind and cluster_kind != cluster_of(obj)[-1]:
+        if cluster_kind and cluster_kind != cluster_key_of(obj)[-1]:
             status["clusterKind"] = cluster_kind.value
         return status
 
@@ -222,7 +222,7 @@ async def _check_policy(deps: Dependencies, run: Json) -> None:
         except NotFound:
             return  # the garbage collector deletes the run, or orphans it
         paused = is_paused(policy["metadata"].get("annotations"))
-        if paused or part_of(policy, "spec").get("suspend") or asks_for_dry_run(policy):
+        if paused or nested_mapping(policy, "spec").get("suspend") or asks_for_dry_run(policy):
             message = f"EtcdDefragPolicy {ref.name} is suspended, or makes only dry runs"
             raise ClusterNotReady("Paused", message)
 

@@ -12,15 +12,15 @@ from etcdmaint.api import stored_text
 from etcdmaint.api.conditions import Condition, find_condition, set_conditions
 from etcdmaint.api.defrag import DefragCondition, EtcdDefragStatus
 from etcdmaint.api.metadata import generation_of
-from etcdmaint.api.vocabulary import Phase
+from etcdmaint.api.vocabulary import RunPhase
 from etcdmaint.kube.client import Json
 
 
 def corrected_status(obj: Json, now: datetime) -> Json | None:
     """Return the whole corrected status, or None if it is right or only another controller has worked on it."""
-    status = EtcdDefragStatus.of(obj)
+    status = EtcdDefragStatus.from_object(obj)
     generation = generation_of(obj)
-    if not (status.phase and status.phase.terminal) or obj["metadata"].get("deletionTimestamp"):
+    if not (status.phase and status.phase.is_terminal) or obj["metadata"].get("deletionTimestamp"):
         return None
     changes: Json = {}
     # Without this field, kstatus does not compare generations.
@@ -34,7 +34,7 @@ def corrected_status(obj: Json, now: datetime) -> Json | None:
     message = str(final_condition.get("message") or f"The run is {status.phase}.")
     if stored_text.is_dry_run(message) and not status.dry_run:
         changes["dryRun"] = True
-    result = DefragCondition.STALLED if status.phase is Phase.FAILED else DefragCondition.READY
+    result = DefragCondition.STALLED if status.phase is RunPhase.FAILED else DefragCondition.READY
     if (find_condition(status.conditions, result) or {}).get("status") != "True":
         wanted = Condition(True, reason, message)
         changes["conditions"] = set_conditions(status.conditions, {result: wanted}, generation, now)

@@ -33,8 +33,8 @@ from etcdmaint.api.defrag_policy import (
     EtcdDefragPolicyStatus,
 )
 from etcdmaint.api.metadata import allowed_unsafe_version, generation_of
-from etcdmaint.api.objects import ClusterKey, part_of
-from etcdmaint.api.vocabulary import PolicyCondition, PolicyResult, Severity
+from etcdmaint.api.objects import ClusterKey, nested_mapping
+from etcdmaint.api.vocabulary import EventSeverity, PolicyCondition, PolicyResult
 from etcdmaint.defrag.scheduling.decision import decide
 from etcdmaint.defrag.scheduling.policy_record import Attempt, NewRun, Sample, Situation
 from etcdmaint.errors import ClusterNotReady, InvalidInput, SpaceExceeded
@@ -180,7 +180,7 @@ class PolicyController(Controller[PolicyState]):
         connections = self._clusters.get(ETCD_CONNECTIONS.kind)
         if connections is None or (connection := connections.find(key)) is None:
             return False
-        conditions = part_of(connection.obj, "status").get("conditions") or ()
+        conditions = nested_mapping(connection.obj, "status").get("conditions") or ()
         healthy = find_condition(conditions, ConnectionCondition.HEALTHY) or {}
         status_and_generation = healthy.get("status"), healthy.get("observedGeneration")
         return status_and_generation == ("True", generation_of(connection.obj))
@@ -217,7 +217,7 @@ class PolicyController(Controller[PolicyState]):
         A policy with `startingDeadlineSeconds` must not wait, because a late decision could lose the run of a
         tick.
         """
-        has_deadline = "startingDeadlineSeconds" in part_of(it.obj, "spec")
+        has_deadline = "startingDeadlineSeconds" in nested_mapping(it.obj, "spec")
         return None if has_deadline else self._cluster_of(it.obj)
 
     def awaits_free_space(self, cluster: ObjectRef) -> bool:
@@ -226,7 +226,7 @@ class PolicyController(Controller[PolicyState]):
             if state.cluster == cluster.key:
                 with suppress(InvalidInput):
                     policy = EtcdDefragPolicy.parse(state.obj)
-                    status = EtcdDefragPolicyStatus.of(state.obj)
+                    status = EtcdDefragPolicyStatus.from_object(state.obj)
                     when = None if policy.suspended or policy.dry_run else policy.spec.when
                     if (
                         when
@@ -314,7 +314,7 @@ class PolicyController(Controller[PolicyState]):
         """
         for listener in self.after_run:
             listener(cluster)
-        if EtcdDefragStatus.of(run.obj).defragmented:
+        if EtcdDefragStatus.from_object(run.obj).defragmented:
             for state in self:
                 if state.cluster and self._is_same_etcd(state.cluster, cluster):
                     state.outdated_at = self._deps.clock.now()
@@ -362,7 +362,7 @@ class PolicyController(Controller[PolicyState]):
         except InvalidInput as error:
             fault = Condition(False, error.reason, str(error))
             conditions = {PolicyCondition.READY: fault, PolicyCondition.ACTIVE: fault}
-            status = EtcdDefragPolicyStatus.of(it.obj).model_copy(
+            status = EtcdDefragPolicyStatus.from_object(it.obj).model_copy(
                 update={"next_schedule_time": None}
             )
             await self._write_policy_status(it, status, conditions)
@@ -427,7 +427,9 @@ class PolicyController(Controller[PolicyState]):
                         message = (
                             f"Deleted EtcdDefrag {run.name} before it began: the policy {why}."
                         )
-                        self._deps.events.post(state.ref, Severity.NORMAL, "WithdrewRun", message)
+                        self._deps.events.post(
+                            state.ref, EventSeverity.NORMAL, "WithdrewRun", message
+                        )
                 return decision.pause
             refusal = await self._check_crd(state)
             if generation_of(state.obj) != state.generation:
@@ -466,12 +468,12 @@ class PolicyController(Controller[PolicyState]):
         return Situation(
             policy=policy,
             generation=state.generation,
-            status=EtcdDefragPolicyStatus.of(state.obj),
+            status=EtcdDefragPolicyStatus.from_object(state.obj),
             now=now,
             runs=tuple(
                 run
                 for uid, run in own_runs.items()
-                if run.phase.terminal or uid not in state.abandoned
+                if run.phase.is_terminal or uid not in state.abandoned
             ),
             # Samples can be old, because a cluster that is gone or cannot be found is no longer measured.
             samples=state.samples if _is_fresh(state.samples, self._deps.clock.now()) else (),
@@ -568,7 +570,7 @@ class PolicyController(Controller[PolicyState]):
 
         No decision is completed while the create fails, so otherwise the last decision's message would stay.
         """
-        status = EtcdDefragPolicyStatus.of(state.obj)
+        status = EtcdDefragPolicyStatus.from_object(state.obj)
         active = find_condition(status.conditions, PolicyCondition.ACTIVE) or {}
         if active.get("status") == "True":
             failing = Condition(True, str(active.get("reason")), _UNANSWERED)
@@ -605,7 +607,7 @@ class PolicyController(Controller[PolicyState]):
         """Write the status with these conditions. Return False if the policy was edited or deleted."""
 
         def wanted(obj: Json) -> Json:
-            before = EtcdDefragPolicyStatus.of(obj).conditions
+            before = EtcdDefragPolicyStatus.from_object(obj).conditions
             now = self._deps.clock.now()
             merged = set_conditions(before, conditions, state.generation, now)
             return status.model_copy(update={"conditions": tuple(merged)}).to_wire()
@@ -616,7 +618,7 @@ class PolicyController(Controller[PolicyState]):
         """Set the gauges from the policies' statuses. One left to another controller is only counted."""
         reasons: Counter[str] = Counter()
         for state in self:
-            status = EtcdDefragPolicyStatus.of(state.obj)
+            status = EtcdDefragPolicyStatus.from_object(state.obj)
             labels = (state.ref.namespace, state.ref.name)
             active, healthy = (
                 str((find_condition(status.conditions, each) or {}).get("reason") or "")
@@ -646,7 +648,9 @@ class PolicyController(Controller[PolicyState]):
         if is_created or not is_repeat or attempt.run.tick is not None:
             metrics.POLICY_DECISIONS.labels(*outcome).inc()
         if is_created or not is_repeat:
-            severity = Severity.NORMAL if attempt.result in _NORMAL_RESULTS else Severity.WARNING
+            severity = (
+                EventSeverity.NORMAL if attempt.result in _NORMAL_RESULTS else EventSeverity.WARNING
+            )
             reason = "StampedRun" if is_created else attempt.result.value
             self._deps.events.post(state.ref, severity, reason, attempt.message)
 
@@ -659,7 +663,7 @@ def _run_settings(policy: EtcdDefragPolicy) -> tuple[object, ...]:
 
 def _is_recorded(state: PolicyState, run: NewRun) -> bool:
     """Return whether the status already records this run's outcome, which must not count twice."""
-    status = EtcdDefragPolicyStatus.of(state.obj)
+    status = EtcdDefragPolicyStatus.from_object(state.obj)
     if run.tick is not None:
         return status.last_schedule_time == run.tick
     return status.last_run is not None and status.last_run.name == run.name
@@ -667,7 +671,7 @@ def _is_recorded(state: PolicyState, run: NewRun) -> bool:
 
 def _uncounted_runs(state: PolicyState) -> set[str]:
     """Return the names of the policy's runs whose results its status has not counted yet."""
-    names = {each.name for each in EtcdDefragPolicyStatus.of(state.obj).active}
+    names = {each.name for each in EtcdDefragPolicyStatus.from_object(state.obj).active}
     return names | {state.unwritten[1].name} if state.unwritten else names
 
 
@@ -677,5 +681,5 @@ def _is_fresh(samples: Sequence[Sample], now: datetime) -> bool:
 
 def _when(state: PolicyState) -> Mapping[str, Any] | None:
     """Return `spec.when`, the conditions on which the policy acts, or None."""
-    when = part_of(state.obj, "spec").get("when")
+    when = nested_mapping(state.obj, "spec").get("when")
     return when if isinstance(when, Mapping) else None

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Generic, TypeVar
 
-from etcdmaint.api.objects import cluster_of
+from etcdmaint.api.objects import cluster_key_of
 from etcdmaint.handlers.runtime.controller import Tracked
 from etcdmaint.kube.resources import ObjectRef
 
@@ -23,7 +23,7 @@ class PolicyIndex(Generic[T]):
 
     def note(self, policy: T, exists: bool) -> None:
         """Update the index for a policy that is new, has changed, or no longer `exists`."""
-        name = cluster_of(policy.obj)[:2] if exists else None
+        name = cluster_key_of(policy.obj)[:2] if exists else None
         if self._names.get(policy) == name:
             # Keep the order: of two policies with the same cause, the first creates the run.
             return

@@ -23,13 +23,13 @@ from etcdmaint.api.names import (
     PAUSED_ANNOTATION,
     POLICY_LABEL,
 )
-from etcdmaint.api.objects import ClusterKey, part_of
+from etcdmaint.api.objects import ClusterKey, nested_mapping
 from etcdmaint.api.schema import parse
 from etcdmaint.api.vocabulary import (
     ClusterKind,
     LeaderTransfer,
-    Phase,
     PolicyResult,
+    RunPhase,
 )
 from etcdmaint.defrag.cluster.view import PAUSED
 from etcdmaint.defrag.scheduling.policy_record import Attempt, NewRun, OwnRun
@@ -62,9 +62,9 @@ class RunIndex:
     def put(self, obj: Json, cluster: ClusterKey) -> None:
         """Add or update an EtcdDefrag. `cluster` is its resolved clusterRef."""
         uid = obj["metadata"]["uid"]
-        status = EtcdDefragStatus.of(obj)
-        phase = status.phase or Phase.NEW
-        if phase.terminal:
+        status = EtcdDefragStatus.from_object(obj)
+        phase = status.phase or RunPhase.NEW
+        if phase.is_terminal:
             self.unfinished.pop(uid, None)
         else:
             self.unfinished[uid] = cluster
@@ -90,7 +90,7 @@ class RunIndex:
         self.fresh.discard(uid)
         self.paused.discard(uid)
         runs = self.own.get(policy, {})
-        if uid in runs and (counted or not runs[uid].phase.terminal):
+        if uid in runs and (counted or not runs[uid].phase.is_terminal):
             del runs[uid]
         if not runs:
             self.own.pop(policy, None)
@@ -106,7 +106,7 @@ def controller_of(obj: Mapping[str, Any]) -> str:
 
     Only the ownerReference counts, because a label proves nothing.
     """
-    for owner in part_of(obj, "metadata").get("ownerReferences") or ():
+    for owner in nested_mapping(obj, "metadata").get("ownerReferences") or ():
         if owner.get("controller") and owner.get("kind") == DEFRAG_POLICIES.kind:
             return str(owner.get("uid"))
     return ""

@@ -10,7 +10,7 @@ from __future__ import annotations
 from dataclasses import replace
 
 from etcdmaint.api.defrag_policy import DEFRAG_POLICIES
-from etcdmaint.api.objects import part_of
+from etcdmaint.api.objects import nested_mapping
 from etcdmaint.etcd.target import Fields
 from etcdmaint.kube.client import Json
 
@@ -26,7 +26,7 @@ def fields_of_run(run: Json, of_cluster: Fields) -> Fields:
         auto_transfer=f"spec.leaderTransfer of {source} to Auto",
         request_max_turn="spec.maxTurn of this EtcdDefrag",
     )
-    if "maxTurn" in part_of(run, "spec"):
+    if "maxTurn" in nested_mapping(run, "spec"):
         # The run's maxTurn overrides the EtcdConnection's, so a change there would not help a copy of this run.
         return replace(fields, max_turn="spec.maxTurn of a new EtcdDefrag")
     return fields

@@ -16,7 +16,7 @@ from typing import Any
 from etcdmaint.api.defrag import EtcdDefragStatus
 from etcdmaint.api.metadata import asks_for_dry_run
 from etcdmaint.api.objects import ClusterKey
-from etcdmaint.api.vocabulary import Outcome, Phase
+from etcdmaint.api.vocabulary import MemberOutcome, RunPhase
 from etcdmaint.errors import ClusterNotFound
 from etcdmaint.etcd.types import format_id
 from etcdmaint.handlers.runtime.controller import Controller, Tracked
@@ -34,7 +34,7 @@ class _Summary:
     """Holds what the gauges need to know of one version of an EtcdDefrag."""
 
     obj: Json
-    phase: Phase
+    phase: RunPhase
     running_since: datetime | None
     ended_at: datetime | None
     """None while the run is unfinished, and for a dry run."""
@@ -65,19 +65,19 @@ class RunMetrics:
         """Remember a deleted run's success. It must still end the alert for a failed run that is kept."""
         run = self._summary(tracked)
         del self._summaries[tracked.ref.uid]
-        if run.phase is Phase.COMPLETE and (ended := run.end(self._deps.api.server_now())):
+        if run.phase is RunPhase.COMPLETE and (ended := run.end(self._deps.api.server_now())):
             _keep_greatest(self._successes, self._deps.resolver.key(tracked.obj), ended)
 
     def show(self, runs: Controller[Any], clusters: Sequence[Controller[Any]]) -> None:
         """Set the gauges: the runs in each phase, and each cluster's last results and longest turn."""
-        phases: Counter[Phase] = Counter()
+        phases: Counter[RunPhase] = Counter()
         orphans = 0
         by_cluster: dict[ClusterKey, list[_Summary]] = {}
         for tracked in runs:
             run = self._summary(tracked)
             phases[run.phase] += 1
             by_cluster.setdefault(self._deps.resolver.key(tracked.obj), []).append(run)
-            if not run.phase.terminal:
+            if not run.phase.is_terminal:
                 # An orphan is an unfinished run that no task is working on.
                 # Tasks start only once the controller has `listed` all runs.
                 orphans += runs.listed and tracked.task is None and not tracked.deleting
@@ -90,9 +90,9 @@ class RunMetrics:
             # A cluster's key is (namespace, name, kind). It is known to be gone only once its kind is listed.
             is_gone = cluster[-1] in listed_kinds and cluster not in existing
             self._show_cluster(cluster, cluster_runs, is_gone=is_gone)
-        for phase in Phase:
+        for phase in RunPhase:
             # Export a count of 0 too, because "none failed" must differ from "not scraped".
-            if phase is not Phase.NEW or phases[phase]:
+            if phase is not RunPhase.NEW or phases[phase]:
                 metrics.RUNS.show(phases[phase], DEFRAGMENT, phase)
         metrics.ORPHANED_RUNS.show(orphans)
         metrics.ACTIVE_RUNS.show(self._deps.queue.running, DEFRAGMENT)
@@ -100,20 +100,20 @@ class RunMetrics:
     def _show_cluster(self, cluster: ClusterKey, runs: list[_Summary], *, is_gone: bool) -> None:
         """Set the gauges of one cluster. `is_gone`: its EtcdConnection or EtcdCluster does not exist."""
         now = self._deps.api.server_now()
-        newest: dict[Phase, datetime] = {}
+        newest: dict[RunPhase, datetime] = {}
         by_member: dict[str, float] = {}
         for run in runs:
-            if is_gone and run.phase is Phase.FAILED and not run.lacked_cluster:
+            if is_gone and run.phase is RunPhase.FAILED and not run.lacked_cluster:
                 continue  # no later run could end this failure's alert
             if ended := run.end(now):
                 _keep_greatest(newest, run.phase, ended)
                 seconds = ended.timestamp()
                 for member, passed in run.members:
                     _keep_greatest(by_member, member, seconds if passed else 0.0)
-        if Phase.FAILED in newest and cluster in self._successes:
-            _keep_greatest(newest, Phase.COMPLETE, self._successes[cluster])
-        metrics.LAST_SUCCESS.show(newest.get(Phase.COMPLETE), *cluster, DEFRAGMENT)
-        metrics.LAST_FAILURE.show(newest.get(Phase.FAILED), *cluster, DEFRAGMENT)
+        if RunPhase.FAILED in newest and cluster in self._successes:
+            _keep_greatest(newest, RunPhase.COMPLETE, self._successes[cluster])
+        metrics.LAST_SUCCESS.show(newest.get(RunPhase.COMPLETE), *cluster, DEFRAGMENT)
+        metrics.LAST_FAILURE.show(newest.get(RunPhase.FAILED), *cluster, DEFRAGMENT)
         for member, seconds in by_member.items():
             metrics.MEMBER_LAST_SUCCESS.show(seconds, *cluster, member)
         if turns := [run.longest_turn for run in runs if run.longest_turn is not None]:
@@ -129,23 +129,24 @@ class RunMetrics:
 
 
 def _summarize(obj: Json) -> _Summary:
-    status = EtcdDefragStatus.of(obj)
-    phase = status.phase or Phase.NEW
+    status = EtcdDefragStatus.from_object(obj)
+    phase = status.phase or RunPhase.NEW
     rows = status.members
     turns = (seconds for row in rows if (seconds := row.measured_seconds) is not None)
     members = tuple(
-        (row.member_id, row.outcome is Outcome.DEFRAGMENTED or row.reason == "BelowThreshold")
+        (row.member_id, row.outcome is MemberOutcome.DEFRAGMENTED or row.reason == "BelowThreshold")
         for row in rows
         if row.member_id is not None
     )
     return _Summary(
         obj=obj,
         phase=phase,
-        running_since=status.started_at if phase is Phase.RUNNING else None,
-        ended_at=status.completed_at if phase.terminal and not asks_for_dry_run(obj) else None,
+        running_since=status.started_at if phase is RunPhase.RUNNING else None,
+        ended_at=status.completed_at if phase.is_terminal and not asks_for_dry_run(obj) else None,
         longest_turn=max(turns, default=None),
         members=_with_labels(members),
-        lacked_cluster=phase is Phase.FAILED and read_state(obj).reason == ClusterNotFound.reason,
+        lacked_cluster=phase is RunPhase.FAILED
+        and read_state(obj).reason == ClusterNotFound.reason,
     )
 
 

@@ -8,7 +8,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 from datetime import datetime
 
-from etcdmaint.api.vocabulary import Severity
+from etcdmaint.api.vocabulary import EventSeverity
 from etcdmaint.handlers.runtime.authority import Deferral
 from etcdmaint.handlers.runtime.controller import Tracked
 from etcdmaint.handlers.runtime.other_controller import (
@@ -45,7 +45,7 @@ class SharedObject(Tracked):
             return False
         self.other_writer = writer
         if warning := conflict_warning(obj, writer):
-            events.post(self.ref, Severity.WARNING, "OtherControllerConflict", warning)
+            events.post(self.ref, EventSeverity.WARNING, "OtherControllerConflict", warning)
         return True
 
     def defer(self, deferral: Deferral | None, events: EventSink) -> bool:
@@ -54,6 +54,6 @@ class SharedObject(Tracked):
         self.deferral = deferral
         if deferral is None or (before and before.message == deferral.message):
             return False
-        severity = Severity.WARNING if deferral.seconds is None else Severity.NORMAL
+        severity = EventSeverity.WARNING if deferral.seconds is None else EventSeverity.NORMAL
         events.post(self.ref, severity, "DefragDeferred", f"{OTHER_CONTROLLER}: {deferral.message}")
         return True

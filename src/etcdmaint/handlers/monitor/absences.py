@@ -14,7 +14,7 @@ from typing import Final
 
 from etcdmaint.api.connection import Absence, ConnectionMember
 from etcdmaint.api.fields import format_time
-from etcdmaint.api.vocabulary import Severity
+from etcdmaint.api.vocabulary import EventSeverity
 from etcdmaint.errors import ConnectionLost, EtcdError, MemberUnreachable, RPCTimeout, TLSFailed
 from etcdmaint.etcd.discovery import endpoint_faults
 from etcdmaint.etcd.reachability import Unreachable, why_unreachable
@@ -44,7 +44,7 @@ class AbsenceLog:
     """
 
     def __init__(
-        self, post: Callable[[Severity, str, str], None], stored: tuple[Absence, ...]
+        self, post: Callable[[EventSeverity, str, str], None], stored: tuple[Absence, ...]
     ) -> None:
         self.absences = stored
         self._post = post
@@ -85,7 +85,7 @@ class AbsenceLog:
         if last and last.is_open:
             if self._has_settled(member_id, now):
                 message = f"Member {name} has not answered for ten minutes: {fault}"
-                self._post(Severity.WARNING, "MemberLost", message)
+                self._post(EventSeverity.WARNING, "MemberLost", message)
         elif last and last.returned_at and abs(now - last.returned_at) < _STEADY:
             again = {"returned_at": None, "duration": None, "losses": last.losses + 1}
             self._replace(last, last.model_copy(update=again))
@@ -94,12 +94,14 @@ class AbsenceLog:
                     f"Member {name} is lost again. The next Event comes when its state has not changed for "
                     f"ten minutes: {fault}"
                 )
-                self._post(Severity.WARNING, "MemberFlapping", message)
+                self._post(EventSeverity.WARNING, "MemberFlapping", message)
             self._flapped_at[member_id] = now
         else:
             self._flapped_at.pop(member_id, None)
             self._add(Absence(member_id=member_id, member=name, lost_at=now, reason=fault.reason))
-            self._post(Severity.WARNING, "MemberLost", f"Member {name} does not answer: {fault}")
+            self._post(
+                EventSeverity.WARNING, "MemberLost", f"Member {name} does not answer: {fault}"
+            )
 
     def _note_answer(self, member_id: int, now: datetime) -> None:
         if (last := self._last(member_id)) is None:
@@ -117,7 +119,7 @@ class AbsenceLog:
             f"Member {self._names[member_id]} answers again. It was found lost {found} "
             f"{format_time(last.lost_at)}, and found back at {format_time(last.returned_at or now)}."
         )
-        self._post(Severity.NORMAL, "MemberReturned", message)
+        self._post(EventSeverity.NORMAL, "MemberReturned", message)
 
     def _note_removals(self, members: set[int], now: datetime) -> None:
         """End the absences of those that are not among the `members`."""
@@ -125,7 +127,7 @@ class AbsenceLog:
             if each.is_open and each.member_id not in members:
                 self._end(each, "removed_at", now)
                 message = f"The lost member {each.member} is not a member of this cluster any more."
-                self._post(Severity.NORMAL, "MemberRemoved", message)
+                self._post(EventSeverity.NORMAL, "MemberRemoved", message)
 
     def _has_settled(self, member_id: int, now: datetime) -> bool:
         """Return True once, when a flapping member has been in one state for ten minutes."""

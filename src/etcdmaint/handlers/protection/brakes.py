@@ -26,7 +26,7 @@ from typing import Final
 from etcdmaint.api.brake import Brake, BrakeScope
 from etcdmaint.api.connection import ETCD_CONNECTIONS, EtcdConnectionStatus
 from etcdmaint.api.protection import BrakeRecord, BrakeState
-from etcdmaint.api.vocabulary import Severity
+from etcdmaint.api.vocabulary import EventSeverity
 from etcdmaint.compression.resources import Keyspace, Location
 from etcdmaint.diagnosis.remedies.brake import has_brake_policy
 from etcdmaint.errors import KubeError
@@ -110,7 +110,7 @@ class AutomaticBrakes:
         if self.is_own_etcd and self.is_installed:
             policy = await read_policy(api)
             brakes = await list_brakes(api)
-        stored = EtcdConnectionStatus.of(self._obj).brakes
+        stored = EtcdConnectionStatus.from_object(self._obj).brakes
         self.records = tuple({each.scope: each for each in (*stored, *self.records)}.values())
         self.policy = policy
         self.brakes = brakes
@@ -229,7 +229,7 @@ class AutomaticBrakes:
         mark_brake(scope, clock.now(), *self._ref.key)
         self.brakes.append(brake)
         try:
-            await self.store((*self.records, BrakeRecord.of(scope, BrakeState.IN_FORCE)))
+            await self.store((*self.records, BrakeRecord.from_scope(scope, BrakeState.IN_FORCE)))
         except KubeError as error:
             log.debug("cannot record a brake yet", extra={"error": str(error)})
         confirmed = await is_in_force(api, brake, clock, _CONFIRM_SECONDS)
@@ -237,7 +237,7 @@ class AutomaticBrakes:
         remarks += f" It ends after {seconds} seconds. {TEST_BRAKE_REASON}" if trial else ""
         message = f"EtcdBrake {brake.name} denies new {scope}.{remarks}"
         self._deps.events.post(
-            self._ref, Severity.WARNING, "Braked", f"{message} Nothing is deleted."
+            self._ref, EventSeverity.WARNING, "Braked", f"{message} Nothing is deleted."
         )
         return message
 
@@ -272,7 +272,7 @@ class AutomaticBrakes:
         self.ruled_out = [s for s in self.ruled_out if s in self.scopes(BrakeState.WITHDRAWN)]
         for scope in (s for s in self.scopes(BrakeState.LIFTED) if s not in lifted_before):
             message = f"The brake on {scope} was lifted. It is not set again in this flood episode."
-            self._deps.events.post(self._ref, Severity.NORMAL, "BrakeLifted", message)
+            self._deps.events.post(self._ref, EventSeverity.NORMAL, "BrakeLifted", message)
         # If the policy lists no resource for automatic brakes, the operator has no right to delete any.
         for brake in review.delete if self.policy.automatic else ():
             await lift_brake(self._deps.api, brake.name)
@@ -300,14 +300,16 @@ class AutomaticBrakes:
         `tidy` deletes the brake later, once the record can be stored.
         """
         message = f"The brake on {scope} is withdrawn. {why}"
-        self._deps.events.post(self._ref, Severity.WARNING, "BrakeWithdrawn", message)
+        self._deps.events.post(self._ref, EventSeverity.WARNING, "BrakeWithdrawn", message)
         with suppress(KubeError):
-            await self.store((*self.records, BrakeRecord.of(scope, BrakeState.WITHDRAWN)))
+            await self.store((*self.records, BrakeRecord.from_scope(scope, BrakeState.WITHDRAWN)))
 
     async def store(self, records: tuple[BrakeRecord, ...]) -> None:
         """Keep these records, the last one for each scope, and write them to the status if they differ."""
         self.records = tuple({each.scope: each for each in records}.values())
-        if self.is_own_etcd and set(self.records) != set(EtcdConnectionStatus.of(self._obj).brakes):
+        if self.is_own_etcd and set(self.records) != set(
+            EtcdConnectionStatus.from_object(self._obj).brakes
+        ):
             wire = [each.to_wire() for each in self.records] or None
             self._obj = await self._deps.api.merge(
                 self._ref, {"status": {"brakes": wire}}, "status"

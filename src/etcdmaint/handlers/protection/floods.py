@@ -23,7 +23,7 @@ from typing import Final
 from etcdmaint.api.conditions import Condition
 from etcdmaint.api.connection import ETCD_CONNECTIONS
 from etcdmaint.api.protection import FloodSource
-from etcdmaint.api.vocabulary import Severity
+from etcdmaint.api.vocabulary import EventSeverity
 from etcdmaint.compression.resources import Keyspace
 from etcdmaint.errors import RPCTimeout
 from etcdmaint.etcd.cluster import ClusterClient
@@ -159,7 +159,7 @@ class FloodController(Controller[WatchedStore]):
         """Post an Event for each flood that is due for one, and have a changed condition written."""
         for flood in store.take_floods_to_report(self._deps.clock.monotonic()):
             message = f"{flood.describe()} {store.note if flood is store.watch.flood else ''}"
-            self._deps.events.post(store.ref, Severity.WARNING, FLOODED, message.rstrip())
+            self._deps.events.post(store.ref, EventSeverity.WARNING, FLOODED, message.rstrip())
         self._notify_if_changed(store)
 
     def _notify_if_changed(self, store: WatchedStore) -> None:

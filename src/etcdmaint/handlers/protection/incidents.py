@@ -14,7 +14,7 @@ from functools import partial, reduce
 
 from etcdmaint.api.connection import ETCD_CONNECTIONS, EtcdConnectionStatus
 from etcdmaint.api.protection import Incident
-from etcdmaint.api.vocabulary import Severity
+from etcdmaint.api.vocabulary import EventSeverity
 from etcdmaint.errors import KubeError
 from etcdmaint.handlers.runtime.dependencies import Dependencies
 from etcdmaint.kube.client import read_exactly
@@ -72,7 +72,7 @@ class IncidentWriter:
             self._unanswered = []
         # Skip what the status already had, and what this writer has reported before.
         for each in news_in(news_in(after, before), self._written):
-            self._deps.events.post(self._ref, Severity.WARNING, each.type, describe(each))
+            self._deps.events.post(self._ref, EventSeverity.WARNING, each.type, describe(each))
         self._written = incidents
         self._next_write_at = now + _UPDATE_SECONDS
 
@@ -81,7 +81,7 @@ class IncidentWriter:
     ) -> tuple[tuple[Incident, ...], tuple[Incident, ...]]:
         """Merge the incidents into the status, and return its incidents from before and after."""
         obj = await read_exactly(self._deps.api, self._ref)
-        before = EtcdConnectionStatus.of(obj).incidents
+        before = EtcdConnectionStatus.from_object(obj).incidents
         after = reduce(partial(with_incident, now=self._deps.clock.now()), incidents, before)
         if after != before:
             status = {"incidents": [each.to_wire() for each in after]}

@@ -24,9 +24,9 @@ from etcdmaint.api.conditions import Condition
 from etcdmaint.api.connection import ETCD_CONNECTIONS, EtcdConnection, EtcdConnectionStatus
 from etcdmaint.api.fields import MIN_KUBERNETES_COMPACTION_INTERVAL
 from etcdmaint.api.metadata import generation_of
-from etcdmaint.api.objects import ClusterKey, part_of
-from etcdmaint.api.protection import Incident, QuotaProtectionSpec, annotated_protection
-from etcdmaint.api.vocabulary import Severity
+from etcdmaint.api.objects import ClusterKey, nested_mapping
+from etcdmaint.api.protection import Incident, QuotaProtectionSpec, parse_protection_annotation
+from etcdmaint.api.vocabulary import EventSeverity
 from etcdmaint.diagnosis.measuring.latest_writer import latest_writer
 from etcdmaint.errors import AuthenticationFailed, InvalidInput, TLSFailed
 from etcdmaint.etcd.cluster import ClusterClient
@@ -245,7 +245,9 @@ class ProtectionController(Controller[ProtectedCluster]):
         except InvalidInput as error:
             invalid = Condition(False, NotProtected.INVALID, f"Not protected: {error}")
             if it.condition != invalid:
-                self._deps.events.post(it.ref, Severity.WARNING, invalid.reason, invalid.message)
+                self._deps.events.post(
+                    it.ref, EventSeverity.WARNING, invalid.reason, invalid.message
+                )
             self._set_condition(it, invalid)
             await self.release(it)
             return None
@@ -353,7 +355,7 @@ class ConnectionProtection(ProtectionController):
 
     def asked_for(self, obj: Json) -> tuple[QuotaProtectionSpec, float]:
         """Read spec.quotaProtection."""
-        if not part_of(obj, "spec", "quotaProtection"):
+        if not nested_mapping(obj, "spec", "quotaProtection"):
             return QuotaProtectionSpec(), 0.0
         spec = EtcdConnection.parse(obj).spec
         interval = spec.compaction.interval if spec.compaction else 0.0
@@ -376,8 +378,8 @@ class ClusterProtection(ProtectionController):
 
     def asked_for(self, obj: Json) -> tuple[QuotaProtectionSpec, float]:
         """Read the annotations. A compaction interval that is invalid is reported elsewhere."""
-        annotations = part_of(obj, "metadata", "annotations")
-        spec = annotated_protection(annotations)
+        annotations = nested_mapping(obj, "metadata", "annotations")
+        spec = parse_protection_annotation(annotations)
         try:
             return spec, interval_of(self.resource, obj)
         except InvalidInput:
@@ -386,7 +388,7 @@ class ClusterProtection(ProtectionController):
 
 def _incidents(tracked: ProtectedCluster) -> tuple[Incident, ...]:
     """Return the incidents that this process has seen, and those that any replica has put into the status."""
-    if not (recorded := part_of(tracked.obj, "status").get("incidents")):
+    if not (recorded := nested_mapping(tracked.obj, "status").get("incidents")):
         return tracked.protector.incidents
     status = EtcdConnectionStatus.model_validate({"incidents": recorded})
     return (*tracked.protector.incidents, *status.incidents)
@@ -399,5 +401,5 @@ def _is_in_burst(tracked: ProtectedCluster) -> bool:
 
 def _protection(spec: QuotaProtectionSpec, interval: float) -> Protection:
     """Convert the spec, and the regular compaction interval, into the settings of `Protector`."""
-    retention = Retention(spec.keep, spec.keep_when_critical, interval)
+    retention = Retention(spec.keep_seconds, spec.keep_seconds_when_critical, interval)
     return Protection(retention if spec.early_compaction else None, spec.rescue)

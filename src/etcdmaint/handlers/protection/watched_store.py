@@ -14,7 +14,7 @@ from dataclasses import dataclass, field
 from typing import Final
 
 from etcdmaint.api.brake import BrakeScope
-from etcdmaint.api.objects import part_of
+from etcdmaint.api.objects import nested_mapping
 from etcdmaint.handlers.protection.brake_tests import BrakeTests
 from etcdmaint.handlers.protection.brakes import AutomaticBrakes
 from etcdmaint.handlers.runtime.controller import Tracked
@@ -62,7 +62,7 @@ class WatchedStore(Tracked):
     @property
     def has_records(self) -> bool:
         """Whether this process or `status.brakes` has a record of a brake."""
-        return bool(self.brakes.records or part_of(self.obj, "status").get("brakes"))
+        return bool(self.brakes.records or nested_mapping(self.obj, "status").get("brakes"))
 
     @property
     def is_testing(self) -> bool:

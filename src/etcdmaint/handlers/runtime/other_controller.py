@@ -10,7 +10,7 @@ from __future__ import annotations
 from datetime import datetime
 
 from etcdmaint.api.metadata import asks_for_dry_run, is_paused
-from etcdmaint.api.objects import cluster_of, part_of
+from etcdmaint.api.objects import cluster_key_of, nested_mapping
 from etcdmaint.api.vocabulary import ClusterKind, LeaderTransfer
 from etcdmaint.kube.client import Json, read_time
 from etcdmaint.kube.resources import FIELD_MANAGER
@@ -39,7 +39,7 @@ def _other_entries(obj: Json) -> list[Json]:
 
 def is_for_etcd_cluster(obj: Json) -> bool:
     """Return whether the object's clusterRef is an EtcdCluster, the only kind the other operator knows."""
-    return cluster_of(obj)[-1] == ClusterKind.ETCD_CLUSTER
+    return cluster_key_of(obj)[-1] == ClusterKind.ETCD_CLUSTER
 
 
 def conflict_warning(obj: Json, writer: str) -> str:
@@ -51,13 +51,13 @@ def conflict_warning(obj: Json, writer: str) -> str:
             f"{opening} it takes clusterRef for an EtcdCluster, and fails the run if there is none of that "
             f"name. --take-over does not stop it. {remedy}"
         )
-    spec = part_of(obj, "spec")
+    spec = nested_mapping(obj, "spec")
     uses_feature = {
         "dryRun": asks_for_dry_run(obj),
         "the pause": is_paused(obj["metadata"].get("annotations")),
         "leaderTransfer": spec.get("leaderTransfer") not in (None, LeaderTransfer.ALWAYS),
         "maxTurn": "maxTurn" in spec,
-        "rule.fragmentationAbove": "fragmentationAbove" in part_of(spec, "rule"),
+        "rule.fragmentationAbove": "fragmentationAbove" in nested_mapping(spec, "rule"),
         "when": "when" in spec,
     }
     if not (ignored := ", ".join(name for name, given in uses_feature.items() if given)):

@@ -5,10 +5,10 @@ A CRD's column can only name one field, so these fields repeat other parts of th
 
 from __future__ import annotations
 
-from etcdmaint.api.vocabulary import Outcome, Phase
+from etcdmaint.api.vocabulary import MemberOutcome, RunPhase
 from etcdmaint.defrag.notes import STAYS_ARMED
 from etcdmaint.defrag.record import WOULD_DEFRAGMENT, RunState, plan_of
-from etcdmaint.quantities import format_part, rough_duration
+from etcdmaint.quantities import format_part_of_whole, rough_duration
 
 _NOT_WITHHELD = frozenset({"BelowThreshold", "Learner", "NotSelected", WOULD_DEFRAGMENT})
 """The reasons of skips that are not for safety."""
@@ -25,9 +25,9 @@ def blocked_of(state: RunState) -> str:
 
 def summary_of(state: RunState, *, is_dry: bool) -> str:
     """Return in a few words what the run does, waits for, or has done."""
-    if state.phase is Phase.COMPLETE:
+    if state.phase is RunPhase.COMPLETE:
         text = "; ".join(_results(state, is_dry=is_dry))
-    elif state.phase is Phase.FAILED or state.waiting:
+    elif state.phase is RunPhase.FAILED or state.waiting:
         text = state.reason
     elif row := state.in_flight:
         text = f"defragmenting {row.name}"
@@ -40,7 +40,7 @@ def _results(state: RunState, *, is_dry: bool) -> list[str]:
     """Return the parts of a complete run's summary. What it has left undone replaces the count of members."""
     withheld = [
         f"{'would skip' if is_dry else 'skipped'} {row.name} ({row.reason})"
-        for row in state.with_outcome(Outcome.SKIPPED)
+        for row in state.with_outcome(MemberOutcome.SKIPPED)
         if row.reason not in _NOT_WITHHELD and row.reason not in state.obstacles
     ]
     if is_dry:
@@ -49,6 +49,6 @@ def _results(state: RunState, *, is_dry: bool) -> list[str]:
         return ["NOSPACE stays armed", *withheld]
     if state.defragmented:
         return withheld or [
-            f"defragmented {format_part(state.defragmented, len(state.rows), 'member')}"
+            f"defragmented {format_part_of_whole(state.defragmented, len(state.rows), 'member')}"
         ]
     return withheld or ["no member was due"]

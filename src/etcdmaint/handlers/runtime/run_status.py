@@ -17,8 +17,8 @@ from etcdmaint.api import stored_text
 from etcdmaint.api.conditions import Condition, find_condition, set_conditions
 from etcdmaint.api.defrag import DefragCondition, EtcdDefragStatus, StatusRow
 from etcdmaint.api.metadata import asks_for_dry_run, generation_of
-from etcdmaint.api.objects import part_of
-from etcdmaint.api.vocabulary import Phase
+from etcdmaint.api.objects import nested_mapping
+from etcdmaint.api.vocabulary import RunPhase
 from etcdmaint.defrag.record import MemberRow, RunState, plan_of
 from etcdmaint.handlers.runtime.run_columns import blocked_of, summary_of
 from etcdmaint.handlers.runtime.stored_notes import read_note
@@ -26,10 +26,10 @@ from etcdmaint.kube.client import Json
 from etcdmaint.quantities import format_bytes
 
 
-def phase_of(obj: Mapping[str, Any]) -> Phase:
+def phase_of(obj: Mapping[str, Any]) -> RunPhase:
     """Return the phase of an EtcdDefrag, or NEW if it has none yet."""
-    phase = part_of(obj, "status").get("phase")
-    return next((each for each in Phase if each == phase), Phase.NEW)
+    phase = nested_mapping(obj, "status").get("phase")
+    return next((each for each in RunPhase if each == phase), RunPhase.NEW)
 
 
 def read_state(obj: Mapping[str, Any], member_ids: Mapping[str, int] | None = None) -> RunState:
@@ -38,9 +38,11 @@ def read_state(obj: Mapping[str, Any], member_ids: Mapping[str, int] | None = No
     The older CRD has no field for a member's ID, so `member_ids` gives the IDs by name. A name that is missing
     there gets its row number, an ID that no member has. The run then treats that member as gone.
     """
-    status = EtcdDefragStatus.of(obj)
-    phase = status.phase or Phase.NEW
-    condition_type = DefragCondition(phase.value) if phase.terminal else DefragCondition.PROGRESSING
+    status = EtcdDefragStatus.from_object(obj)
+    phase = status.phase or RunPhase.NEW
+    condition_type = (
+        DefragCondition(phase.value) if phase.is_terminal else DefragCondition.PROGRESSING
+    )
     condition = find_condition(status.conditions, condition_type) or {}
     message, *notes = str(condition.get("message") or "").split("\n")
     return RunState(
@@ -54,24 +56,24 @@ def read_state(obj: Mapping[str, Any], member_ids: Mapping[str, int] | None = No
         ),
         started_at=status.started_at,
         completed_at=status.completed_at,
-        dry_run=phase is Phase.COMPLETE and stored_text.is_dry_run(message),
+        dry_run=phase is RunPhase.COMPLETE and stored_text.is_dry_run(message),
     )
 
 
 def member_at_stake(obj: Mapping[str, Any]) -> bool:
     """Return whether this run is unfinished, and a member may be defragmenting for it. This never raises."""
     state = read_state(obj)
-    return not state.phase.terminal and state.in_flight is not None
+    return not state.phase.is_terminal and state.in_flight is not None
 
 
 def rows_lack_ids(obj: Mapping[str, Any]) -> bool:
     """Return whether a member's row has no ID, because it was written through the older CRD."""
-    return any(row.member_id is None for row in EtcdDefragStatus.of(obj).members)
+    return any(row.member_id is None for row in EtcdDefragStatus.from_object(obj).members)
 
 
 def write_state(obj: Mapping[str, Any], state: RunState, now: datetime) -> Json:
     """Return the object's new status for this state of its run. The caller writes it."""
-    before = EtcdDefragStatus.of(obj)
+    before = EtcdDefragStatus.from_object(obj)
     is_dry = _is_dry(obj, state)
     return EtcdDefragStatus(
         observed_generation=generation_of(obj),
@@ -95,7 +97,7 @@ def write_state(obj: Mapping[str, Any], state: RunState, now: datetime) -> Json:
 
 def _is_dry(obj: Mapping[str, Any], state: RunState) -> bool:
     """Return whether to show the run as a dry run. An annotation added after its start does not count."""
-    if state.phase is Phase.COMPLETE:
+    if state.phase is RunPhase.COMPLETE:
         return state.dry_run
     return asks_for_dry_run(obj) and state.started_at is None
 
@@ -103,7 +105,7 @@ def _is_dry(obj: Mapping[str, Any], state: RunState) -> bool:
 def _conditions(state: RunState) -> dict[DefragCondition, Condition]:
     """Return the conditions for a state: Progressing and Ready, and at the end those of the result."""
     reason = state.reason or state.phase.value or "Accepted"
-    is_finished = state.phase.terminal
+    is_finished = state.phase.is_terminal
     # Each note gets a line of its own, so that `read_state` can read it back. A final message has them all.
     message = (
         state.message
@@ -111,14 +113,14 @@ def _conditions(state: RunState) -> dict[DefragCondition, Condition]:
         else "\n".join((_line(state.message), *map(_line, state.note_texts)))
     )
     conditions = {
-        DefragCondition.PROGRESSING: Condition(state.phase is Phase.RUNNING, reason, message),
+        DefragCondition.PROGRESSING: Condition(state.phase is RunPhase.RUNNING, reason, message),
         DefragCondition.READY: Condition(
-            state.phase is Phase.COMPLETE, reason, _line(state.message)
+            state.phase is RunPhase.COMPLETE, reason, _line(state.message)
         ),
     }
     if is_finished:
         conditions[DefragCondition(state.phase.value)] = Condition(True, reason, message)
-    if state.phase is Phase.FAILED:
+    if state.phase is RunPhase.FAILED:
         conditions[DefragCondition.STALLED] = Condition(True, reason, _line(message))
     return conditions
 

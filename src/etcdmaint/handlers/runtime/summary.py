@@ -19,7 +19,7 @@ from etcdmaint.api.connection import ETCD_CONNECTIONS, ConnectionCondition
 from etcdmaint.api.defrag_policy import DEFRAG_POLICIES
 from etcdmaint.api.metadata import ResourceStatus, asks_for_dry_run, generation_of
 from etcdmaint.api.names import Resource
-from etcdmaint.api.objects import part_of
+from etcdmaint.api.objects import nested_mapping
 from etcdmaint.api.vocabulary import PolicyCondition, PolicyResult
 from etcdmaint.errors import ClusterCorrupt, InvalidInput, NamespaceNotAllowed, PermissionDenied
 from etcdmaint.kube.client import Json
@@ -53,7 +53,8 @@ Trouble in operation, such as a flood of objects, is left out: it must not block
 def has_status(obj: Json) -> bool:
     """Return whether a controller has written a status. The CRD's default status counts as none."""
     return any(
-        key != "observedGeneration" or value > 0 for key, value in part_of(obj, "status").items()
+        key != "observedGeneration" or value > 0
+        for key, value in nested_mapping(obj, "status").items()
     )
 
 
@@ -100,12 +101,12 @@ def with_summary(resource: Resource, obj: Json, status: Json, now: datetime) -> 
 
 def asks_for_protection(connection: Json) -> bool:
     """Return whether an EtcdConnection asks for any quota protection."""
-    asked = part_of(connection, "spec", "quotaProtection")
+    asked = nested_mapping(connection, "spec", "quotaProtection")
     return bool(asked.get("earlyCompaction") or asked.get("rescue"))
 
 
 def _summary(kind: str, cause: Mapping[str, Any], obj: Json, now: datetime) -> list[Json]:
     """Return the condition `kind` as True, with the reason and message of `cause`, in a list of one."""
-    before = find_condition(ResourceStatus.of(obj).conditions, kind)
+    before = find_condition(ResourceStatus.from_object(obj).conditions, kind)
     wanted = {kind: Condition(True, cause["reason"], cause["message"])}
     return set_conditions([before] if before else [], wanted, generation_of(obj), now)

@@ -19,7 +19,7 @@ from etcdmaint.health.compacted import (
 )
 from etcdmaint.health.survey import Survey
 from etcdmaint.health.versions import Action, find_data_defects, find_hazards, parse_version
-from etcdmaint.quantities import format_part, format_size
+from etcdmaint.quantities import format_part_of_whole, format_size
 
 
 def same_quota(survey: Survey) -> Check:
@@ -124,7 +124,7 @@ def voters(survey: Survey) -> Check:
     check = CheckName.VOTERS
     observation = survey.observation
     voter_count = len(observation.voters)
-    vote = format_part(voter_count, len(observation.members), "member", "votes", "vote")
+    vote = format_part_of_whole(voter_count, len(observation.members), "member", "votes", "vote")
     # A majority must remain: of 3 or 4 voters one may fail, and of 5 two.
     text = f"{vote}, and {(voter_count - 1) // 2 or 'none'} may fail"
     if learners := sorted(str(member) for member in observation.members if member.is_learner):

@@ -12,7 +12,7 @@ from dataclasses import dataclass
 from typing import Any
 
 from etcdmaint.api.containers import containers_of, program_flags
-from etcdmaint.api.objects import part_of
+from etcdmaint.api.objects import nested_mapping
 from etcdmaint.etcd.endpoint import hosts_of
 from etcdmaint.health.control_plane.controllers import renew_deadline_of
 
@@ -74,8 +74,8 @@ def control_plane_probes(pods: Collection[Json], client_urls: Collection[str]) -
     servers = (p for p in pods if _containers(p, "kube-apiserver") and _has_address(p, hosts))
     if (anchor := member or next(servers, None)) is None:
         return Probes()
-    node = part_of(anchor, "spec").get("nodeName")
-    on_node = [pod for pod in pods if part_of(pod, "spec").get("nodeName") == node]
+    node = nested_mapping(anchor, "spec").get("nodeName")
+    on_node = [pod for pod in pods if nested_mapping(pod, "spec").get("nodeName") == node]
     return _probes([member] if member else [], on_node)
 
 
@@ -133,13 +133,13 @@ def _flags(pod: Json, program: str) -> Iterator[dict[str, str]]:
 def _advertised(pod: Json) -> set[str]:
     """Return the client URLs that an etcd Pod advertises. Those with an unexpanded variable are left out."""
     given = [flags.get("--advertise-client-urls", "") for flags in _flags(pod, "etcd")]
-    given.append(str(part_of(pod, "metadata", "annotations").get(_ADVERTISED) or ""))
+    given.append(str(nested_mapping(pod, "metadata", "annotations").get(_ADVERTISED) or ""))
     return {url for urls in given if "$" not in urls for url in urls.split(",") if url}
 
 
 def _has_address(pod: Json, hosts: Collection[str]) -> bool:
     """Return whether one of the hosts is this Pod, by its IP address, its node or its DNS name."""
-    status, spec, metadata = (part_of(pod, part) for part in ("status", "spec", "metadata"))
+    status, spec, metadata = (nested_mapping(pod, part) for part in ("status", "spec", "metadata"))
     if status.get("phase") in ("Succeeded", "Failed"):
         return False
     addresses = {status.get("podIP"), *(each.get("ip") for each in status.get("podIPs") or ())}
@@ -156,9 +156,9 @@ def _has_address(pod: Json, hosts: Collection[str]) -> bool:
 
 
 def _liveness(pod: Json, program: str) -> Iterable[Probe]:
-    metadata = part_of(pod, "metadata")
+    metadata = nested_mapping(pod, "metadata")
     for each in _containers(pod, program):
-        if probe := part_of(each, "livenessProbe"):
+        if probe := nested_mapping(each, "livenessProbe"):
             yield Probe(
                 owner=f"Pod {metadata.get('namespace')}/{metadata.get('name')}",
                 # As the API server fills them in.

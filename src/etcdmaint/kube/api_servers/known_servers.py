@@ -21,11 +21,11 @@ from typing import Final
 
 from etcdmaint.api.containers import containers_of, program_flags
 from etcdmaint.api.names import Resource
-from etcdmaint.api.objects import part_of
+from etcdmaint.api.objects import nested_mapping
 from etcdmaint.etcd.endpoint import Endpoint
 from etcdmaint.kube.client import Json, KubeApi, MaybeUnreadable, NotFound, Unavailable, read_time
 from etcdmaint.kube.resources import LEASES, PODS
-from etcdmaint.quantities import format_list, format_part
+from etcdmaint.quantities import format_list, format_part_of_whole
 
 _ENDPOINT_SLICES: Final = Resource("discovery.k8s.io", "v1", "endpointslices", "EndpointSlice")
 _IDENTITY: Final = "apiserver.kubernetes.io/identity=kube-apiserver"
@@ -92,7 +92,7 @@ class KnownServers:
             )
         if len(self.hosts) > self._up_count:
             to_delete.append(f"its identity Lease {format_list(self.silent_leases)}".strip())
-        up = format_part(self._up_count, self.count, "API server", "is", "are")
+        up = format_part_of_whole(self._up_count, self.count, "API server", "is", "are")
         return (
             f"{up} up ({', '.join(sorted(names))}); if a host is gone for good, delete "
             f"{', and '.join(to_delete)} in kube-system"
@@ -138,7 +138,7 @@ async def known_servers(
         pods = ()
         fault = f"the Pods of the API servers cannot be listed: {error}"
     marks = (
-        *(str(part_of(each, "spec").get("holderIdentity")) for each in leases),
+        *(str(nested_mapping(each, "spec").get("holderIdentity")) for each in leases),
         *(str(each["metadata"].get("resourceVersion")) for each in slices),
         *map(repr, pods),
     )
@@ -183,7 +183,11 @@ async def _list(
             raise
     key, _, value = label.partition("=")
     objects = api.iterate(resource, namespace)
-    return [each async for each in objects if part_of(each, "metadata", "labels").get(key) == value]
+    return [
+        each
+        async for each in objects
+        if nested_mapping(each, "metadata", "labels").get(key) == value
+    ]
 
 
 async def identity_leases(api: KubeApi) -> list[Json]:
@@ -198,7 +202,7 @@ def _host_of(lease: Json) -> str:
 
 
 def _age(api: KubeApi, lease: Json) -> timedelta:
-    renewed = read_time(part_of(lease, "spec").get("renewTime"))
+    renewed = read_time(nested_mapping(lease, "spec").get("renewTime"))
     return api.server_now() - renewed if renewed else timedelta()
 
 

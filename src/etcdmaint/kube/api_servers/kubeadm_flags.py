@@ -15,7 +15,7 @@ import yaml
 
 from etcdmaint import yaml_reader
 from etcdmaint.api.containers import flag_spans, parse_flags
-from etcdmaint.api.objects import part_of
+from etcdmaint.api.objects import nested_mapping
 from etcdmaint.kube.api_servers.known_servers import ServerPod, hosts_at
 from etcdmaint.kube.client import KubeApi, NotFound
 from etcdmaint.kube.resources import CONFIG_MAPS
@@ -58,7 +58,7 @@ def settings_of(configuration: Mapping[str, Any]) -> KubeadmSettings:
     api_server = configuration.get("apiServer") or {}
     etcd = configuration.get("etcd") or {}
     extra_args = _extra_args(api_server)
-    etcd_urls = dict(_extra_args(part_of(etcd, "local"))).get("advertise-client-urls")
+    etcd_urls = dict(_extra_args(nested_mapping(etcd, "local"))).get("advertise-client-urls")
     if external := etcd.get("external"):
         etcd_urls = ",".join(external["endpoints"])
     # Without an entry `etcd-servers`, kubeadm writes its own value. It does so even with an entry

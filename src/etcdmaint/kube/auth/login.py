@@ -18,7 +18,7 @@ from kubernetes.aio.config.config_exception import ConfigException
 from kubernetes.aio.config.kube_config import FileOrData, load_kube_config_from_dict
 
 from etcdmaint.errors import InvalidInput
-from etcdmaint.files import as_text, read_pem, read_whole
+from etcdmaint.files import decode_utf8, read_pem, read_whole
 from etcdmaint.kube.auth.exec_plugin import ExecCredential, is_interactive, run_plugin
 from etcdmaint.kube.auth.kubeconfig import read_context
 
@@ -141,7 +141,10 @@ class KubeconfigLogin:
             if not user.token:
                 raise
             return user.token
-        if token := as_text(data, field="tokenFile", name=user.token_file).strip() or user.token:
+        if (
+            token := decode_utf8(data, field="tokenFile", name=user.token_file).strip()
+            or user.token
+        ):
             return token
         raise InvalidInput("tokenFile", f"{user.token_file} is empty")
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping, Sequence
 from datetime import datetime
 
-from etcdmaint.api.objects import part_of
+from etcdmaint.api.objects import nested_mapping
 from etcdmaint.api.vocabulary import SizeSource
 from etcdmaint.etcd.host import Host, Size, parse_snapshot_count, smallest
 from etcdmaint.kube.pods.pod import EtcdPod, etcd_container
@@ -57,7 +57,9 @@ def memory_beside(memory: int, tmpfs: int | None) -> int | None:
 def _memory_limit(pod: EtcdPod) -> int | None:
     """Return the etcd container's limit. While it is resized in place, that is the smaller of the two."""
     container = etcd_container(pod.obj)
-    statuses = part_of(pod.obj, "status").get("containerStatuses") or ()
+    statuses = nested_mapping(pod.obj, "status").get("containerStatuses") or ()
     applied = (each for each in statuses if each.get("name") == container.get("name"))
-    limits = (part_of(each, "resources", "limits").get("memory") for each in (container, *applied))
+    limits = (
+        nested_mapping(each, "resources", "limits").get("memory") for each in (container, *applied)
+    )
     return min(filter(None, map(size_or_none, limits)), default=None)

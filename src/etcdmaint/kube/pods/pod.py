@@ -11,7 +11,7 @@ from dataclasses import dataclass, field
 from pathlib import PurePosixPath
 
 from etcdmaint.api.containers import Json, containers_of, program_flags
-from etcdmaint.api.objects import part_of
+from etcdmaint.api.objects import nested_mapping
 from etcdmaint.etcd.endpoint import DEFAULT_PORT, Endpoint
 from etcdmaint.kube.client import Forbidden
 from etcdmaint.kube.pods.reader import KeyRef, NamespaceReader
@@ -106,9 +106,9 @@ class EtcdPod:
         """Return the key of a Secret or a ConfigMap that would be mounted at a path."""
         volume, inner = self.mounted(path)
         refs = []
-        for source in part_of(volume, "projected").get("sources") or (volume,):
+        for source in nested_mapping(volume, "projected").get("sources") or (volume,):
             for kind, resource in _SOURCES:
-                if reference := part_of(source, kind):
+                if reference := nested_mapping(source, kind):
                     keys = {
                         posixpath.normpath(i["path"]): i["key"]
                         for i in reference.get("items") or ()
@@ -156,7 +156,7 @@ class EtcdPod:
     async def _add_env_from(self, reader: NamespaceReader, entry: Json) -> None:
         """Add a variable for each key of the Secret or ConfigMap in one `envFrom` entry."""
         for kind, resource in _SOURCES:
-            if source := part_of(entry, f"{kind}Ref").get("name"):
+            if source := nested_mapping(entry, f"{kind}Ref").get("name"):
                 for key, value in (await reader.data(resource, source)).items():
                     name = entry.get("prefix", "") + key
                     self.variables[name] = value.decode(errors="replace")
@@ -165,7 +165,7 @@ class EtcdPod:
     async def _add_env(self, reader: NamespaceReader, entry: Json) -> None:
         """Add the variable of one `env` entry, which replaces an earlier one of its name."""
         name = entry["name"]
-        source = part_of(entry, "valueFrom")
+        source = nested_mapping(entry, "valueFrom")
         value = None if source else self._expand(entry.get("value") or "")
         self.origins.pop(name, None)
         self.variables.pop(name, None)
@@ -181,7 +181,7 @@ class EtcdPod:
             # A path is like `metadata.name` or `metadata.labels['app']`.
             path, _, key = ref["fieldPath"].removesuffix("']").partition("['")
             *parts, last = filter(None, (*path.split("."), key))
-            value = part_of(self.obj, *parts).get(last)
+            value = nested_mapping(self.obj, *parts).get(last)
         if isinstance(value, str):
             self.variables[name] = value
 

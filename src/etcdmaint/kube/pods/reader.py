@@ -9,7 +9,7 @@ from dataclasses import dataclass
 from http import HTTPStatus
 
 from etcdmaint.api.names import Resource
-from etcdmaint.api.objects import part_of
+from etcdmaint.api.objects import nested_mapping
 from etcdmaint.errors import CredentialsUnavailable
 from etcdmaint.kube.client import Forbidden, Json, KubeApi, NotFound
 from etcdmaint.kube.resources import SECRETS
@@ -61,7 +61,7 @@ class NamespaceReader:
 
     async def data(self, resource: Resource, name: str) -> dict[str, bytes]:
         """Return the keys of a Secret or a ConfigMap."""
-        data = part_of(await self.get(resource, name), "data")
+        data = nested_mapping(await self.get(resource, name), "data")
         if resource is SECRETS:
             return {key: base64.b64decode(value or "") for key, value in data.items()}
         return {key: value.encode() for key, value in data.items()}

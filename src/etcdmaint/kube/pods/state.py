@@ -6,7 +6,7 @@ from dataclasses import dataclass
 from datetime import datetime, timedelta
 
 from etcdmaint.api.containers import Json
-from etcdmaint.api.objects import part_of
+from etcdmaint.api.objects import nested_mapping
 from etcdmaint.health.control_plane.probes import Probes, pod_probes
 from etcdmaint.kube.client import read_time
 from etcdmaint.kube.pods.pod import etcd_container
@@ -43,16 +43,18 @@ def state_of(pod: Json, now: datetime) -> PodState:
     """Describe a Pod; an empty one does not exist."""
     if not pod:
         return PodState("does not exist", stopped=True, restarting=True)
-    status = part_of(pod, "status")
+    status = nested_mapping(pod, "status")
     name = etcd_container(pod).get("name")
     container: Json = next(
         (c for c in status.get("containerStatuses") or () if c["name"] == name), {}
     )
-    running, ended = (part_of(container, "state", each) for each in ("running", "terminated"))
+    running, ended = (
+        nested_mapping(container, "state", each) for each in ("running", "terminated")
+    )
     if pod["metadata"].get("deletionTimestamp"):
         return PodState("is Terminating", stopped=not running, restarting=True)
     exit_note = ""
-    if last_exit := ended or part_of(container, "lastState", "terminated"):
+    if last_exit := ended or nested_mapping(container, "lastState", "terminated"):
         why = (
             "OOMKilled"
             if last_exit.get("reason") == "OOMKilled"
@@ -68,7 +70,7 @@ def state_of(pod: Json, now: datetime) -> PodState:
         return PodState(text, restarting=recent, ready=ready)
     if ended:
         return PodState(f"has exited{exit_note}", stopped=True, restarting=True, backs_off=True)
-    reason = part_of(container, "state", "waiting").get("reason")
+    reason = nested_mapping(container, "state", "waiting").get("reason")
     text = f"is in {reason}{exit_note}" if reason else f"is {status.get('phase', 'Pending')}"
     is_new = not reason and _age(pod["metadata"].get("creationTimestamp"), now) < _NEW
     starts = is_new or reason in _STARTING
@@ -91,8 +93,8 @@ def uptime_when_full(pod: Json) -> float | None:
     probe is checked first, because the liveness probe begins only after it has passed.
     """
     for kind in ("startupProbe", "livenessProbe"):
-        probe = part_of(etcd_container(pod), kind)
-        path, _, query = part_of(probe, "httpGet").get("path", "").partition("?")
+        probe = nested_mapping(etcd_container(pod), kind)
+        path, _, query = nested_mapping(probe, "httpGet").get("path", "").partition("?")
         if "exec" in probe or (path.strip("/") == "health" and "exclude=NOSPACE" not in query):
             # With the defaults, three failures 10 s apart take 20 s, so the result is 21 s.
             failing = (probe.get("failureThreshold", 3) - 1) * probe.get("periodSeconds", 10)

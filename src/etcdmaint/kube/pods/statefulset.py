@@ -7,7 +7,7 @@ from contextlib import suppress
 from dataclasses import dataclass
 
 from etcdmaint.api.names import Resource
-from etcdmaint.api.objects import part_of
+from etcdmaint.api.objects import nested_mapping
 from etcdmaint.errors import ClusterNotFound, ClusterNotReady, KubeError
 from etcdmaint.etcd.endpoint import hosts_of
 from etcdmaint.etcd.types import Member
@@ -52,10 +52,10 @@ async def read_statefulset(reader: NamespaceReader, name: str) -> StatefulSet:
         fault = "has no container that looks like etcd" if obj else "does not exist"
         raise ClusterNotFound(f"{what} {fault}. {await _describe_candidates(reader)}")
     spec = obj["spec"]
-    first = part_of(spec, "ordinals").get("start", 0)
+    first = nested_mapping(spec, "ordinals").get("start", 0)
     names = (f"{name}-{first + index}" for index in range(spec.get("replicas", 1)))
     pods = {each: _from_template(obj, each) for each in names}
-    labels = ",".join(map("=".join, part_of(spec, "selector", "matchLabels").items()))
+    labels = ",".join(map("=".join, nested_mapping(spec, "selector", "matchLabels").items()))
     with naming_missing_right("list", PODS.plural, reader.namespace):
         for pod in await reader.api.list(PODS, reader.namespace, labels=labels):
             owners = {each["uid"] for each in pod["metadata"].get("ownerReferences") or ()}
@@ -65,12 +65,12 @@ async def read_statefulset(reader: NamespaceReader, name: str) -> StatefulSet:
         raise ClusterNotReady("NoPods", f"{what} is scaled to 0, so etcd does not run")
     read = [await EtcdPod.read(reader, pod) for pod in pods.values()]
     return StatefulSet(
-        reader.namespace, name, tuple(read), part_of(obj, "status").get("updateRevision")
+        reader.namespace, name, tuple(read), nested_mapping(obj, "status").get("updateRevision")
     )
 
 
 def _runs_etcd(obj: Json) -> bool:
-    return bool(etcd_container(part_of(obj, "spec", "template")))
+    return bool(etcd_container(nested_mapping(obj, "spec", "template")))
 
 
 def _from_template(obj: Json, name: str) -> Json:
@@ -83,7 +83,7 @@ def _from_template(obj: Json, name: str) -> Json:
         volumes.append({"name": claim, "persistentVolumeClaim": {"claimName": f"{claim}-{name}"}})
     identity = {"name": name, "namespace": obj["metadata"]["namespace"]}
     return {
-        "metadata": {**part_of(template, "metadata"), **identity},
+        "metadata": {**nested_mapping(template, "metadata"), **identity},
         "spec": {**template["spec"], "volumes": volumes, "subdomain": spec.get("serviceName")},
     }
 

@@ -117,7 +117,7 @@ class PodTunnels:
         """Return the socket of the tunnel to a port of a Pod, and the name to verify."""
         if endpoint.host not in self.endpoints:
             fault = f"it is no Pod of StatefulSet {self._statefulset}"
-            raise MemberUnreachable(fault, observed=Unreachable.NOT_FORWARDED)
+            raise MemberUnreachable(fault, unreachable_reason=Unreachable.NOT_FORWARDED)
 
         async def listen() -> Path:
             return await self._forward(endpoint).listen()
@@ -126,7 +126,7 @@ class PodTunnels:
             path = await self._in_thread(listen())
         except OSError as error:
             fault = f"no socket can be created in {self._folder.name}: {error.strerror}"
-            raise MemberUnreachable(fault, observed=Unreachable.NOT_FORWARDED) from None
+            raise MemberUnreachable(fault, unreachable_reason=Unreachable.NOT_FORWARDED) from None
         return path, self._names[self.endpoints[endpoint.host]]
 
     async def fault(self, endpoint: Endpoint, since: float) -> EtcdError | None:
@@ -148,9 +148,9 @@ class PodTunnels:
         # concerns the Pod itself (`of_pod`), and not the path to the node.
         if (of_pod and state.stopped) or (refused and not state.ready):
             fault = f"etcd {'is stopped' if state.stopped else 'does not listen'}: {pod}"
-            return MemberUnreachable(fault, observed=Unreachable.POD_NOT_RUNNING)
+            return MemberUnreachable(fault, unreachable_reason=Unreachable.POD_NOT_RUNNING)
         fault = f"{pod}, and forwarding fails: {why}"
-        return MemberUnreachable(fault, observed=Unreachable.NOT_FORWARDED)
+        return MemberUnreachable(fault, unreachable_reason=Unreachable.NOT_FORWARDED)
 
     async def pod(self, name: str) -> Json:
         """Read a Pod as it is now; empty if it does not exist. Raises KubeError."""

@@ -7,7 +7,7 @@ from collections.abc import Collection
 
 from etcdmaint.api.containers import Json
 from etcdmaint.api.names import Resource
-from etcdmaint.api.objects import part_of
+from etcdmaint.api.objects import nested_mapping
 from etcdmaint.kube.client import Forbidden
 from etcdmaint.kube.pods.pod import EtcdPod, etcd_container
 from etcdmaint.kube.pods.reader import NamespaceReader
@@ -31,7 +31,7 @@ def data_volume(pod: EtcdPod) -> Json:
 
 def is_in_memory(pod: EtcdPod) -> bool:
     """Whether etcd's data is on a tmpfs, whose files count towards the container's memory limit."""
-    return part_of(data_volume(pod), "emptyDir").get("medium") == "Memory"
+    return nested_mapping(data_volume(pod), "emptyDir").get("medium") == "Memory"
 
 
 async def volume_size(
@@ -49,7 +49,7 @@ async def volume_size(
             return None, "the Pod names no data directory"
         return None, "the data directory is on no claim"
     claim = await reader.get(CLAIMS, name)
-    if not (capacity := part_of(claim, "status", "capacity").get("storage")):
+    if not (capacity := nested_mapping(claim, "status", "capacity").get("storage")):
         return None, f"claim {name} is not bound"
     is_shared = any(_data_claim(each) == name for each in pods if each is not pod)
     if is_shared or not await _is_disk(reader, claim):
@@ -67,18 +67,20 @@ def _data_claim(pod: EtcdPod) -> str:
     if "data-dir" not in pod.settings:
         mounts = etcd_container(pod.obj).get("volumeMounts") or ()
         volumes = [pod.mounted(each["mountPath"])[0] for each in mounts if not each.get("readOnly")]
-    names = {part_of(each, "persistentVolumeClaim").get("claimName") for each in volumes} - {None}
+    names = {nested_mapping(each, "persistentVolumeClaim").get("claimName") for each in volumes} - {
+        None
+    }
     return str(names.pop()) if len(names) == 1 else ""
 
 
 async def _is_disk(reader: NamespaceReader, claim: Json) -> bool:
     """Whether a bound claim has a disk of its own: by its volume, or else by its provisioner."""
     try:
-        spec = part_of(await reader.get(VOLUMES, claim["spec"]["volumeName"]), "spec")
-        driver = part_of(spec, "csi").get("driver", "")
+        spec = nested_mapping(await reader.get(VOLUMES, claim["spec"]["volumeName"]), "spec")
+        driver = nested_mapping(spec, "csi").get("driver", "")
         is_disk = not _DISKS.isdisjoint(spec)
     except Forbidden:
-        annotations = part_of(claim, "metadata", "annotations")
+        annotations = nested_mapping(claim, "metadata", "annotations")
         names = (annotations.get(f"{each}/storage-provisioner") for each in _PROVISIONER)
         if not (driver := next(filter(None, names), "")):
             raise

@@ -12,7 +12,7 @@ import binascii
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 
-from etcdmaint.api.objects import part_of
+from etcdmaint.api.objects import nested_mapping
 from etcdmaint.errors import CredentialsUnavailable, InvalidInput
 from etcdmaint.etcd.transport.access import Login, Tls
 from etcdmaint.kube.client import Forbidden, KubeApi, NotFound
@@ -74,7 +74,7 @@ async def read_secret(api: KubeApi, namespace: str, name: str, *, if_denied: str
             data[key] = base64.b64decode(value, validate=True)
         except (binascii.Error, TypeError, ValueError):
             data[key] = b""
-    return SecretData(namespace, name, data, part_of(secret, "metadata", "annotations"))
+    return SecretData(namespace, name, data, nested_mapping(secret, "metadata", "annotations"))
 
 
 def make_tls(

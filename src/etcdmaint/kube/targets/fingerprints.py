@@ -7,7 +7,7 @@ from contextlib import suppress
 
 from etcdmaint.api.connection import EtcdConnectionStatus, FingerprintStatus, Peer
 from etcdmaint.api.names import ACCEPT_CLUSTER_ID_ANNOTATION
-from etcdmaint.api.objects import part_of
+from etcdmaint.api.objects import nested_mapping
 from etcdmaint.errors import InvalidInput
 from etcdmaint.etcd.endpoint import Endpoint
 from etcdmaint.etcd.known_cluster import Fingerprint
@@ -45,7 +45,7 @@ def of_connection(status: EtcdConnectionStatus, endpoints: Iterable[str]) -> Fin
 
 def of_etcd_cluster(obj: Json) -> Fingerprint | None:
     """Return the cluster ID that an EtcdCluster's own operator has recorded, as a fingerprint."""
-    cluster_id = _parse_id(part_of(obj, "status").get("clusterID"))
+    cluster_id = _parse_id(nested_mapping(obj, "status").get("clusterID"))
     return Fingerprint(cluster_id) if cluster_id else None
 
 
@@ -61,7 +61,9 @@ def to_status(fingerprint: Fingerprint, endpoints: Iterable[str]) -> Fingerprint
 
 def accepted_id(obj: Json) -> int:
     """Return the cluster ID that the object's annotation accepts, or 0."""
-    return _parse_id(part_of(obj, "metadata", "annotations").get(ACCEPT_CLUSTER_ID_ANNOTATION))
+    return _parse_id(
+        nested_mapping(obj, "metadata", "annotations").get(ACCEPT_CLUSTER_ID_ANNOTATION)
+    )
 
 
 def how_to_accept(obj: Json, kind: str) -> str:

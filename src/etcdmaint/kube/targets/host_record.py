@@ -11,7 +11,7 @@ from typing import Annotated, Literal
 
 from pydantic import AwareDatetime, ConfigDict, Field, ValidationError
 
-from etcdmaint.api.objects import part_of
+from etcdmaint.api.objects import nested_mapping
 from etcdmaint.api.schema import Model
 from etcdmaint.api.vocabulary import SizeSource
 from etcdmaint.etcd.host import Host, Size
@@ -96,7 +96,7 @@ def format_record(records: Records) -> str | None:
 
 def annotation_of(secret: Json) -> str | None:
     """Return the record of a Secret as text, or None if it has none."""
-    return part_of(secret, "metadata", "annotations").get(ANNOTATION)
+    return nested_mapping(secret, "metadata", "annotations").get(ANNOTATION)
 
 
 def can_have_record(namespace: str, connection: str) -> bool:

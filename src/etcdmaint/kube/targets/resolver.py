@@ -14,8 +14,8 @@ from collections.abc import Mapping
 from typing import Any, Final
 
 from etcdmaint.api.defrag import ClusterRef
-from etcdmaint.api.objects import ClusterKey, cluster_of, part_of
-from etcdmaint.api.vocabulary import ClusterKind, Phase
+from etcdmaint.api.objects import ClusterKey, cluster_key_of, nested_mapping
+from etcdmaint.api.vocabulary import ClusterKind, RunPhase
 from etcdmaint.clock import Clock, SystemClock
 from etcdmaint.errors import KubeError
 from etcdmaint.kube.client import KubeApi, NotFound, Unavailable
@@ -36,9 +36,9 @@ class ClusterResolver:
 
     def key(self, obj: Mapping[str, Any]) -> ClusterKey:
         """Return the object's cluster by the last discovery. A run that has begun keeps its own."""
-        namespace, name, kind = cluster_of(obj)
+        namespace, name, kind = cluster_key_of(obj)
         if not _depends_on_discovery(obj):
-            kind = part_of(obj, "status").get("clusterKind") or kind
+            kind = nested_mapping(obj, "status").get("clusterKind") or kind
         elif not self._served:
             kind = ClusterKind.ETCD_CONNECTION.value
         return namespace, name, kind
@@ -60,8 +60,8 @@ class ClusterResolver:
 
 def _depends_on_discovery(obj: Mapping[str, Any]) -> bool:
     """Whether the fallback can apply: the clusterRef's kind is EtcdCluster, and no run has begun."""
-    phase = part_of(obj, "status").get("phase") or Phase.PENDING
-    return phase == Phase.PENDING and cluster_of(obj)[-1] == ClusterKind.ETCD_CLUSTER
+    phase = nested_mapping(obj, "status").get("phase") or RunPhase.PENDING
+    return phase == RunPhase.PENDING and cluster_key_of(obj)[-1] == ClusterKind.ETCD_CLUSTER
 
 
 async def _serves_etcd_clusters(api: KubeApi, obj: Mapping[str, Any]) -> bool:
@@ -77,7 +77,7 @@ async def _serves_etcd_clusters(api: KubeApi, obj: Mapping[str, Any]) -> bool:
         why = str(error)
     # The discovery has failed. If the named EtcdCluster exists, its kind is served all the same.
     try:
-        await api.get(ETCD_CLUSTERS, *cluster_of(obj)[:2])
+        await api.get(ETCD_CLUSTERS, *cluster_key_of(obj)[:2])
     except KubeError:
         raise Unavailable(f"cannot tell whether the kind EtcdCluster is installed: {why}") from None
     return True

@@ -103,7 +103,7 @@ def review(
     states = remembered | {brake.scope: BrakeState.IN_FORCE for brake in in_force}
     ending = (brake for brake in in_force if (brake.until - now).total_seconds() < seconds / 2)
     return Review(
-        tuple(BrakeRecord.of(scope, states[scope]) for scope in sorted(states, key=str)),
+        tuple(BrakeRecord.from_scope(scope, states[scope]) for scope in sorted(states, key=str)),
         tuple(brake for brake in ending if needed and brake.scope.resource in listed),
         tuple(brake for brake in brakes if brake not in in_force),
     )

@@ -80,7 +80,7 @@ class Source:
     @property
     def scope(self) -> BrakeScope:
         """The narrowest scope that the stored objects show."""
-        return BrakeScope.of_writer(self.resource, self.namespace, self.writer)
+        return BrakeScope.for_writer(self.resource, self.namespace, self.writer)
 
 
 @dataclass(frozen=True, slots=True)

@@ -84,7 +84,7 @@ async def read_flood_size(
 ) -> FloodSize:
     """Count the objects of a scope's resource and namespace, and the Leases. Raises EtcdmaintError."""
     member = cluster.client(member_id)
-    prefix = keyspace.prefix(*scope.stored_as) + (
+    prefix = keyspace.prefix(*scope.group_and_plural) + (
         f"{scope.namespace}/".encode() if scope.namespace else b""
     )
     leases = keyspace.prefix("coordination.k8s.io", "leases")

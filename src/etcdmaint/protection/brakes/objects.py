@@ -15,9 +15,9 @@ from dataclasses import dataclass
 from datetime import datetime
 from typing import Final
 
-from etcdmaint.api.brake import BRAKE_POLICY, ETCD_BRAKES, Brake, BrakeScope
+from etcdmaint.api.brake import BRAKE_POLICY_NAME, ETCD_BRAKES, Brake, BrakeScope
 from etcdmaint.api.names import Resource
-from etcdmaint.api.objects import part_of
+from etcdmaint.api.objects import nested_mapping
 from etcdmaint.clock import Clock
 from etcdmaint.compression.resources import named
 from etcdmaint.errors import KubeError
@@ -71,32 +71,32 @@ async def may_read_policy(api: KubeApi) -> bool:
 
     The right is installed together with the policy.
     """
-    wanted = {"group": _POLICIES.group, "resource": _POLICIES.plural, "name": BRAKE_POLICY}
+    wanted = {"group": _POLICIES.group, "resource": _POLICIES.plural, "name": BRAKE_POLICY_NAME}
     question = {"spec": {"resourceAttributes": {**wanted, "verb": "get"}}}
-    return bool(part_of(await api.create(_REVIEWS, "", question), "status").get("allowed"))
+    return bool(nested_mapping(await api.create(_REVIEWS, "", question), "status").get("allowed"))
 
 
 async def read_policy(api: KubeApi) -> BrakePolicy | None:
     """Read the admission policy. None if it is missing, or has no binding that denies."""
     try:
-        policy = await api.get(_POLICIES, "", BRAKE_POLICY)
-        binding = await api.get(_BINDINGS, "", BRAKE_POLICY)
+        policy = await api.get(_POLICIES, "", BRAKE_POLICY_NAME)
+        binding = await api.get(_BINDINGS, "", BRAKE_POLICY_NAME)
     except NotFound:
         return None
-    if "Deny" not in part_of(binding, "spec").get("validationActions", ()):
+    if "Deny" not in nested_mapping(binding, "spec").get("validationActions", ()):
         return None
-    constraints = part_of(policy, "spec", "matchConstraints")
+    constraints = nested_mapping(policy, "spec", "matchConstraints")
     covered = frozenset(
         named(group, plural)
         for rule in constraints.get("resourceRules", ())
         for group in rule["apiGroups"]
         for plural in rule["resources"]
     )
-    selector = part_of(constraints, "namespaceSelector")
+    selector = nested_mapping(constraints, "namespaceSelector")
     exclusions = (
         each for each in selector.get("matchExpressions", ()) if each["operator"] == "NotIn"
     )
-    annotations = part_of(policy, "metadata", "annotations")
+    annotations = nested_mapping(policy, "metadata", "annotations")
     seconds = annotations.get(_SECONDS_ANNOTATION, "")
     listed = annotations.get(_RESOURCES_ANNOTATION, "") if seconds.isdecimal() else ""
     return BrakePolicy(
@@ -110,7 +110,7 @@ async def read_policy(api: KubeApi) -> BrakePolicy | None:
 async def list_brakes(api: KubeApi) -> list[Brake]:
     """Return all brakes, also those that have ended."""
     try:
-        return [Brake.of(obj) for obj in await api.list(ETCD_BRAKES)]
+        return [Brake.from_object(obj) for obj in await api.list(ETCD_BRAKES)]
     except NotFound:
         return []
 
@@ -131,7 +131,7 @@ async def set_brake(api: KubeApi, brake: Brake, *, dry_run: bool = False) -> Non
             stored = await api.get(ETCD_BRAKES, "", brake.name)
             body = brake.to_wire()
             for part in ("labels", "annotations"):
-                body["metadata"][part] |= part_of(stored, "metadata", part)
+                body["metadata"][part] |= nested_mapping(stored, "metadata", part)
             body["metadata"]["resourceVersion"] = stored["metadata"]["resourceVersion"]
             await api.replace(ETCD_BRAKES, "", body)
 
@@ -170,7 +170,7 @@ async def is_in_force(api: KubeApi, brake: Brake, clock: Clock, seconds: float) 
 def _is_denial_by(brake: Brake, error: KubeError) -> bool:
     return (
         isinstance(error, Forbidden)
-        and f"Policy '{BRAKE_POLICY}'" in str(error)
+        and f"Policy '{BRAKE_POLICY_NAME}'" in str(error)
         and brake.name in str(error)
     )
 
@@ -204,7 +204,7 @@ async def delete_if_ended(api: KubeApi, name: str) -> bool:
     """Delete a brake, unless it is gone or has just been given a new end."""
     try:
         stored = await api.get(ETCD_BRAKES, "", name)
-        if api.server_now() < Brake.of(stored).until:
+        if api.server_now() < Brake.from_object(stored).until:
             return False
         version = stored["metadata"]["resourceVersion"]
         await api.delete(ObjectRef(ETCD_BRAKES, "", name), resource_version=version)

@@ -24,7 +24,7 @@ from collections.abc import Awaitable, Callable
 from dataclasses import replace
 from functools import partial
 
-from etcdmaint.api.vocabulary import Severity
+from etcdmaint.api.vocabulary import EventSeverity
 from etcdmaint.clock import wait_for_event
 from etcdmaint.compaction.election import (
     PHYSICAL_TIMEOUT,
@@ -212,7 +212,7 @@ class Prevention:
             return self._log_skip(SkipReason.OVERTAKEN)
         self._record_step(retention, complete=revision == step.goal.revision)
         message = f"compacted early to revision {revision}, and kept {rough_duration(kept_seconds)} of history"
-        self._deps.recorder.event(Severity.NORMAL, "Compacted", message)
+        self._deps.recorder.event(EventSeverity.NORMAL, "Compacted", message)
         return kept_seconds
 
     async def _make_up(
@@ -227,7 +227,7 @@ class Prevention:
             return
         if await self._run(cluster, target, revision, None):
             message = f"compacted to revision {revision} in place of a regular round"
-            self._deps.recorder.event(Severity.NORMAL, "Compacted", message)
+            self._deps.recorder.event(EventSeverity.NORMAL, "Compacted", message)
 
     async def _observe(
         self, cluster: ClusterClient, target: Target, retention: Retention
@@ -380,7 +380,7 @@ class Prevention:
         if reason is not SkipReason.NOT_DUE and reason not in self._logged_reasons:
             self._logged_reasons.add(reason)
             message = f"etcd nears its quota, and is not compacted early: {reason}"
-            self._deps.recorder.event(Severity.NORMAL, "NotCompacted", message)
+            self._deps.recorder.event(EventSeverity.NORMAL, "NotCompacted", message)
         return None
 
     async def has_room_to_compact(self, cluster: ClusterClient, target: Target) -> bool:

@@ -8,7 +8,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import Final
 
-from etcdmaint.api.vocabulary import Severity
+from etcdmaint.api.vocabulary import EventSeverity
 from etcdmaint.clock import Clock
 from etcdmaint.defrag.record import RunState
 from etcdmaint.defrag.run import EventRecorder, MemberTurn
@@ -56,7 +56,7 @@ class RescueActivity:
             self._asked_at = None
         if state.begun:
             self._is_under_way = not state.waiting
-        elif state.phase.terminal:
+        elif state.phase.is_terminal:
             # A run that has never started was refused.
             self._is_under_way = state.started_at is not None
 
@@ -68,7 +68,7 @@ class ActivityRecorder:
     recorder: EventRecorder
     activity: RescueActivity
 
-    def event(self, severity: Severity, reason: str, message: str) -> None:
+    def event(self, severity: EventSeverity, reason: str, message: str) -> None:
         """Pass the event on."""
         self.recorder.event(severity, reason, message)
 

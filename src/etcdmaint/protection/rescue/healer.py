@@ -22,7 +22,7 @@ from dataclasses import dataclass, replace
 from functools import partial
 
 from etcdmaint.api.conditions import Condition
-from etcdmaint.api.vocabulary import Severity
+from etcdmaint.api.vocabulary import EventSeverity
 from etcdmaint.compaction.manual import ManualCompaction
 from etcdmaint.defrag.cluster.view import ClusterConnection, Connect
 from etcdmaint.defrag.duration.turn_limit import predict, still_valid
@@ -384,7 +384,7 @@ class Healer:
 
     def say(self, text: str) -> None:
         """Report a step of the rescue."""
-        self._deps.recorder.event(Severity.NORMAL, "Rescue", text)
+        self._deps.recorder.event(EventSeverity.NORMAL, "Rescue", text)
 
     async def count_down(self, seconds: float, what: str) -> None:
         """Wait before history is dropped."""

@@ -6,7 +6,7 @@ import logging
 from collections import deque
 from dataclasses import dataclass, field
 
-from etcdmaint.api.vocabulary import Severity
+from etcdmaint.api.vocabulary import EventSeverity
 from etcdmaint.defrag.run import MemberTurn
 
 log = logging.getLogger("etcdmaint.protection")
@@ -19,15 +19,15 @@ class LoggedProgress:
     cluster: str
     _latest: deque[str] = field(default_factory=lambda: deque(maxlen=2), init=False)
 
-    def event(self, severity: Severity, reason: str, message: str) -> None:
+    def event(self, severity: EventSeverity, reason: str, message: str) -> None:
         """Log one step. A rescue that is refused again and again for one reason is logged once."""
         if reason in ("Rescue", "DefragFailed") and message in self._latest:
             return
         self._latest.append(message)
-        level = logging.WARNING if severity is Severity.WARNING else logging.INFO
+        level = logging.WARNING if severity is EventSeverity.WARNING else logging.INFO
         log.log(level, message, extra={"reason": reason, "object": self.cluster})
 
     def turn(self, turn: MemberTurn) -> None:
         """Log that a member's defragmentation begins; its end is an event."""
         if turn.row.in_flight:
-            self.event(Severity.NORMAL, "Rescue", f"defragmenting member {turn.row.name}")
+            self.event(EventSeverity.NORMAL, "Rescue", f"defragmenting member {turn.row.name}")

@@ -25,7 +25,7 @@ from fractions import Fraction
 from functools import partial
 from typing import Any, TypeVar
 
-from etcdmaint.api.vocabulary import Outcome, Role
+from etcdmaint.api.vocabulary import MemberOutcome, MemberRole
 from etcdmaint.clock import wait_for_event
 from etcdmaint.defrag.cluster.view import PAUSED, ClusterConnection, Connect
 from etcdmaint.defrag.locking.lock import age, blocked_by, read_lock, shown
@@ -268,7 +268,7 @@ class Rescue:
         planned = await self._run(dry_run=True, patience=0.0, defragment=True, rule=Rule(all=True))
         if planned.ending is not Ending.DONE:
             raise planned.as_error()
-        if not all(row.quota_bytes or row.role is Role.LEARNER for row in planned.state.rows):
+        if not all(row.quota_bytes or row.role is MemberRole.LEARNER for row in planned.state.rows):
             field = (await self.deps.environment.look()).fields.quota
             message = f"the quota is not known, so NOSPACE might not be disarmed. Give {field}"
             raise RunOver(Ending.FAILED, "QuotaUnknown", message)
@@ -411,7 +411,7 @@ class Rescue:
         """
         return any(
             (row.reason == "MemberRestarted" and self._presence.is_harmed_by_turn(row.member_id))
-            or (row.reason == NoDiskSpace.reason and row.outcome is Outcome.FAILED)
+            or (row.reason == NoDiskSpace.reason and row.outcome is MemberOutcome.FAILED)
             for run in self._runs
             for row in run.state.rows
         )
@@ -509,7 +509,7 @@ class Rescue:
             )
         finally:
             for row in self._runs[-1].state.rows if self._runs else ():
-                passed = row.outcome is Outcome.DEFRAGMENTED or row.reason == "BelowThreshold"
+                passed = row.outcome is MemberOutcome.DEFRAGMENTED or row.reason == "BelowThreshold"
                 if passed and row.member_id in due:
                     self._finished.add(row.member_id)
 
@@ -565,7 +565,7 @@ class Rescue:
         That exception needs each voter's quota, from an earlier run of this rescue.
         """
         rows = [row for run in self._runs for row in run.state.rows]
-        if rows and all(row.quota_bytes or row.role is Role.LEARNER for row in rows):
+        if rows and all(row.quota_bytes or row.role is MemberRole.LEARNER for row in rows):
             return Rule(
                 quota_usage_above=NEARLY_FULL, fragmentation_above=_FREE_SHARE, min_reclaim=0
             )
@@ -689,7 +689,9 @@ def _last_notes(sweeps: Sequence[RunResult], *reasons: NoteReason) -> list[str]:
 
 def _is_small(row: MemberRow, limit: Fraction = HEADROOM_LIMIT) -> bool:
     """Whether a member's file does not keep NOSPACE armed."""
-    return row.role is Role.LEARNER or (row.db_size_before or 0) <= limit * (row.quota_bytes or 0)
+    return row.role is MemberRole.LEARNER or (row.db_size_before or 0) <= limit * (
+        row.quota_bytes or 0
+    )
 
 
 def _is_packed(status: MemberStatus) -> bool:

@@ -71,7 +71,7 @@ def whose_turn(status: MigrationStatus, receipt: str | None) -> Turn:
     """Return who acts next. `receipt` is the annotation by which the command reports its work."""
     if status.has_ended:
         # The command can ask for another attempt at the objects that were left.
-        asked_again = status.reason == OBJECTS_LEFT and receipt == status.retry_request
+        asked_again = status.reason == OBJECTS_LEFT and receipt == status.retry_annotation_value
         return Turn.OPERATOR if asked_again else Turn.ENDED
     match status.phase:
         case MigrationPhase.MIGRATING | MigrationPhase.DEFRAGMENTING:
@@ -88,7 +88,7 @@ def whose_turn(status: MigrationStatus, receipt: str | None) -> Turn:
 
 def is_handed_back(status: MigrationStatus, receipt: str | None) -> bool:
     """Return whether the command has finished the next resource, wholly or in part."""
-    return receipt in (status.receipt, status.incomplete_receipt)
+    return receipt in (status.done_annotation_value, status.incomplete_annotation_value)
 
 
 def changed(

@@ -23,7 +23,7 @@ from etcdmaint.api.compression import (
     MigrationStatus,
 )
 from etcdmaint.api.conditions import Condition
-from etcdmaint.api.vocabulary import Phase
+from etcdmaint.api.vocabulary import RunPhase
 from etcdmaint.compression.policy import Policy
 from etcdmaint.quantities import format_list
 from etcdmaint.rollout.plan import unchanged
@@ -187,10 +187,10 @@ def _reclaim(seen: Observation, status: MigrationStatus) -> Step:
             return status, Action.START_DEFRAG
         message = f"waiting for etcd to be compacted to revision {status.migrated_revision}"
         return enter_phase(status, MigrationPhase.COMPACTING, "WaitingForCompaction", message)
-    if run.phase is Phase.FAILED:
+    if run.phase is RunPhase.FAILED:
         message = f"EtcdDefrag {name} has failed; delete it to try again: {run.message}"
         return enter_phase(status, MigrationPhase.FAILED, "DefragFailed", message)
-    if run.phase is not Phase.COMPLETE:
+    if run.phase is not RunPhase.COMPLETE:
         message = f"waiting for EtcdDefrag {name}"
         if run.waiting:
             message += f": {run.message}"

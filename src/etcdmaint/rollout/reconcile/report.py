@@ -24,7 +24,7 @@ from etcdmaint.api.compression import (
     StorageCompressionSpec,
     StorageCompressionStatus,
 )
-from etcdmaint.api.conditions import Condition, find_condition, ready
+from etcdmaint.api.conditions import Condition, combine_into_ready, find_condition
 from etcdmaint.api.fields import format_time
 from etcdmaint.compression.stored_value import Content
 from etcdmaint.errors import EtcdmaintError
@@ -117,7 +117,9 @@ def build_report(
     )
     failure = etcd.fault or seen.audit_failure
     conditions = {
-        CompressionCondition.READY: with_next_step(seen, ready(file.valid, *filter(None, needed))),
+        CompressionCondition.READY: with_next_step(
+            seen, combine_into_ready(file.valid, *filter(None, needed))
+        ),
         CompressionCondition.VALID: file.valid,
         CompressionCondition.PUBLISHED: published,
         CompressionCondition.AUDITED: audited(file.spec, audit, failure, etcd.unproven),

@@ -55,7 +55,7 @@ def migrate(seen: Observation, status: MigrationStatus) -> Step:
     receipt = receipt_of(seen.obj)
     # The command has reported in an annotation, the receipt, that it has rewritten all or part of the resource.
     if is_handed_back(status, receipt):
-        return _finish_resource(seen, status, whole=receipt == status.receipt)
+        return _finish_resource(seen, status, whole=receipt == status.done_annotation_value)
     name = child_name(seen.obj, status, resource)
     started = _started_companions(seen, status)
     if started and name not in (seen.migrations or ()):

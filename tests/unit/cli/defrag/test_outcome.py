@@ -9,7 +9,7 @@ from fractions import Fraction
 
 import pytest
 
-from etcdmaint.api.vocabulary import Outcome, Phase, Role
+from etcdmaint.api.vocabulary import MemberOutcome, MemberRole, RunPhase
 from etcdmaint.cli.console import show
 from etcdmaint.cli.defrag.outcome import CODES, DefragResult, advise
 from etcdmaint.defrag.notes import NoteReason, RunNote
@@ -21,8 +21,8 @@ NOON = datetime(2026, 5, 4, 12, 0, tzinfo=UTC)
 DONE = MemberRow(
     name="etcd-0",
     member_id=1,
-    role=Role.FOLLOWER,
-    outcome=Outcome.DEFRAGMENTED,
+    role=MemberRole.FOLLOWER,
+    outcome=MemberOutcome.DEFRAGMENTED,
     message="240Mi reclaimable; done in 2.5 s",
     db_size_before=480 << 20,
     db_size_in_use_before=240 << 20,
@@ -37,8 +37,8 @@ DONE = MemberRow(
 SKIPPED = MemberRow(
     name="etcd-1",
     member_id=2,
-    role=Role.LEADER,
-    outcome=Outcome.SKIPPED,
+    role=MemberRole.LEADER,
+    outcome=MemberOutcome.SKIPPED,
     reason="BelowThreshold",
     message="1Mi reclaimable",
     db_size_before=480 << 20,
@@ -47,7 +47,7 @@ SKIPPED = MemberRow(
 
 def result(ending: Ending = Ending.DONE, **changes: object) -> RunResult:
     """A result with two members."""
-    state = RunState(phase=Phase.COMPLETE, reason="Complete", message="m", rows=(DONE, SKIPPED))
+    state = RunState(phase=RunPhase.COMPLETE, reason="Complete", message="m", rows=(DONE, SKIPPED))
     return RunResult(replace(state, **changes), ending)
 
 
@@ -91,9 +91,9 @@ def test_the_table_has_each_member_and_the_sum(capsys: pytest.CaptureFixture[str
     assert total == "1 of 2 members defragmented, 240Mi reclaimed"
 
 
-@pytest.mark.parametrize("phase", [Phase.RUNNING, Phase.FAILED])
+@pytest.mark.parametrize("phase", [RunPhase.RUNNING, RunPhase.FAILED])
 def test_a_run_that_did_not_end_well_has_its_sum_too(
-    phase: Phase, capsys: pytest.CaptureFixture[str]
+    phase: RunPhase, capsys: pytest.CaptureFixture[str]
 ) -> None:
     show(DefragResult(result(Ending.STOPPED, phase=phase, message="never mind")), "table")
     total = capsys.readouterr().out.splitlines()[-1]
@@ -101,7 +101,7 @@ def test_a_run_that_did_not_end_well_has_its_sum_too(
 
 
 def test_a_run_that_never_began_has_no_table(capsys: pytest.CaptureFixture[str]) -> None:
-    show(DefragResult(result(Ending.DEFERRED, phase=Phase.FAILED, rows=())), "table")
+    show(DefragResult(result(Ending.DEFERRED, phase=RunPhase.FAILED, rows=())), "table")
     assert capsys.readouterr().out == ""
 
 

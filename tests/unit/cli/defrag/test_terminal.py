@@ -13,7 +13,7 @@ from datetime import UTC, datetime, timedelta
 
 import pytest
 
-from etcdmaint.api.vocabulary import Outcome, Role, Severity
+from etcdmaint.api.vocabulary import EventSeverity, MemberOutcome, MemberRole
 from etcdmaint.clock import wait_for_event
 from etcdmaint.defrag.locking.lock import is_dead
 from etcdmaint.defrag.record import IN_FLIGHT, MemberRow, RunState
@@ -25,7 +25,7 @@ NOON = datetime(2026, 5, 4, 12, 0, tzinfo=UTC)
 ROW = MemberRow(
     name="etcd-1",
     member_id=2,
-    role=Role.FOLLOWER,
+    role=MemberRole.FOLLOWER,
     reason=IN_FLIGHT,
     db_size_before=480 << 20,
     db_size_in_use_before=240 << 20,
@@ -42,7 +42,7 @@ TURN = MemberTurn(
 )
 DONE = replace(
     ROW,
-    outcome=Outcome.DEFRAGMENTED,
+    outcome=MemberOutcome.DEFRAGMENTED,
     message="240Mi reclaimable; done in 2.4 s",
     db_size_after=240 << 20,
     reclaimed_bytes=240 << 20,
@@ -70,7 +70,9 @@ DONE = replace(
         (
             replace(
                 TURN,
-                row=replace(ROW, outcome=Outcome.FAILED, reason="RPCTimeout", message="no answer"),
+                row=replace(
+                    ROW, outcome=MemberOutcome.FAILED, reason="RPCTimeout", message="no answer"
+                ),
             ),
             "etcd-1: Failed, RPCTimeout: no answer",
         ),
@@ -96,10 +98,10 @@ def test_each_turn_is_told_with_its_sizes_and_what_comes_next(
 
 def test_events_are_told_once_and_warnings_are_marked(capsys: pytest.CaptureFixture[str]) -> None:
     run = run_of()
-    run.event(Severity.NORMAL, "LeadershipTransferred", "leadership moved")
-    run.event(Severity.WARNING, "DefragDeferred", "etcd-2 is away")
-    run.event(Severity.NORMAL, "MemberDefragmented", "its turn says so already")
-    run.event(Severity.NORMAL, "Complete", "the result says so")
+    run.event(EventSeverity.NORMAL, "LeadershipTransferred", "leadership moved")
+    run.event(EventSeverity.WARNING, "DefragDeferred", "etcd-2 is away")
+    run.event(EventSeverity.NORMAL, "MemberDefragmented", "its turn says so already")
+    run.event(EventSeverity.NORMAL, "Complete", "the result says so")
     assert capsys.readouterr().err.splitlines() == ["leadership moved", "warning: etcd-2 is away"]
 
 
@@ -307,6 +309,6 @@ def test_a_run_that_does_not_let_go_is_left_all_the_same() -> None:
 async def test_the_wait_for_a_compaction_is_told_once(capsys):
     run = run_of()
     await run.record(RunState(reason="Compacting", message="a compacts"))
-    run.event(Severity.WARNING, "DefragDeferred", "Compacting: a compacts")
+    run.event(EventSeverity.WARNING, "DefragDeferred", "Compacting: a compacts")
     run._progress.tick()
     assert capsys.readouterr().err == "waiting: a compacts\n"

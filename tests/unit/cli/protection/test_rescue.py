@@ -13,7 +13,7 @@ from typing import Any
 
 import pytest
 
-from etcdmaint.api.vocabulary import Outcome, Phase
+from etcdmaint.api.vocabulary import MemberOutcome, RunPhase
 from etcdmaint.cli.commands.rescue import _finish, _not_armed
 from etcdmaint.cli.protection.rescue_report import refused, result_of, show_plan
 from etcdmaint.cli.source import scanning, storage_prefix
@@ -112,16 +112,16 @@ def test_a_terminal_is_told_the_alarm_once_and_the_members_only_if_one_is_specia
 ):
     monkeypatch.setattr("sys.stdout.isatty", lambda: True)
     rows = (
-        MemberRow(name="a", member_id=1, outcome=Outcome.DEFRAGMENTED),
+        MemberRow(name="a", member_id=1, outcome=MemberOutcome.DEFRAGMENTED),
         MemberRow(
             name="b",
             member_id=2,
-            outcome=Outcome.SKIPPED if reason else Outcome.DEFRAGMENTED,
+            outcome=MemberOutcome.SKIPPED if reason else MemberOutcome.DEFRAGMENTED,
             reason=reason,
         ),
     )
     state = RunState(
-        phase=Phase.COMPLETE,
+        phase=RunPhase.COMPLETE,
         message="The sum",
         rows=rows,
         notes=(note, RunNote(NoteReason.OTHER, "A warning")),

@@ -11,7 +11,7 @@ import pytest
 import yaml
 
 from etcdmaint.compression import frame
-from etcdmaint.files import MOST_OF_A_VALUE
+from etcdmaint.files import MAX_VALUE_BYTES
 from tests.fuzz.mutation import sealed
 from tests.unit.cli.decoding import CONFIG, KEY, Storage
 from tests.unit.cli.decoding import config as config
@@ -267,7 +267,7 @@ def test_what_is_too_large_is_refused(storage: Storage) -> None:
     said = storage("encode", "--frame", stdin=b"k" * (frame.MAX_PLAINTEXT_BYTES + 1))
     assert said.code == 2
     assert str(frame.MAX_PLAINTEXT_BYTES) in said.err
-    said = storage("decode", stdin=bytes(MOST_OF_A_VALUE + 1))
+    said = storage("decode", stdin=bytes(MAX_VALUE_BYTES + 1))
     assert said.code == 2
     assert "standard input: is larger than 16 MiB" in said.err
 

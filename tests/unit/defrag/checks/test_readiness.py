@@ -6,7 +6,7 @@ from unittest.mock import AsyncMock, Mock
 
 import pytest
 
-from etcdmaint.api.vocabulary import Outcome, Role
+from etcdmaint.api.vocabulary import MemberOutcome, MemberRole
 from etcdmaint.defrag.checks.checklist import READY
 from etcdmaint.defrag.checks.context import Candidate, run_checks
 from etcdmaint.defrag.cluster.inputs import MemberInputs, TransferInputs
@@ -34,7 +34,7 @@ async def watch(lease=YOUNG, renewed_after=math.inf, stopped=False, **moment):
     it = Candidate(lock, turns=None)
     it.leadership.observe = observe
     it.compactions.wait_left = AsyncMock(return_value=None)
-    it.seen, it.row = with_status(1), Mock(outcome=Outcome.PENDING, role=Role.LEADER)
+    it.seen, it.row = with_status(1), Mock(outcome=MemberOutcome.PENDING, role=MemberRole.LEADER)
     result = await run_checks(READY, it)
     return action_of(result), result.reason, round(now())
 

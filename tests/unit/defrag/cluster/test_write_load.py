@@ -5,7 +5,7 @@ from dataclasses import replace
 
 import pytest
 
-from etcdmaint.api.vocabulary import Phase
+from etcdmaint.api.vocabulary import RunPhase
 from etcdmaint.defrag.admission import RunQueue
 from etcdmaint.defrag.rule import Rule
 from etcdmaint.defrag.runner import Sweep
@@ -50,19 +50,19 @@ def play(*, rate=0, burst=(0, 0), until=600, nospace=False, notes=None, waits_un
 @pytest.mark.parametrize("flag", [{"waits_for_room": True}, {"waits_until": 9999}])
 def test_a_run_of_a_policy_or_a_migration_waits_for_the_end_of_a_burst_without_the_lock(flag):
     state, began, waits = play(burst=(0, 600), **flag)
-    assert (state.defragmented, waits) == (3, {(Phase.PENDING, "WriteBurst")})
+    assert (state.defragmented, waits) == (3, {(RunPhase.PENDING, "WriteBurst")})
     assert 600 <= began[0] < 620
 
 
 def test_a_person_can_end_the_wait_of_a_migration_whose_burst_lasts():
     state, began, waits = play(burst=(0, 9999), waits_until=300)
-    assert (state.defragmented, waits) == (3, {(Phase.PENDING, "WriteBurst")})
+    assert (state.defragmented, waits) == (3, {(RunPhase.PENDING, "WriteBurst")})
     assert 300 <= began[0] < 320
 
 
 def test_it_begins_no_further_member_once_a_burst_has_begun():
     state, began, waits = play(burst=(10, 600), waits_for_room=True)
-    assert (state.defragmented, waits) == (3, {(Phase.RUNNING, "WriteBurst")})
+    assert (state.defragmented, waits) == (3, {(RunPhase.RUNNING, "WriteBurst")})
     assert began[0] < 10 < 600 <= began[1]
 
 
@@ -85,7 +85,7 @@ def test_it_waits_while_the_writes_of_a_minute_do_not_fit(rate, waited):
 )
 def test_it_does_not_wait_if_etcd_is_full_or_no_member_would_be_touched(scene):
     state, _, waits = play(rate=100, burst=(0, 600), waits_for_room=True, **scene)
-    assert (state.phase, waits) == (Phase.COMPLETE, set())
+    assert (state.phase, waits) == (RunPhase.COMPLETE, set())
 
 
 @pytest.mark.parametrize("load", [{"rate": 16}, {"burst": (0, 600)}, {}])
@@ -109,7 +109,7 @@ def test_a_persons_run_goes_past_a_policys_run_that_waits_between_two_members():
         own = await person.sweep(queue=queue, name="a/own", uid="own", created="2").run()
         assert (own.state.defragmented, now() < 200) == (2, True)
         state = (await waiting).state
-        assert (state.phase, state.defragmented) == (Phase.COMPLETE, 1)
+        assert (state.phase, state.defragmented) == (RunPhase.COMPLETE, 1)
 
     timeless(main())
 

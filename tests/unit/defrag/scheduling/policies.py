@@ -10,7 +10,7 @@ from etcdmaint.api.conditions import Condition, set_conditions
 from etcdmaint.api.connection import ConnectionMember
 from etcdmaint.api.defrag_policy import EtcdDefragPolicy, EtcdDefragPolicyStatus, WhenSpec
 from etcdmaint.api.fields import format_time
-from etcdmaint.api.vocabulary import Phase, PolicyResult, Role
+from etcdmaint.api.vocabulary import MemberRole, PolicyResult, RunPhase
 from etcdmaint.defrag.scheduling.decision import decide
 from etcdmaint.defrag.scheduling.policy_record import Attempt, NewRun, OwnRun, Sample, Situation
 
@@ -25,7 +25,7 @@ def measured(
     """One measurement of one voter; sizes in MiB."""
     member = ConnectionMember(
         member_id=1,
-        role=Role.LEADER,
+        role=MemberRole.LEADER,
         db_size=db * MIB,
         db_size_in_use=used * MIB,
         quota=quota * MIB,
@@ -67,7 +67,7 @@ class World:
     @property
     def status(self) -> EtcdDefragPolicyStatus:
         """As it stands in the object."""
-        return EtcdDefragPolicyStatus.of(self.obj)
+        return EtcdDefragPolicyStatus.from_object(self.obj)
 
     @property
     def spec_when(self) -> WhenSpec:
@@ -159,7 +159,7 @@ class World:
             runs=[
                 OwnRun(
                     name=name,
-                    phase=Phase(run.get("status", {}).get("phase", "")),
+                    phase=RunPhase(run.get("status", {}).get("phase", "")),
                     ended=run.get("status", {}).get("completedAt", ""),
                     obj=run,
                 )

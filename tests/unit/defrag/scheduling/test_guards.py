@@ -8,7 +8,7 @@ import pytest
 from etcdmaint.api.conditions import Condition
 from etcdmaint.api.defrag_policy import EtcdDefragPolicy, EtcdDefragPolicyStatus
 from etcdmaint.api.fields import format_time
-from etcdmaint.api.vocabulary import Cause, Phase, PolicyResult, Role
+from etcdmaint.api.vocabulary import MemberRole, PolicyResult, RunCause, RunPhase
 from etcdmaint.defrag.scheduling.decision import decide
 from etcdmaint.defrag.scheduling.policy_record import Attempt, NewRun, OwnRun, Situation
 from tests.unit.defrag.scheduling.policies import MIB, START, World, measured
@@ -23,18 +23,21 @@ def ago(minutes):
     return format_time(NOW - timedelta(minutes=minutes))
 
 
-def samples(*others, db=1900, used=1000, role=Role.LEADER, **fields):
+def samples(*others, db=1900, used=1000, role=MemberRole.LEADER, **fields):
     """Two equal measurements. `others` are further members, by what differs from the first."""
     sample = measured(NOW, db=db, used=used)
-    changes = {"role": role}, *({"member_id": 2, "role": Role.FOLLOWER} | each for each in others)
+    changes = (
+        {"role": role},
+        *({"member_id": 2, "role": MemberRole.FOLLOWER} | each for each in others),
+    )
     members = tuple(sample.members[0].model_copy(update=each) for each in changes)
     return [replace(sample, members=members, **fields)] * 2
 
 
 def run(phase, name="a", *, dry=False, ended=1, members=()):
-    end = ago(ended) if Phase(phase).terminal else ""
+    end = ago(ended) if RunPhase(phase).is_terminal else ""
     status = {"phase": phase, "completedAt": end or None, "members": members}
-    return OwnRun(name, Phase(phase), end, {"spec": {"dryRun": dry}, "status": status})
+    return OwnRun(name, RunPhase(phase), end, {"spec": {"dryRun": dry}, "status": status})
 
 
 def last(cause, phase="Complete", **fields):
@@ -76,12 +79,12 @@ def test_a_policy_with_nothing_due_says_nothing_of_places():
     assert "place" not in decided(samples=(), room=False).conditions["Active"].message
 
 
-FAILED = last(Cause.SCHEDULE, "Failed") | {"failures": 1}
-TOO_FULL = last(Cause.NO_SPACE) | {"awaitsFreeSpace": True}
+FAILED = last(RunCause.SCHEDULE, "Failed") | {"failures": 1}
+TOO_FULL = last(RunCause.NO_SPACE) | {"awaitsFreeSpace": True}
 BESIDE_A_RUN = {"samples": samples(no_space=True), "runs": [run("Pending")]}
 CREATES = {
     "etcd is full beside a paused run": BESIDE_A_RUN
-    | {"only_paused": True, "status": last(Cause.SCHEDULE, "Pending")},
+    | {"only_paused": True, "status": last(RunCause.SCHEDULE, "Pending")},
     "the member was defragmented long ago": {
         "status": {"members": [{"memberID": ONE, "defragmentedAt": ago(9999)}]}
     },
@@ -91,7 +94,7 @@ CREATES = {
             {"quota": None, "db_size": 900 * MIB, "db_size_in_use": 900 * MIB}, no_space=True
         ),
     },
-    "the last run has succeeded": {"status": last(Cause.SCHEDULE)},
+    "the last run has succeeded": {"status": last(RunCause.SCHEDULE)},
     "a share is exceeded": {},
     "another member was just defragmented": {
         "status": {"members": [{"memberID": TWO, "defragmentedAt": ago(1)}]}
@@ -102,7 +105,7 @@ CREATES = {
 WAITS = {
     "etcd is full beside a run": BESIDE_A_RUN,
     "the paused run was made for NOSPACE": BESIDE_A_RUN
-    | {"only_paused": True, "status": last(Cause.NO_SPACE, "Pending")},
+    | {"only_paused": True, "status": last(RunCause.NO_SPACE, "Pending")},
     "it has only a schedule": {"spec": {"when": None, "schedule": {"cron": "@daily"}}},
     "an earlier release has skipped the leader": {
         "status": {"skippedLeader": {"memberID": ONE, "skippedAt": ago(50), "dbSize": 1900 * MIB}}
@@ -110,12 +113,12 @@ WAITS = {
     "its own run is not over": {"runs": [run("Running"), run("Complete", "b")]},
     "the cluster is not healthy": {"samples": samples(healthy=False)},
     "there is one measurement": {"samples": samples()[:1]},
-    "the member is a learner": {"samples": samples(role=Role.LEARNER)},
+    "the member is a learner": {"samples": samples(role=MemberRole.LEARNER)},
     "the member did not answer": {"samples": samples(role=None)},
     "the operator has no place": {"room": False},
     "the last run has failed": {"status": FAILED},
     "the measurements are older than the last run": {
-        "status": last(Cause.SCHEDULE, completedAt=ago(0))
+        "status": last(RunCause.SCHEDULE, completedAt=ago(0))
     },
     "NOSPACE is no trigger": {
         "spec": {"when": {"noSpace": False, "quotaUsageAbove": "99%"}},
@@ -123,7 +126,7 @@ WAITS = {
     },
     "a learner would keep the alarm": {
         "status": TOO_FULL,
-        "samples": samples({"role": Role.LEARNER}, no_space=True),
+        "samples": samples({"role": MemberRole.LEARNER}, no_space=True),
     },
     "no size shows that space was freed": {
         "status": TOO_FULL,
@@ -184,13 +187,13 @@ def test_an_edit_forgets_unsuccessful_ticks_and_a_failed_run_does_not(generation
 
 
 def test_an_alarm_that_was_measured_before_a_run_ended_does_not_count_against_it():
-    status = last(Cause.NO_SPACE, completedAt=ago(0))
+    status = last(RunCause.NO_SPACE, completedAt=ago(0))
     assert decided(None, status, samples=samples(no_space=True)).status.failures is None
 
 
 def test_each_share_is_judged_by_its_own_measure():
     spec = {"when": {"quotaUsageAbove": "99%", "fragmentationAbove": "40%"}}
-    assert decided(spec).run.cause is Cause.FRAGMENTATION
+    assert decided(spec).run.cause is RunCause.FRAGMENTATION
 
 
 def test_a_run_counts_after_its_condition_was_removed():
@@ -199,8 +202,8 @@ def test_a_run_counts_after_its_condition_was_removed():
 
 
 def test_a_tick_comes_before_a_condition():
-    assert decided(HOURLY).run.cause is Cause.SCHEDULE
-    assert decided(HOURLY, FAILED).told.run.cause is Cause.SCHEDULE
+    assert decided(HOURLY).run.cause is RunCause.SCHEDULE
+    assert decided(HOURLY, FAILED).told.run.cause is RunCause.SCHEDULE
     assert decided(HOURLY, {"nextScheduleTime": ago(60)}, room=False).waits == START
 
 
@@ -242,7 +245,7 @@ def row(outcome="Skipped", **fields):
 SHRUNK = row("Defragmented", name="n", memberID=TWO, dbSizeAfter=MIB)
 
 
-def after(finished, cause=Cause.QUOTA_USAGE, spec=None, **status):
+def after(finished, cause=RunCause.QUOTA_USAGE, spec=None, **status):
     before = last(cause, "Pending") | {"failures": 3, "active": [{"name": finished.name}]}
     return decided(spec, before | status, runs=[finished], samples=()).status
 
@@ -250,14 +253,14 @@ def after(finished, cause=Cause.QUOTA_USAGE, spec=None, **status):
 @pytest.mark.parametrize(
     ("finished", "cause", "failures"),
     [
-        (run("Complete", members=[SHRUNK, row()]), Cause.QUOTA_USAGE, 4),
-        (run("Complete", members=[SHRUNK, row(role="learner")]), Cause.QUOTA_USAGE, None),
-        (run("Complete", members=[row(reason="ExpiringKeys")]), Cause.QUOTA_USAGE, None),
-        (run("Complete", members=[row(reason="ExpiringKeys")], dry=True), Cause.QUOTA_USAGE, 4),
-        (run("Complete", "of a tick"), Cause.QUOTA_USAGE, None),
-        (run("Complete"), Cause.SCHEDULE, None),
-        (run("Complete", dry=True), Cause.SCHEDULE, 3),
-        (run("Complete"), Cause.NO_SPACE, 3),
+        (run("Complete", members=[SHRUNK, row()]), RunCause.QUOTA_USAGE, 4),
+        (run("Complete", members=[SHRUNK, row(role="learner")]), RunCause.QUOTA_USAGE, None),
+        (run("Complete", members=[row(reason="ExpiringKeys")]), RunCause.QUOTA_USAGE, None),
+        (run("Complete", members=[row(reason="ExpiringKeys")], dry=True), RunCause.QUOTA_USAGE, 4),
+        (run("Complete", "of a tick"), RunCause.QUOTA_USAGE, None),
+        (run("Complete"), RunCause.SCHEDULE, None),
+        (run("Complete", dry=True), RunCause.SCHEDULE, 3),
+        (run("Complete"), RunCause.NO_SPACE, 3),
     ],
 )
 def test_only_a_run_that_has_helped_ends_the_back_off(finished, cause, failures):
@@ -277,10 +280,10 @@ def test_a_triggered_run_counts_the_same_if_a_tick_has_created_another_since(
     members, failures, reason, is_overtaken
 ):
     runs = [run("Complete", "nightly-when-1", members=members)]
-    before = last(Cause.QUOTA_USAGE, "Pending", name=runs[0].name)
+    before = last(RunCause.QUOTA_USAGE, "Pending", name=runs[0].name)
     if is_overtaken:
         runs.append(run("Pending", TICK))
-        before = last(Cause.SCHEDULE, "Pending", name=TICK)
+        before = last(RunCause.SCHEDULE, "Pending", name=TICK)
     before |= {"failures": 3, "active": [{"name": each.name} for each in runs]}
     status = decided({"concurrencyPolicy": "Allow"}, before, runs=runs, samples=()).status
     assert (status.failures, status.last_run.reason) == (failures, reason)
@@ -310,7 +313,7 @@ def test_only_the_same_leader_is_skipped_for_twice_as_long(member, minutes):
 def test_the_low_of_a_skipped_leader_is_its_own():
     status = {"skippedLeader": {"memberID": ONE, "skippedAt": ago(50), "dbSize": 1}}
     attempt = Attempt(
-        NewRun(name="a", cause=Cause.QUOTA_USAGE, shares={}), PolicyResult.CREATED, ""
+        NewRun(name="a", cause=RunCause.QUOTA_USAGE, shares={}), PolicyResult.CREATED, ""
     )
     for seen, low in ((samples({"db_size_in_use": 1}), 1000 * MIB), ((), None)):
         assert (

@@ -11,7 +11,7 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from etcdmaint.api.conditions import Condition
-from etcdmaint.api.vocabulary import Cause, PolicyResult
+from etcdmaint.api.vocabulary import PolicyResult, RunCause
 from tests.unit.defrag.scheduling.policies import NIGHTLY, START, World
 
 DAY = 86400
@@ -298,7 +298,7 @@ def test_a_month_with_outages_edits_and_wrong_clocks(data: st.DataObject) -> Non
         assert due > world.now
     ticks = [run.tick for run in world.made]
     assert len(set(ticks)) == len(ticks)
-    assert {run.cause for run in world.made} <= {Cause.SCHEDULE}
+    assert {run.cause for run in world.made} <= {RunCause.SCHEDULE}
 
 
 def test_the_ticks_since_the_last_success_are_counted() -> None:

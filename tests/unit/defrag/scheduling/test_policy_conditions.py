@@ -12,7 +12,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from etcdmaint.api.fields import format_time
-from etcdmaint.api.vocabulary import Cause, PolicyResult, Role
+from etcdmaint.api.vocabulary import MemberRole, PolicyResult, RunCause
 from etcdmaint.defrag.rule import MemberSizes
 from etcdmaint.defrag.scheduling.policy_record import exceeds_share
 from tests.unit.defrag.scheduling.policies import MIB, World, measured
@@ -49,7 +49,7 @@ def test_a_share_counts_when_two_measurements_in_a_row_exceed_it() -> None:
     look(world, db=1000, used=500)
     (run,) = world.made
     assert (run.cause, run.shares, run.tick) == (
-        Cause.FRAGMENTATION,
+        RunCause.FRAGMENTATION,
         {"fragmentationAbove": "45%"},
         None,
     )
@@ -64,14 +64,14 @@ def test_no_run_is_made_that_would_skip_everybody() -> None:
     assert world.made == []
     for _ in range(2):
         look(world, db=1900, used=1800)
-    assert [run.cause for run in world.made] == [Cause.QUOTA_USAGE]
+    assert [run.cause for run in world.made] == [RunCause.QUOTA_USAGE]
 
 
 def test_an_armed_alarm_counts_at_once_and_the_lower_share_wins() -> None:
     world = World(when={}, rule={"quotaUsageAbove": "70%"})
     look(world, db=2048, used=2047, no_space=True)
     (run,) = world.made
-    assert (run.cause, run.shares) == (Cause.NO_SPACE, {"quotaUsageAbove": "70%"})
+    assert (run.cause, run.shares) == (RunCause.NO_SPACE, {"quotaUsageAbove": "70%"})
 
 
 def test_a_rule_for_all_members_stays_as_it_is() -> None:
@@ -188,7 +188,7 @@ def test_a_small_file_that_crosses_its_share_at_each_compaction_keeps_the_messag
 def test_empty_runs_do_not_hold_back_the_schedule():
     world = after_empty_runs(5, schedule={"cron": "0 1 * * *"})
     look(world, 3600 - world.elapsed, db=1700, used=1600)
-    assert world.made[-1].cause is Cause.SCHEDULE
+    assert world.made[-1].cause is RunCause.SCHEDULE
 
 
 @pytest.mark.parametrize("when", [FRAGMENTED, FULL])
@@ -250,8 +250,8 @@ def test_a_dry_run_proves_nothing() -> None:
 def test_a_share_is_exceeded_strictly(db: int, used: int, quota: int) -> None:
     when = World(when={**FULL, "fragmentationAbove": "45%"}).spec_when
     sizes = MemberSizes(db, used, quota)
-    assert exceeds_share(when, Cause.QUOTA_USAGE, sizes) is (db * 100 > 80 * quota)
-    assert exceeds_share(when, Cause.FRAGMENTATION, sizes) is (max(0, db - used) * 100 > 45 * db)
+    assert exceeds_share(when, RunCause.QUOTA_USAGE, sizes) is (db * 100 > 80 * quota)
+    assert exceeds_share(when, RunCause.FRAGMENTATION, sizes) is (max(0, db - used) * 100 > 45 * db)
     assert Fraction(4, 5) == when.quota_usage_above
 
 
@@ -276,7 +276,7 @@ def test_a_skipped_leader_triggers_no_run_until_something_has_changed(change):
     assert (len(world.made), world.status.failures) == (1, None)
     if change == "follows":
         (member,) = world.samples[-1].members
-        follower = member.model_copy(update={"role": Role.FOLLOWER})
+        follower = member.model_copy(update={"role": MemberRole.FOLLOWER})
         world.samples = tuple(replace(each, members=(follower,)) for each in world.samples)
         world.advance(1)
     elif change == "edited":

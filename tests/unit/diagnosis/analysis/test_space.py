@@ -5,7 +5,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from etcdmaint.api.brake import INSTALL_POLICY
+from etcdmaint.api.brake import INSTALL_POLICY_COMMAND
 from etcdmaint.diagnosis.facts import Evidence, Facts, Role, State
 from etcdmaint.etcd.reachability import Unreachable
 from etcdmaint.etcd.types import AlarmKind
@@ -74,7 +74,7 @@ RESCUE = (
     ("cause", "facts", "advised"),
     [
         (REPORTS, {}, [BRAKE]),
-        (REPORTS, {"brake_policy": False}, [INSTALL_POLICY, BRAKE]),
+        (REPORTS, {"brake_policy": False}, [INSTALL_POLICY_COMMAND, BRAKE]),
         (REPORTS, {"brake_policy": None}, []),
         (REPORTS, {"rewriting": True, "growing": (REPORTS,)}, []),
         (REPORTS, {"alarms": FULL}, [RESCUE]),

@@ -64,7 +64,7 @@ def test_the_operators_stall_fails_the_check_while_etcd_still_shows_it(
     reason, only_announced, fails
 ):
     conditions = [{"type": "Compacting", "status": "False", "reason": reason}]
-    status = EtcdConnectionStatus.of({"status": {"conditions": conditions}})
+    status = EtcdConnectionStatus.from_object({"status": {"conditions": conditions}})
     told = with_reported(facts(only_announced=only_announced), status, datetime.now(UTC))
     assert told.checks[0].has_failed is fails
 

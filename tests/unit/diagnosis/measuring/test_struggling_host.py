@@ -107,7 +107,9 @@ def status(minute):
         "reason": "LiveDataGrows",
         "message": "New jobs.",
     }
-    return EtcdConnectionStatus.of({"status": {"incidents": [incident], "conditions": [flood]}})
+    return EtcdConnectionStatus.from_object(
+        {"status": {"incidents": [incident], "conditions": [flood]}}
+    )
 
 
 def test_without_evidence_it_shows_what_the_operator_has_found(capsys):

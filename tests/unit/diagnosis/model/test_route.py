@@ -93,7 +93,7 @@ def test_a_guests_prefix_is_kept_for_commands_that_cannot_use_its_connection():
 
 def reported(facts, message, **status):
     condition = {"type": "Protected", "reason": "LiveDataGrows", "message": message}
-    status = EtcdConnectionStatus.of({"status": {"conditions": [condition], **status}})
+    status = EtcdConnectionStatus.from_object({"status": {"conditions": [condition], **status}})
     return with_reported(facts, status, datetime.now(UTC))
 
 

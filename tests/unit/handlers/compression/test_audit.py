@@ -185,7 +185,8 @@ def test_hostile_keys_and_values_make_a_status_that_can_be_written() -> None:
     assert all(len(each.resource) <= 253 for each in audit.resources)
     assert all(len(each.key_name) <= 253 for each in audit.encryption)
     assert (
-        StorageCompressionStatus.of({"status": {"lastAudit": audit.to_wire()}}).last_audit == audit
+        StorageCompressionStatus.from_object({"status": {"lastAudit": audit.to_wire()}}).last_audit
+        == audit
     )
 
 

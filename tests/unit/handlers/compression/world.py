@@ -12,7 +12,7 @@ import pytest
 
 from etcdmaint.api.compression import COMPRESSIONS, AuditStatus
 from etcdmaint.api.names import Resource
-from etcdmaint.api.vocabulary import Severity
+from etcdmaint.api.vocabulary import EventSeverity
 from etcdmaint.errors import ClusterNotFound
 from etcdmaint.etcd.endpoint import Endpoint
 from etcdmaint.etcd.target import Target
@@ -138,7 +138,7 @@ class World:
     async def a_few_rounds(self) -> None:
         await self.clock.advance(80.0)
 
-    def post(self, ref: ObjectRef, severity: Severity, reason: str, message: str) -> None:
+    def post(self, ref: ObjectRef, severity: EventSeverity, reason: str, message: str) -> None:
         self.events.append((ref.name, reason))
 
     async def find(self, namespace: str, ref: Any) -> Target:

@@ -9,7 +9,7 @@ from etcdmaint.api.compression import COMPRESSIONS
 from etcdmaint.api.connection import ETCD_CONNECTIONS
 from etcdmaint.api.defrag import ETCD_DEFRAGS
 from etcdmaint.api.defrag_policy import DEFRAG_POLICIES
-from etcdmaint.api.vocabulary import Phase
+from etcdmaint.api.vocabulary import RunPhase
 from etcdmaint.chart.other_objects import active_objects
 from etcdmaint.defrag.record import RunState
 from etcdmaint.errors import StopRequested
@@ -41,12 +41,12 @@ async def test_a_failed_discovery_never_leads_to_the_connection(answer):
 
 
 @pytest.mark.parametrize(("first", "then"), [tuple(SERVED), tuple(reversed(SERVED))])
-@pytest.mark.parametrize("phase", [Phase.PENDING, Phase.RUNNING, Phase.COMPLETE])
+@pytest.mark.parametrize("phase", [RunPhase.PENDING, RunPhase.RUNNING, RunPhase.COMPLETE])
 async def test_a_run_that_has_begun_keeps_its_cluster_through_a_restart(first, then, phase):
     api = Api()
     await (await waiting_run(api, first)).record(RunState(phase=phase))
     found = await discovering(api, SERVED[then]).resolve(await api.get(ETCD_DEFRAGS, "ns", "now"))
-    assert found[-1] == (then if phase is Phase.PENDING else first)
+    assert found[-1] == (then if phase is RunPhase.PENDING else first)
 
 
 async def test_a_waiting_run_heeds_the_connection_until_etcd_clusters_are_installed():

@@ -7,7 +7,7 @@ from typing import Any
 import pytest
 
 from etcdmaint.api.names import FINALIZER
-from etcdmaint.api.vocabulary import Phase
+from etcdmaint.api.vocabulary import RunPhase
 from etcdmaint.errors import KubeError
 from etcdmaint.handlers.defrag import controller as handler
 from etcdmaint.kube.client import Rejected
@@ -153,7 +153,7 @@ async def test_a_spec_that_cannot_be_read_ends_the_run_and_names_the_field() -> 
     house = House()
     house.put("now", "Pending", spec={"clusterRef": {"name": "etcd"}, "rule": 7})
     async with house.running():
-        assert (house.phases, house.told) == ([Phase.FAILED], [])
+        assert (house.phases, house.told) == ([RunPhase.FAILED], [])
         assert "InvalidSpec: spec.rule" in house.events[0]
 
 
@@ -218,7 +218,7 @@ async def test_a_stale_list_turns_no_finished_run_back() -> None:
     async with house.running():
         house.controller.on_update(running)
         await settle()
-        assert house.phases == [Phase.COMPLETE]
+        assert house.phases == [RunPhase.COMPLETE]
         assert house.told == ["run now", "end now"]
 
 

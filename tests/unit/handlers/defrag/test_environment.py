@@ -12,7 +12,7 @@ import pytest
 
 from etcdmaint.api.connection import ETCD_CONNECTIONS
 from etcdmaint.api.defrag import ETCD_DEFRAGS
-from etcdmaint.api.vocabulary import Phase, Severity
+from etcdmaint.api.vocabulary import EventSeverity, RunPhase
 from etcdmaint.defrag.record import RunGone, RunState
 from etcdmaint.errors import ClusterNotFound, ClusterNotReady, LeadershipLost, StopRequested
 from etcdmaint.etcd.target import Target
@@ -193,7 +193,7 @@ async def test_another_writer_of_the_status_is_another_controller(
         await around.look()
     assert isinstance(raised.value, RunGone if other else ClusterNotFound)
     with pytest.raises(RunGone) if other else nullcontext():
-        await around.record(RunState(phase=Phase.PENDING))
+        await around.record(RunState(phase=RunPhase.PENDING))
     assert len(api.writes) == (0 if other else 1)
     mine = environment(api, asked(metadata={"managedFields": [entry]}))
     assert (await mine.look()).seeds
@@ -230,7 +230,7 @@ async def test_a_fresh_lease_makes_a_new_run_for_an_etcdcluster_wait_a_minute(
 class TestTheRecord:
     """Compare and swap, and a terminal phase that is never left."""
 
-    RUNNING = RunState(phase=Phase.RUNNING, reason="Running", message="m")
+    RUNNING = RunState(phase=RunPhase.RUNNING, reason="Running", message="m")
 
     def status(self, api: Api) -> dict[str, Any]:
         return dict(api.objects["etcddefrags", "ns", "now"].get("status", {}))
@@ -246,12 +246,12 @@ class TestTheRecord:
 
     async def test_a_write_that_follows_our_own_needs_no_read(self, api: Api) -> None:
         around = environment(api, asked())
-        await around.record(RunState(phase=Phase.PENDING))
+        await around.record(RunState(phase=RunPhase.PENDING))
         api.get = None
         await around.record(self.RUNNING)
         assert self.status(api)["phase"] == "Running"
 
-    @pytest.mark.parametrize("earlier", [RunState(phase=Phase.PENDING), RUNNING])
+    @pytest.mark.parametrize("earlier", [RunState(phase=RunPhase.PENDING), RUNNING])
     @pytest.mark.parametrize("change", ["deleted", "replaced", "ended"])
     async def test_what_another_client_did_since_our_write_ends_the_run(
         self, api: Api, earlier: RunState, change: str
@@ -273,7 +273,7 @@ class TestTheRecord:
             raise Unavailable("a webhook does not answer")
 
         around = environment(api, asked())
-        await around.record(RunState(phase=Phase.PENDING))
+        await around.record(RunState(phase=RunPhase.PENDING))
         api.patch_status = fail
         with pytest.raises(Unavailable):
             await around.record(self.RUNNING)
@@ -333,7 +333,7 @@ class TestTheRecord:
 async def test_events_are_posted_in_order_and_never_in_the_way(api: Api) -> None:
     sink = EventSink(api, api.clock, instance="pod-0")  # a stand-in of its shape
     for number in range(300):
-        sink.post(REF, Severity.WARNING, "DefragDeferred", f"message {number}")
+        sink.post(REF, EventSeverity.WARNING, "DefragDeferred", f"message {number}")
     posting = asyncio.create_task(sink.run())
     await sink.flush(1.0)
     posting.cancel()
@@ -350,7 +350,7 @@ async def test_an_event_on_an_object_with_a_long_name_has_a_name_that_the_api_ta
 ) -> None:
     sink = EventSink(api, api.clock, instance="pod-0")  # a stand-in of its shape
     ref = ObjectRef(ETCD_DEFRAGS, "ns", f"{'a' * 198}-.{'b' * 20}", "uid")
-    sink.post(ref, Severity.NORMAL, "Complete", "done")
+    sink.post(ref, EventSeverity.NORMAL, "Complete", "done")
     posting = asyncio.create_task(sink.run())
     await sink.flush(1.0)
     posting.cancel()

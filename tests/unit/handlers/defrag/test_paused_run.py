@@ -7,7 +7,7 @@ import pytest
 
 from etcdmaint.api.conditions import Condition
 from etcdmaint.api.defrag import ETCD_DEFRAGS
-from etcdmaint.api.vocabulary import Phase
+from etcdmaint.api.vocabulary import RunPhase
 from etcdmaint.defrag.record import RunState
 from etcdmaint.handlers.runtime.run_status import write_state
 from tests.unit.handlers.policies import CLUSTER, World, full
@@ -18,7 +18,7 @@ def by_hand(name):
     return {"metadata": {"name": name}, "spec": {"clusterRef": reference}}
 
 
-def waits(world, run, reason="Paused", phase=Phase.RUNNING):
+def waits(world, run, reason="Paused", phase=RunPhase.RUNNING):
     status = write_state(run, RunState(phase=phase, reason=reason), world.clock.now())
     world.defrags.on_update(copy.deepcopy(world.api.put(ETCD_DEFRAGS, run | {"status": status})))
 
@@ -30,7 +30,7 @@ async def made_after(world, found):
     return len(world.api.created)
 
 
-@pytest.mark.parametrize("phase", [Phase.PENDING, Phase.RUNNING])
+@pytest.mark.parametrize("phase", [RunPhase.PENDING, RunPhase.RUNNING])
 @pytest.mark.parametrize(
     ("reasons", "made"), [(["Paused"], 1), (["WaitingForMember"], 0), (["Paused", "Running"], 0)]
 )

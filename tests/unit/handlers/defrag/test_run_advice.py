@@ -9,7 +9,7 @@ import pytest
 
 from etcdmaint.api.connection import ETCD_CONNECTIONS
 from etcdmaint.api.defrag import ETCD_DEFRAGS
-from etcdmaint.api.vocabulary import Phase
+from etcdmaint.api.vocabulary import RunPhase
 from etcdmaint.defrag.record import RunState
 from etcdmaint.defrag.rule import Rule
 from etcdmaint.etcd.target import Controllers
@@ -95,7 +95,7 @@ def test_the_leader_transfer_is_changed_where_the_run_came_from(run, source, mon
 async def test_a_fault_in_the_spec_says_once_where_to_correct_it(run, step):
     api = Api()
     recorder = environment(api, run)
-    state = RunState(phase=Phase.PENDING, reason="ClusterNotFound", message="there is none")
+    state = RunState(phase=RunPhase.PENDING, reason="ClusterNotFound", message="there is none")
     for _ in range(2):
         await recorder.record(state)
         state = read_state(await api.get(ETCD_DEFRAGS, "ns", "now"))

@@ -113,7 +113,12 @@ def test_a_member_is_not_lost_while_it_defragments_unless_it_stops():
     [
         (MemberUnreachable("refused"), 3),
         (TLSFailed("it closes the connection"), 3),
-        (why_no_list([TLSFailed("expired", observed=Unreachable.CLIENT_CERTIFICATE)] * 3), 0),
+        (
+            why_no_list(
+                [TLSFailed("expired", unreachable_reason=Unreachable.CLIENT_CERTIFICATE)] * 3
+            ),
+            0,
+        ),
         (AuthenticationFailed("no"), 0),
         (CredentialsUnavailable("no"), 0),
     ],
@@ -133,7 +138,7 @@ def test_an_absence_ends_when_the_member_is_removed():
 def test_the_next_process_goes_on_from_the_status():
     first = Night()
     first.see(DOWN)
-    stored = EtcdConnectionStatus.of(obj(replace(DOWN, absences=first.log.absences)))
+    stored = EtcdConnectionStatus.from_object(obj(replace(DOWN, absences=first.log.absences)))
     assert Night(stored.absences).see(DOWN, WELL) == ["MemberReturned"]
 
 

@@ -15,7 +15,7 @@ from datetime import timedelta
 from functools import cache
 from types import SimpleNamespace
 
-from etcdmaint.api.brake import BRAKE_POLICY, Brake
+from etcdmaint.api.brake import BRAKE_POLICY_NAME, Brake
 from etcdmaint.compression.resources import Keyspace, Location
 from etcdmaint.defrag.rule import MemberSizes
 from etcdmaint.etcd.types import Header, KeyValue, MemberStatus, RangeResult
@@ -32,7 +32,7 @@ from tests.unit.members import figures
 
 KEYS = Keyspace()
 CONNECTION = KEYS.key(Location("etcdmaint.io", "etcdconnections", "kube-system", "etcd"))
-BINDING = "admissionregistration.k8s.io", "validatingadmissionpolicybindings", "", BRAKE_POLICY
+BINDING = "admissionregistration.k8s.io", "validatingadmissionpolicybindings", "", BRAKE_POLICY_NAME
 COLUMNS = "ArriveTime, UserName, Verb, Namespace, Name, APIVersion, Resource, SubResource"
 REQUEST_SECONDS = 0.01
 
@@ -239,11 +239,11 @@ class World:
         return [brake.to_wire() for brake in self.brakes.values()]
 
     async def create(self, _resource, _namespace, body, *, dry_run=False):
-        brake = Brake.of(body)
+        brake = Brake.from_object(body)
         if brake.name in self.brakes:
             if self.time < self.lapse_until or self.now() >= brake.until:
                 raise Conflict("it exists")
-            raise Forbidden(f"Policy '{BRAKE_POLICY}' denied it: {brake.name}")
+            raise Forbidden(f"Policy '{BRAKE_POLICY_NAME}' denied it: {brake.name}")
         assert not brake.scope.lacks_user, "etcdmaint-brake-limits refuses it"
         if dry_run:
             return

@@ -9,7 +9,7 @@ from etcdmaint.api.conditions import Condition
 from etcdmaint.api.connection import ConnectionMember
 from etcdmaint.api.defrag import EtcdDefrag
 from etcdmaint.api.protection import IncidentType
-from etcdmaint.api.vocabulary import Phase
+from etcdmaint.api.vocabulary import RunPhase
 from etcdmaint.defrag.record import IN_FLIGHT, MemberRow, RunState
 from etcdmaint.errors import MemberUnreachable
 from etcdmaint.etcd.types import AlarmKind
@@ -163,7 +163,9 @@ def test_a_repeated_rescue_shows_another_etcd_for_as_long_as_that_answers(replic
     row = MemberRow(name="a", member_id=1, reason=IN_FLIGHT)
     shown = []
     for reason in "WaitingForMember", "WrongMember", "WaitingForMember":
-        replica.protector._on_run_record(RunState(phase=Phase.RUNNING, reason=reason, rows=(row,)))
+        replica.protector._on_run_record(
+            RunState(phase=RunPhase.RUNNING, reason=reason, rows=(row,))
+        )
         shown.append(replica.protected.proven.reason)
     assert shown == ["Rescuing", "WrongMember", "Rescuing"]
 

@@ -176,7 +176,7 @@ def test_the_number_of_requests_names_no_user_if_a_few_objects_have_the_bytes():
 
 
 def record(state):
-    return BrakeRecord.of(NARROW, state)
+    return BrakeRecord.from_scope(NARROW, state)
 
 
 def brake(age):

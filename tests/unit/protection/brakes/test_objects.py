@@ -5,7 +5,7 @@ from unittest.mock import AsyncMock, Mock
 
 import pytest
 
-from etcdmaint.api.brake import BRAKE_POLICY, Brake, BrakeScope
+from etcdmaint.api.brake import BRAKE_POLICY_NAME, Brake, BrakeScope
 from etcdmaint.handlers.protection.brakes import AutomaticBrakes
 from etcdmaint.kube.client import Conflict, Forbidden, Unavailable
 from etcdmaint.protection.brakes.objects import (
@@ -19,7 +19,7 @@ from tests.unit.clock import START, FakeClock
 BRAKE = Brake("shop-events", BrakeScope("events", "shop"), START)
 AUTOMATIC = replace(BRAKE, automatic=True)
 EXISTS, BUSY = Conflict("it exists"), Unavailable("busy")
-DENIED = Forbidden(f"Policy '{BRAKE_POLICY}' denied it: {BRAKE.name}")
+DENIED = Forbidden(f"Policy '{BRAKE_POLICY_NAME}' denied it: {BRAKE.name}")
 NO_RIGHT = Forbidden(f"the user may not create {BRAKE.name}")
 
 

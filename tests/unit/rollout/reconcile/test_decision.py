@@ -13,7 +13,7 @@ from etcdmaint.api.compression import (
     StorageCompressionStatus,
 )
 from etcdmaint.api.conditions import Condition
-from etcdmaint.api.vocabulary import Phase
+from etcdmaint.api.vocabulary import RunPhase
 from etcdmaint.defrag.record import RunState
 from etcdmaint.kube.client import Forbidden
 from etcdmaint.rollout.published_policy import read_version
@@ -181,7 +181,7 @@ MIGRATION_ROWS = {
     "the old revisions are still there": (
         then(REWRITTEN, Action.CHECK_COMPACTED), "Compacting WaitingForCompaction"),
     "they are gone": (then(REWRITTEN, Action.CHECK_COMPACTED, compacted=True), Action.START_DEFRAG),
-    "the EtcdDefrag runs": (REWRITTEN | {"defrag": RunState(phase=Phase.RUNNING)},
+    "the EtcdDefrag runs": (REWRITTEN | {"defrag": RunState(phase=RunPhase.RUNNING)},
                             "Defragmenting Defragmenting"),
 
     "etcd is smaller": (DEFRAGMENTED, "Complete Complete"),
@@ -193,7 +193,7 @@ MIGRATION_ROWS = {
     "the migration has failed": (READ | running("Failed"), "Failed MigrationFailed"),
     "a webhook has failed for a minute": (AT_WEBHOOK, "Failed WebhookFailed"),
     "pods are no longer served": (SCANNED | {"served": set()}, "Failed ResourceNotServed"),
-    "the EtcdDefrag has failed": (REWRITTEN | {"defrag": RunState(phase=Phase.FAILED)}, "Failed DefragFailed"),
+    "the EtcdDefrag has failed": (REWRITTEN | {"defrag": RunState(phase=RunPhase.FAILED)}, "Failed DefragFailed"),
     "objects were left": (DEFRAGMENTED | at("Defragmenting", pending=(), incomplete=("pods",)),
                           "Failed ObjectsLeft"),
     "it stays so": (LEFT, "Failed ObjectsLeft"),
@@ -244,9 +244,9 @@ def test_a_receipt_hands_the_turn_back_before_the_status_says_so(stored, receipt
 @pytest.mark.parametrize(
     ("phase", "reason", "is_passed_on"),
     [
-        (Phase.PENDING, "WriteBurst", True),
-        (Phase.RUNNING, "NoRoomForWrites", True),
-        (Phase.RUNNING, "Running", False),
+        (RunPhase.PENDING, "WriteBurst", True),
+        (RunPhase.RUNNING, "NoRoomForWrites", True),
+        (RunPhase.RUNNING, "Running", False),
     ],
 )
 def test_a_migration_says_what_its_last_defragmentation_waits_for(phase, reason, is_passed_on):
