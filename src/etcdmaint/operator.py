@@ -42,7 +42,7 @@ from etcdmaint.defrag.admission import RunQueue
 from etcdmaint.defrag.run import Timing, short_deadline_warning
 from etcdmaint.errors import LeadershipLost
 from etcdmaint.etcd.endpoint import AddressMap
-from etcdmaint.etcd.transport.handshakes import Handshakes
+from etcdmaint.etcd.transport.handshakes import PendingHandshakes
 from etcdmaint.file_limit import raise_file_limit
 from etcdmaint.handlers.clusters.cluster import ClusterController
 from etcdmaint.handlers.clusters.connection import ConnectionController
@@ -263,7 +263,7 @@ class Operator:
             clock=self._clock,
             changed=metrics.LEADER.labels(options.lease_name).set,
         )
-        self._handshakes = Handshakes()
+        self._handshakes = PendingHandshakes()
         self._build(address_map, lease_timing)
         self._heartbeat = Heartbeat(self._clock, self._note_lag)
         self.live: Checks = {"loop": self._heartbeat}

@@ -40,11 +40,11 @@ async def test_the_heap_of_an_old_member_bounds_the_log_of_a_burst(version, tmp_
             if number % 100 == 0:
                 member.gateway.delete(HOT)
     async with await connect(cluster, timeout=60) as client:
-        log = (await client.metrics(member.id)).log
+        log = (await client.metrics(member.id)).raft_log
     burst = 2000 * scene.size
-    assert log.logged == pytest.approx(burst, rel=0.05)
+    assert log.bytes_since_start == pytest.approx(burst, rel=0.05)
     # Go sets the heap's goal only at a collection, when the live data can be half of what it is later.
-    assert burst / 2 < log.at_most <= log.logged
+    assert burst / 2 < log.max_bytes_since_snapshot <= log.bytes_since_start
 
 
 @pytest.mark.soak

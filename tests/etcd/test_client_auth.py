@@ -13,7 +13,7 @@ from etcdmaint.etcd.cluster import ClusterClient
 from etcdmaint.etcd.target import Target
 from etcdmaint.etcd.transport.access import Access, Tls
 from etcdmaint.etcd.transport.cluster_memory import ClusterMemory
-from etcdmaint.etcd.transport.last_seen import LastSeen
+from etcdmaint.etcd.transport.last_seen import LastSeenMembers
 from etcdmaint.etcd.types import AlarmKind
 from tests.controlplane.etcd import EtcdCluster
 from tests.controlplane.fixtures import EtcdClusterFactory
@@ -196,7 +196,9 @@ async def test_an_address_last_seen_gets_no_password_while_an_endpoint_answers(
     async with await ClusterClient.connect(
         Target(seeds=(given,), access=access), timeout=30
     ) as cluster:
-        seen = LastSeen((given,), cluster.cluster_id, frozenset({(member.id, given), (2, old)}))
+        seen = LastSeenMembers(
+            (given,), cluster.cluster_id, frozenset({(member.id, given), (2, old)})
+        )
     access = replace(access, memory=ClusterMemory(last_seen=seen))
     async with await ClusterClient.connect(
         Target(seeds=(given,), access=access), timeout=30, observer=calls

@@ -4,7 +4,7 @@ import pytest
 
 from etcdmaint.diagnosis.facts import Facts
 from etcdmaint.diagnosis.measuring.compactor import with_roles
-from etcdmaint.etcd.cluster import voters_of
+from etcdmaint.etcd.cluster import voter_clients
 from etcdmaint.etcd.transport.access import Access, Login, Tls
 from etcdmaint.health.compacted import CompactionObserver, compacted_revision_in
 from tests.controlplane.tls import ClusterTls
@@ -24,7 +24,7 @@ async def test_reads_see_a_compaction_by_one_refusal_and_metrics_keep_it_over_a_
         member.gateway.put(b"key", b"x")
     witness = CompactionObserver()
     async with await connect(cluster) as client:
-        ((member_id, voter),) = voters_of(client).items()
+        ((member_id, voter),) = voter_clients(client).items()
         assert compacted_revision_in([await client.metrics(member_id)]) == 0
         await witness.poll(voter, KEY, 10, 0.0)
         assert (witness.seen.revision, rpcs(member, "Range", "OutOfRange")) == (0, 0)
@@ -38,7 +38,7 @@ async def test_reads_see_a_compaction_by_one_refusal_and_metrics_keep_it_over_a_
     cluster.wait_healthy()
     async with await connect(cluster) as client:
         page = await client.metrics(member_id)
-        assert (compacted_revision_in([page]), page.last_compaction) == (7, None)
+        assert (compacted_revision_in([page]), page.last_compaction_unix_time) == (7, None)
 
 
 @releases
@@ -51,7 +51,7 @@ async def test_only_a_client_of_an_etcd_with_users_may_lack_the_role_root(
     async def roles(login=None, *, metrics=True, kubernetes=True):
         access = Access(tls=Tls(ca=tls.ca_file.read_bytes()), login=login)
         async with await connect(cluster, access) as client:
-            ((member_id, voter),) = voters_of(client).items()
+            ((member_id, voter),) = voter_clients(client).items()
             page = await client.metrics(member_id) if metrics else None
             facts = Facts(members=(), majority=True, kubernetes=kubernetes)
             facts = await with_roles(facts, voter, page)

@@ -16,7 +16,7 @@ from statistics import median_low
 import pytest
 
 from etcdmaint.errors import InvalidInput
-from etcdmaint.etcd.snapshot.bolt import PAGE, _fnv, meta_pages
+from etcdmaint.etcd.snapshot.bolt import PAGE_HEADER, _fnv, meta_pages
 from etcdmaint.etcd.snapshot.database_file import DatabaseFile
 from etcdmaint.etcd.types import AlarmKind, KeyValue
 from tests.controlplane import build
@@ -43,8 +43,8 @@ class Files:
     snapshot: Path
     keys: dict[bytes, tuple[int, int, bytes]]
     revision: int
-    in_use: int
-    compacted: int
+    bytes_in_use: int
+    compacted_revision: int
 
 
 @pytest.fixture(scope="module", params=["3.7", "3.6", "3.5"])
@@ -124,7 +124,7 @@ def test_a_file_holds_what_its_etcd_said(files: Files, name: str) -> None:
     assert len(hot) == 30, "29 old values and a deletion"
     assert [entry.version for entry in hot] == [*range(8, 0, -1), 0, *range(21, 0, -1)]
     # What a member counts as in use includes its other buckets.
-    assert 0 <= files.in_use - file.in_use < 100_000
+    assert 0 <= files.bytes_in_use - file.bytes_in_use < 100_000
     newest = max(entry.mod_revision for entry in (*current.values(), *old))
     assert newest == files.revision
 
@@ -136,7 +136,7 @@ def test_a_prefix_selects_from_what_a_whole_reading_gives(files: Files, prefix) 
     current, old, _ = read(files.snapshot)
     with DatabaseFile.open(files.snapshot) as file:
         found = list(file.revisions(prefix))
-        assert (file.newest, file.damage()) == (files.revision, "")
+        assert (file.newest_revision, file.damage()) == (files.revision, "")
     for part, whole in enumerate((current.values(), old)):
         expected = [entry for entry in whole if entry.key.startswith(prefix)]
         assert [entry for some in found for entry in some[part]] == expected
@@ -152,7 +152,7 @@ def test_etcdutl_finds_the_same_revision_and_size(files: Files) -> None:
     with DatabaseFile.open(files.snapshot) as file:
         assert found["revision"] == files.revision
         assert abs(found["totalSize"] - file.size) <= 32
-        assert (file.compacted(), file.damage()) == (files.compacted, "")
+        assert (file.compacted_revision(), file.damage()) == (files.compacted_revision, "")
 
 
 def test_a_restored_file_is_at_the_revision_that_it_was_restored_for(
@@ -165,7 +165,7 @@ def test_a_restored_file_is_at_the_revision_that_it_was_restored_for(
     current, old, file = read(tmp_path / "etcd/member/snap/db")
     assert current.keys() == files.keys.keys()
     assert all(entry.key for entry in old)
-    assert (file.newest, file.fault()) == (files.revision + 1_000_000, "")
+    assert (file.newest_revision, file.fault()) == (files.revision + 1_000_000, "")
 
 
 def test_a_lost_first_page_and_a_page_in_the_place_of_another_are_told(
@@ -350,7 +350,7 @@ def test_a_list_of_free_pages_is_judged_as_etcdutl_does(files, tmp_path, monkeyp
     """Today's etcd writes no such list on Linux, so one is added: of the pages that nothing reads."""
     data, pread = bytearray(files.snapshot.read_bytes()[:-32]), os.pread
     meta = max(meta_pages(lambda size, at: data[at : at + size]))
-    size, free = meta.page_size, set(range(2, meta.end))
+    size, free = meta.page_size, set(range(2, meta.page_count))
 
     def recording(descriptor, length, at):
         free.difference_update(range(at // size, (at + length) // size))
@@ -362,9 +362,9 @@ def test_a_list_of_free_pages_is_judged_as_etcdutl_does(files, tmp_path, monkeyp
         assert file.damage() == ""
     listed = {"long": [len(free)], "twice": [min(free)]}.get(form, []) + sorted(free)
     count = 0xFFFF if form == "long" else len(listed)
-    header = PAGE.pack(meta.end, 2 if form == "leaf" else 16, count, 7)
+    header = PAGE_HEADER.pack(meta.page_count, 2 if form == "leaf" else 16, count, 7)
     data += (header + struct.pack(f"<{len(listed)}Q", *listed)).ljust(8 * size, b"\0")
-    struct.pack_into("<2Q", data, 48, meta.end, meta.end + 8)
+    struct.pack_into("<2Q", data, 48, meta.page_count, meta.page_count + 8)
     struct.pack_into("<Q", data, 72, _fnv(data[16:72]))
     path.write_bytes(data)
     command = [build.program("etcdutl"), "snapshot", "status", path]

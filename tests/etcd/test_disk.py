@@ -39,8 +39,8 @@ def test_a_directory_counts_only_for_the_member_that_runs_on_it(
     status = status_of(cluster)
     assert disks.measure(replace(status, db_size=50 * MIB)) is None
     found = disks.measure(status)
-    assert found.free > 0
-    assert found.wal > MIB
+    assert found.free_bytes > 0
+    assert found.wal_bytes > MIB
     for other in ("member_id", "cluster_id"):
         assert disks.measure(replace(status, header=replace(status.header, **{other: 7}))) is None
     assert LocalDisks(tmp_path / "no proc").measure(status) is None

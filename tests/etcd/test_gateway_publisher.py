@@ -22,7 +22,7 @@ from etcdmaint.compression.gateway_policy import (
 from etcdmaint.compression.policy_file import REQUEST_HEADROOM_BYTES
 from etcdmaint.errors import LeaseNotFound, PermissionDenied, RPCTimeout
 from etcdmaint.etcd.client import MemberClient
-from etcdmaint.etcd.cluster import ClusterClient, voters_of
+from etcdmaint.etcd.cluster import ClusterClient, voter_clients
 from etcdmaint.handlers.compression.gateway import GatewayPublisher
 from etcdmaint.kube.api_servers.gateway_routes import Routes
 from etcdmaint.kube.client import Forbidden, KubeApi
@@ -173,7 +173,7 @@ async def test_each_policy_has_a_fresh_lease_that_does_not_expire_and_none_is_le
 ):
     """Also one that an earlier release wrote with a lease of an hour."""
     publisher = Publisher(monkeypatch)
-    (member,), key = voters_of(client).values(), policy_key(publisher.prefix)
+    (member,), key = voter_clients(client).values(), policy_key(publisher.prefix)
     await publisher.publish(client, "configmaps")
     leases = [(await member.lease_grant(3600))[0]]
     await member.put(key, publisher.stored(etcd), lease=leases[0])
@@ -248,7 +248,7 @@ async def test_a_gateway_that_follows_at_once_is_not_called_late(
     publisher = Publisher(monkeypatch)
     _, status = await publisher.publish(client)
     publisher.record(etcd, "a", status.policy_revision or 0)
-    (member,) = voters_of(client).values()
+    (member,) = voter_clients(client).values()
 
     async def follow(_: float) -> None:
         policy = (await member.range(policy_key(publisher.prefix))).kvs[0]

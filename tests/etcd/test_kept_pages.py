@@ -45,16 +45,16 @@ async def test_a_kept_connection_hides_no_change_of_its_member(
 
         await freeze(member)
         assert await read(0.3) is None
-        assert member_id in access.memory.readable_pages
+        assert member_id in access.memory.metrics_endpoints
         member.resume()
         assert await read()
 
         assert kept()
         member.kill()
         member.start()
-        assert (await read()).process_start > first.process_start
+        assert (await read()).process_start_unix_time > first.process_start_unix_time
 
         assert kept()
         member.stop()
         assert await read() is None
-        assert member_id not in access.memory.readable_pages
+        assert member_id not in access.memory.metrics_endpoints

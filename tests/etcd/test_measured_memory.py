@@ -81,6 +81,6 @@ def test_the_log_is_measured_from_the_last_raft_snapshot(etcd_cluster_factory, v
     for _ in range(60):
         member.gateway.put(b"large", b"x" * MIB)
     log = measure(cluster).measure_log()
-    assert 60 * MIB < log.since_snapshot < 60.1 * MIB
-    assert 70 * MIB < log.for_followers < 70.1 * MIB
+    assert 60 * MIB < log.bytes_since_snapshot < 60.1 * MIB
+    assert 70 * MIB < log.bytes_for_followers < 70.1 * MIB
     assert log.purged_entries == 0

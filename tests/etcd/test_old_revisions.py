@@ -11,7 +11,7 @@ import pytest
 from etcdmaint.compression.resources import Keyspace
 from etcdmaint.diagnosis.facts import Facts
 from etcdmaint.diagnosis.measuring.contents import ContentsReader
-from etcdmaint.etcd.link import Link
+from etcdmaint.etcd.link import RequestPipeline
 from etcdmaint.etcd.types import DeleteOp, PutOp
 from etcdmaint.storage.object_reader import ObjectReader
 from tests.workloads import MIB, SHAPES, Workload, Writer, drawn
@@ -81,7 +81,7 @@ async def examine(cluster, workload, meanwhile=None):
         member = SimpleNamespace(
             range=interrupted, watch=client.watch, lease_count=client.lease_count, read_timeout=10
         )
-        link = await Link.measured(client)
+        link = await RequestPipeline.measured(client)
         object_reader = ObjectReader(Keyspace())
         reader = ContentsReader(member, status.db_size_in_use, object_reader, HOUR, [], link)
         history = SimpleNamespace(compacted_revision=compacted, revision=status.header.revision)

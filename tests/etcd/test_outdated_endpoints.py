@@ -15,7 +15,7 @@ from etcdmaint.etcd.target import Target
 from etcdmaint.etcd.transport.access import Access
 from etcdmaint.etcd.transport.calls import MemberIdentity
 from etcdmaint.etcd.transport.cluster_memory import ClusterMemory
-from etcdmaint.etcd.transport.last_seen import LastSeen, addresses_of
+from etcdmaint.etcd.transport.last_seen import LastSeenMembers, addresses_of
 from etcdmaint.health.consistency import compare_members
 from etcdmaint.protection.rescue.dialler import RescueDialler
 from etcdmaint.storage.kube_system import read_digest
@@ -59,7 +59,9 @@ async def test_a_login_does_not_wait_for_the_address_of_a_removed_member(
         async with await ClusterClient.connect(
             Target(seeds=seeds(etcd), access=access), timeout=30
         ) as cluster:
-            seen = LastSeen((old,), cluster.cluster_id, addresses_of(cluster.members) | {(2, old)})
+            seen = LastSeenMembers(
+                (old,), cluster.cluster_id, addresses_of(cluster.members) | {(2, old)}
+            )
         access = replace(access, memory=ClusterMemory(last_seen=seen))
         await (await ClusterClient.connect(Target(seeds=(old,), access=access))).close()
         assert f"{old} was not compared" in await unchecked([old], access)
@@ -69,7 +71,7 @@ async def test_a_name_that_has_moved_is_followed_once_the_old_etcd_is_gone(etcd_
     old, new = (etcd_cluster_factory(size=1) for _ in range(2))
     relay = Relay(old.members)
     async with relay.listening() as name:
-        access = Access(memory=ClusterMemory(last_seen=LastSeen((name,))))
+        access = Access(memory=ClusterMemory(last_seen=LastSeenMembers((name,))))
         await unchecked([name], access)
         relay.members = new.members
         with pytest.raises(errors.ClusterNotHealthy, match="stop the old one first"):

@@ -93,7 +93,7 @@ def test_the_advised_commands_keep_the_owner(own):
 
 def test_the_advised_etcd_gives_the_files_back_also_below_a_folder_that_only_root_can_enter(own):
     own.folder.chmod(0o700)
-    command = filled_in(offline_commands.start('"$@"'), etcd=own.program, DIR=own.directory)
+    command = filled_in(offline_commands.start_command('"$@"'), etcd=own.program, DIR=own.directory)
     with subprocess.Popen(
         ["sh", "-c", command, "sh", *own.flags, "--force-new-cluster"],
         stderr=subprocess.PIPE,

@@ -19,7 +19,7 @@ import pytest
 from etcdmaint.compaction.manual import ManualCompaction
 from etcdmaint.errors import RevisionCompacted
 from etcdmaint.etcd.client import MemberClient
-from etcdmaint.etcd.cluster import voters_of
+from etcdmaint.etcd.cluster import voter_clients
 from etcdmaint.etcd.endpoint import Endpoint
 from etcdmaint.etcd.transport.access import Access
 from tests.controlplane.etcd import EtcdCluster
@@ -424,7 +424,7 @@ def test_a_password_goes_without_tls_only_after_consent(rescue, etcd_cluster_fac
 async def test_a_store_without_any_key_can_be_compacted(etcd_cluster_factory):
     """Leases alone can fill etcd, which then stays at revision 1."""
     async with await connect(etcd_cluster_factory()) as cluster:
-        voters = list(voters_of(cluster).values())
+        voters = list(voter_clients(cluster).values())
         await ManualCompaction(20, 20).compact(voters, 1)
         with pytest.raises(RevisionCompacted):
             await voters[0].compact(1)

@@ -82,7 +82,7 @@ def test_the_peers_of_a_member_tell_that_it_has_stopped(etcd_cluster_factory):
 
     def peers():
         with urllib.request.urlopen(f"{first.client_url}/metrics") as page:
-            return parse_metrics(page.read().decode()).peers
+            return parse_metrics(page.read().decode()).active_peer_ids
 
     ids = [each.id for each in others]
     wait_until(lambda: peers() == set(ids), "both are connected", 30)

@@ -41,7 +41,7 @@ async def test_a_paused_member_keeps_the_place_unless_it_is_known_to_have_had_me
     etcd_cluster_factory, refusing_port, monkeypatch, size, has_metrics, free, free_after_restart
 ):
     cluster = etcd_cluster_factory(size=size)
-    paused, tasks, send = [], [], MemberClient.send_prepared
+    paused, tasks, send = [], [], MemberClient.send_on_verified_channel
 
     async def pause_and_send(client, rpc, *arguments, **options):
         if rpc.method == "Defragment":
@@ -65,7 +65,7 @@ async def test_a_paused_member_keeps_the_place_unless_it_is_known_to_have_had_me
         await until(lambda: len(seen) > 3)
         return set(seen[2:])
 
-    monkeypatch.setattr(MemberClient, "send_prepared", pause_and_send)
+    monkeypatch.setattr(MemberClient, "send_on_verified_channel", pause_and_send)
     try:
         world, queue = start("1")
         await until(lambda: world.states and ADVICE in world.states[-1].message)

@@ -182,7 +182,7 @@ class _Etcd:
         return page if self.scene.metrics else None
 
     def measure_disk(self, _):
-        return MeasuredDisk(int(self.scene.disk * QUOTA) - self.file, wal=0)
+        return MeasuredDisk(int(self.scene.disk * QUOTA) - self.file, wal_bytes=0)
 
 
 async def _protect(etcd):

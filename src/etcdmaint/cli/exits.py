@@ -111,9 +111,9 @@ def sentence(error: EtcdmaintError) -> str:
     text = one_line(str(error)).rstrip(".") or error.reason
     if isinstance(error, errors.MemberUnreachable):
         # Loaded only here: a command that reads one value loads nothing of etcd.
-        from etcdmaint.etcd.reachability import Unreachable
+        from etcdmaint.etcd.reachability import UnreachableReason
 
-        if error.unreachable_reason == Unreachable.NOT_RESPONDING:
+        if error.unreachable_reason == UnreachableReason.NOT_RESPONDING:
             return f"{text}; {error_advice(error.unreachable_reason) or _NO_ANSWER}"
     for kind, advice in _ADVICE:
         if isinstance(error, kind):

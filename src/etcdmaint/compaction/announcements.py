@@ -18,7 +18,7 @@ from typing import TYPE_CHECKING, Final
 from etcdmaint.clock import Clock
 from etcdmaint.compaction.election import KEY
 from etcdmaint.errors import EtcdError
-from etcdmaint.etcd.cluster import voters_of
+from etcdmaint.etcd.cluster import voter_clients
 from etcdmaint.health.compacted import CompactionObserver, compacted_revision_in
 from etcdmaint.health.survey import METRICS_SECONDS
 
@@ -159,7 +159,7 @@ class AnnouncementTracker:
         is_overdue: bool,
     ) -> None:
         """Find out whether `wanted` is carried out, by /metrics or by a read. Raises EtcdError."""
-        voters = voters_of(cluster)
+        voters = voter_clients(cluster)
         by_metrics = await _read_metrics(cluster, list(voters), wanted.revision)
         member = list(voters.values())[self._voter_index % len(voters)]
         if by_metrics is not None:

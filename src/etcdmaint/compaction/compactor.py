@@ -31,7 +31,7 @@ from etcdmaint.compaction.election import (
 from etcdmaint.compaction.progress import Progress
 from etcdmaint.errors import EtcdError, MemberUnreachable, PermissionDenied
 from etcdmaint.etcd.client import MemberClient
-from etcdmaint.etcd.cluster import ClusterClient, ask_any, voters_of
+from etcdmaint.etcd.cluster import ClusterClient, ask_any_voter, voter_clients
 from etcdmaint.etcd.types import KeyValue, format_id
 from etcdmaint.health.consistency import RECOUNT_AFTER, MembersDiffer, require_same_data
 from etcdmaint.task_group import TaskGroup
@@ -152,7 +152,7 @@ class Compactor:
         participant = self.in_use
         cluster = participant.cluster
         try:
-            _, (kv, head) = await ask_any(cluster, read_key)
+            _, (kv, head) = await ask_any_voter(cluster, read_key)
         except PermissionDenied as error:
             # The operator then reports the denial at once, and reads the Secrets again.
             self.progress.error = error
@@ -267,7 +267,7 @@ class Compactor:
 
     def _voters(self) -> list[MemberClient]:
         """Return the voters that can be asked. Each failure puts another one first. Raises EtcdError."""
-        voters = list(voters_of(self.in_use.cluster).values())
+        voters = list(voter_clients(self.in_use.cluster).values())
         first = self._first_voter % len(voters)
         return voters[first:] + voters[:first]
 

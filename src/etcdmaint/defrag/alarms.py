@@ -216,7 +216,7 @@ async def _settle(lock: RunLock) -> bool:
         for member in with_returning.members
         if with_returning.status(member.id) is not None
     }
-    field = view.target.fields.quota
+    field = view.target.setting_names.quota
     share = lock.deps.request.disarm_below
     obstacles = list(
         _obstacles(alarms, with_returning, quotas, field, _full_size(lock, armed), share)
@@ -352,7 +352,7 @@ async def _stays_disarmed(
     record = lock.record
     timeout = lock.deps.timing.rpc_timeout
     if without_quota:
-        field = lock.view.target.fields.quota
+        field = lock.view.target.setting_names.quota
         text = f"The quota is not known, so the size of the full file stood in for it: set {field}"
         record.note(RunNote(NoteReason.OTHER, text))
     try:

@@ -10,7 +10,7 @@ from dataclasses import replace
 
 from etcdmaint.api.vocabulary import SizeSource
 from etcdmaint.defrag.rule import MemberSizes, lacking_room
-from etcdmaint.etcd.host import Size
+from etcdmaint.etcd.host import HostCapacity
 from etcdmaint.etcd.metrics import MemberMetrics
 from etcdmaint.etcd.target import Target
 from etcdmaint.etcd.types import MemberStatus
@@ -43,12 +43,14 @@ def why_copy_does_not_fit(
     volume = disk.volume if disk else None
     # A run does not go on with a stated size that even the file exceeds. A person has to correct it.
     if target.volume_size and target.volume_size < status.db_size:
-        volume = Size(target.volume_size, SizeSource.STATED)
+        volume = HostCapacity(target.volume_size, SizeSource.STATED)
     if volume:
         wal = wal_size(status, metrics, growth)
-        if not urgent and metrics and (log := metrics.log):
+        if not urgent and metrics and (log := metrics.raft_log):
             # The length of the log is an estimate. Unless the run is urgent, assume the most.
-            longest = replace(metrics, log=replace(log, length=log.at_most))
+            longest = replace(
+                metrics, raft_log=replace(log, bytes_since_snapshot=log.max_bytes_since_snapshot)
+            )
             wal = max(wal, wal_size(status, longest))
         size = max(1, volume.bytes - leftover)
         lacking = lacking_room(sizes, size, urgent=urgent, wal=wal, copy=copy)

@@ -86,6 +86,6 @@ def _why_alarm_stays(context: CheckContext, due: set[int]) -> str:
         observation.alarms,
         replace(observation, statuses=statuses | shrunk),
         {each: member_sizes(target, observation, each).quota for each in statuses},
-        quota_field=target.fields.quota,
+        quota_field=target.setting_names.quota,
         full_size=max(status.db_size for status in statuses.values()),
     )

@@ -84,7 +84,7 @@ async def find_hold(lock: RunLock, observation: Observation) -> ClusterNotReady 
         overload = await _known_overload(lock, client, observation)
     if overload is None:
         return None
-    why = describe_overload(overload, lock.view.target.fields)
+    why = describe_overload(overload, lock.view.target.setting_names)
     return ClusterNotReady(HOLD_REASON, f"etcd is left full: {why}")
 
 

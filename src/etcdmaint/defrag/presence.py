@@ -16,7 +16,7 @@ from dataclasses import replace
 from etcdmaint.clock import Clock
 from etcdmaint.defrag.duration.turn_limit import Turn
 from etcdmaint.errors import EtcdError
-from etcdmaint.etcd.reachability import Unreachable, why_unreachable
+from etcdmaint.etcd.reachability import UnreachableReason, why_unreachable
 from etcdmaint.etcd.types import MemberStatus, format_id
 from etcdmaint.health.observation import Observation
 
@@ -27,12 +27,12 @@ CUT_OFF_REMEDY = "Make it reachable, run `etcdctl defrag` on its host, or stop i
 # defragmentation, and is waited for.
 _NOT_RUNNING = frozenset(
     {
-        Unreachable.REFUSED,
-        Unreachable.CLOSED,
-        Unreachable.NO_ROUTE,
-        Unreachable.CONNECT_TIMEOUT,
-        Unreachable.NAME_NOT_RESOLVED,
-        Unreachable.POD_NOT_RUNNING,
+        UnreachableReason.REFUSED,
+        UnreachableReason.CLOSED,
+        UnreachableReason.NO_ROUTE,
+        UnreachableReason.CONNECT_TIMEOUT,
+        UnreachableReason.NAME_NOT_RESOLVED,
+        UnreachableReason.POD_NOT_RUNNING,
     }
 )
 
@@ -40,7 +40,9 @@ _NOT_RUNNING = frozenset(
 def is_running(seen: Observation, member_id: int) -> bool | None:
     """Return whether any voter has a peer connection to this member, or None if no metrics show that."""
     voter_metrics = (seen.metrics.get(member.id) for member in seen.voters)
-    peer_sets = [each.peers for each in voter_metrics if each and each.peers is not None]
+    peer_sets = [
+        each.active_peer_ids for each in voter_metrics if each and each.active_peer_ids is not None
+    ]
     return any(member_id in each for each in peer_sets) if peer_sets else None
 
 

@@ -18,8 +18,8 @@ from typing import TYPE_CHECKING, Any, TypeVar
 from etcdmaint.compaction.manual import History, read_history
 from etcdmaint.defrag.locking.lock import HeldLock, read_lock
 from etcdmaint.errors import AuthenticationRequired, EtcdError, PermissionDenied
-from etcdmaint.etcd.cluster import ClusterClient, ask_any
-from etcdmaint.etcd.reachability import Unreachable, why_unreachable
+from etcdmaint.etcd.cluster import ClusterClient, ask_any_voter
+from etcdmaint.etcd.reachability import UnreachableReason, why_unreachable
 from etcdmaint.etcd.types import AlarmKind, Member
 from etcdmaint.health.check_result import Check
 from etcdmaint.health.checks.availability import ArmedAlarm, armed_alarms
@@ -66,7 +66,7 @@ class MemberReport:
     alarms: tuple[AlarmKind, ...]
     defragmenting: bool | None
     error: str | None
-    unreachable: Unreachable | None = None
+    unreachable: UnreachableReason | None = None
     raft_index: int | None = None
     raft_applied_index: int | None = None
     reclaimable_percent: float | None = None
@@ -87,7 +87,7 @@ class MemberReport:
     @property
     def may_be_down(self) -> bool:
         """Whether it fails to answer in a way that a stopped member does."""
-        return bool(self.error) and (self.unreachable or Unreachable.UNKNOWN).may_be_down
+        return bool(self.error) and (self.unreachable or UnreachableReason.UNKNOWN).may_be_down
 
     @property
     def usage(self) -> Fraction:
@@ -175,7 +175,7 @@ async def read_summary(
     async def any_answer(question: Callable[..., Awaitable[T]]) -> T | EtcdError:
         try:
             async with asyncio.timeout(timeout):
-                return (await ask_any(cluster, lambda one: question(one, timeout=timeout)))[1]
+                return (await ask_any_voter(cluster, lambda one: question(one, timeout=timeout)))[1]
         except TimeoutError:
             return EtcdError(f"no answer within {timeout:g} s")
         except EtcdError as error:
@@ -221,7 +221,9 @@ def summarize(
     observation = survey.observation
     alarms = armed_alarms(survey.observation)
     lock_error = str(lock) if isinstance(lock, EtcdError) else None
-    compaction_times = [each.last_compaction for each in observation.metrics.values() if each]
+    compaction_times = [
+        each.last_compaction_unix_time for each in observation.metrics.values() if each
+    ]
     seconds = max((each for each in compaction_times if each), default=None)
     compacted_at = datetime.fromtimestamp(seconds, UTC) if seconds else None
     holder = None
@@ -303,7 +305,7 @@ def _member(member: Member, survey: Survey, endpoint: str | None) -> MemberRepor
         defragmenting=None if inflight is None else inflight > 0,
         error=error,
         sends_backup=bool(metrics and metrics.snapshot_streams),
-        hides_backup=bool(metrics and metrics.misses_calls),
+        hides_backup=bool(metrics and metrics.undercounts_grpc_calls),
         **figures,
     )
 

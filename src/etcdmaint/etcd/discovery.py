@@ -17,14 +17,14 @@ from etcdmaint import errors
 from etcdmaint.errors import ClusterNotHealthy, EtcdError, InvalidInput, MemberUnreachable
 from etcdmaint.etcd.client import MemberClient
 from etcdmaint.etcd.endpoint import Endpoint
-from etcdmaint.etcd.reachability import Unreachable, why_unreachable
+from etcdmaint.etcd.reachability import UnreachableReason, why_unreachable
 from etcdmaint.etcd.transport.absences import SLOW_FAILURES
 from etcdmaint.etcd.types import Member, MemberList, format_id
 from etcdmaint.task_group import TaskGroup
 
 T = TypeVar("T")
 
-ANSWERS = (
+DEFINITIVE_ERRORS = (
     errors.AuthenticationFailed,
     errors.AuthenticationRequired,
     errors.PermissionDenied,
@@ -34,19 +34,19 @@ ANSWERS = (
 
 # After these errors, the member's address has to be found again. After anything else (a timeout above all) the
 # channel stays: a Defragment may be waiting on it.
-LOST = (MemberUnreachable, errors.ConnectionLost, errors.WrongMember, errors.NotEtcd)
+ADDRESS_LOST_ERRORS = (MemberUnreachable, errors.ConnectionLost, errors.WrongMember, errors.NotEtcd)
 # Seconds in which another etcd that has taken over an address nearby usually answers.
 _MOMENT = 0.05
 
 
-async def first(
+async def first_answer(
     clients: Iterable[MemberClient],
     question: Callable[[MemberClient], Awaitable[T]],
     faults: list[EtcdError],
 ) -> tuple[MemberClient, T]:
     """Ask all clients at once, and return the first that answers, with its answer.
 
-    Each error is appended to `faults`. One of `ANSWERS` is raised at once, and the last error if all fail.
+    Each error is appended to `faults`. One of `DEFINITIVE_ERRORS` is raised at once, and the last error if all fail.
     """
 
     async def ask(client: MemberClient) -> tuple[MemberClient, T] | EtcdError:
@@ -63,7 +63,7 @@ async def first(
         tasks = [group.create_task(ask(client)) for client in clients]
         for earliest in asyncio.as_completed(tasks):
             outcome = await earliest
-            if not isinstance(outcome, EtcdError) or isinstance(outcome, ANSWERS):
+            if not isinstance(outcome, EtcdError) or isinstance(outcome, DEFINITIVE_ERRORS):
                 for task in tasks:
                     task.cancel()
                 break
@@ -105,7 +105,7 @@ async def member_lists(
             pending -= (await asyncio.wait(expected, timeout=grace))[0]
         if unexpected := pending - expected:
             pending -= (await asyncio.wait(unexpected, timeout=min(grace, _MOMENT)))[0]
-        while pending and not known_lists(_answered(tasks)):
+        while pending and not nonempty_member_lists(_answered(tasks)):
             _, pending = await asyncio.wait(pending, return_when=asyncio.FIRST_COMPLETED)
         answers = _answered(tasks)
         for task in pending:
@@ -117,20 +117,20 @@ def _answered(tasks: Mapping[MemberClient, asyncio.Task[MemberList | EtcdError]]
     return {client: task.result() for client, task in tasks.items() if task.done()}
 
 
-def known_lists(answers: MemberLists) -> dict[MemberClient, MemberList]:
+def nonempty_member_lists(answers: MemberLists) -> dict[MemberClient, MemberList]:
     """Return the answers that have members. Errors and a learner's empty list are left out."""
     return {c: a for c, a in answers.items() if isinstance(a, MemberList) and a.members}
 
 
-async def newest(answers: MemberLists, timeout: float) -> MemberList:
+async def newest_member_list(answers: MemberLists, timeout: float) -> MemberList:
     """Return the newest member list. A member that is cut off, lags or defragments may give an old one.
 
     Where they differ, whoever has applied most of the raft log is asked once more: changes of the list are
     entries of that log. It takes at most twice `timeout` (seconds) then, and no time where all agree.
     """
-    lists = known_lists(answers)
+    lists = nonempty_member_lists(answers)
     if not lists:
-        raise why_no_list(list(answers.values()))
+        raise no_member_list_error(list(answers.values()))
     if len({frozenset(answer.members) for answer in lists.values()}) == 1:
         return next(iter(lists.values()))
 
@@ -168,37 +168,43 @@ def check_one_cluster(answers: MemberLists, cluster_id: int) -> None:
             raise errors.WrongMember(
                 f"{where_seen} is now of cluster {format_id(other)}, not {format_id(cluster_id)}",
                 endpoint=where_seen,
-                unreachable_reason=Unreachable.OTHER_CLUSTER,
+                unreachable_reason=UnreachableReason.OTHER_CLUSTER,
             )
 
 
-def why_no_list(answers: Sequence[MemberList | EtcdError]) -> EtcdError:
+def no_member_list_error(answers: Sequence[MemberList | EtcdError]) -> EtcdError:
     """Return one error for the failures of all seeds. A refusal is preferred to the lack of an answer."""
     faults = [answer for answer in answers if isinstance(answer, EtcdError)]
-    refusals = [fault for fault in faults if not isinstance(fault, (*LOST, errors.RPCTimeout))]
+    refusals = [
+        fault
+        for fault in faults
+        if not isinstance(fault, (*ADDRESS_LOST_ERRORS, errors.RPCTimeout))
+    ]
     if refusals or len(faults) == 1:
         return (refusals or faults)[0]
     if not faults:
         return errors.LearnerRefused("only learners answer: name an endpoint of a voter as well")
-    error = unreachable("no endpoint answers", faults)
+    error = unreachable_error("no endpoint answers", faults)
     error.__cause__ = ExceptionGroup("the endpoints", faults)
     return error
 
 
 def endpoint_faults(error: EtcdError) -> list[EtcdError]:
-    """Return the fault of each seed behind an error of `why_no_list`."""
+    """Return the fault of each seed behind an error of `no_member_list_error`."""
     if isinstance(group := error.__cause__, ExceptionGroup):
         return [each for each in group.exceptions if isinstance(each, EtcdError)]
     return [error]
 
 
-def unreachable(what: str, faults: Sequence[Exception], endpoint: str = "") -> MemberUnreachable:
+def unreachable_error(
+    what: str, faults: Sequence[Exception], endpoint: str = ""
+) -> MemberUnreachable:
     """Return one error that names every address tried and its fault. A call's timeout becomes its cause."""
     all_tls = bool(faults) and all(isinstance(fault, errors.TLSFailed) for fault in faults)
     kind = errors.TLSFailed if all_tls else MemberUnreachable
     reasons = sorted(why_unreachable(fault) for fault in faults if isinstance(fault, EtcdError))
     # Prefer a reason that a stopped member cannot cause, such as a bad certificate: something answers there.
-    observed = min(reasons, key=lambda why: why.may_be_down, default=Unreachable.BAD_ADDRESS)
+    observed = min(reasons, key=lambda why: why.may_be_down, default=UnreachableReason.BAD_ADDRESS)
     error = kind(
         f"{what}: {'; '.join(map(str, faults))}",
         code="UNAVAILABLE",
@@ -211,7 +217,7 @@ def unreachable(what: str, faults: Sequence[Exception], endpoint: str = "") -> M
 
 def loopback_advice(member: Member, members: Iterable[Member]) -> str:
     """Say what works where several members advertise the same loopback address; else ""."""
-    urls = advertised(member)[0]
+    urls = advertised_endpoints(member)[0]
     shared = sum(other.client_urls == member.client_urls for other in members) > 1
     if not (shared and urls and all(url.is_local for url in urls)):
         return ""
@@ -221,7 +227,7 @@ def loopback_advice(member: Member, members: Iterable[Member]) -> str:
     )
 
 
-def advertised(member: Member) -> tuple[list[Endpoint], list[InvalidInput]]:
+def advertised_endpoints(member: Member) -> tuple[list[Endpoint], list[InvalidInput]]:
     """Return a member's valid client URLs, each once, and an error for each invalid one."""
     endpoints: list[Endpoint] = []
     faults: list[InvalidInput] = []

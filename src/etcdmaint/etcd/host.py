@@ -18,13 +18,13 @@ _ORIGINS = {
 
 
 @dataclass(frozen=True, slots=True)
-class Size:
+class HostCapacity:
     """The bytes that a member can have, including those that it uses already."""
 
     bytes: int
     source: SizeSource
     measured_at: datetime | None = None
-    kept_free: int = 0
+    kubelet_reserve_bytes: int = 0
     """The part of a volume's bytes that the kubelet wants free.
 
     Beyond that it deletes images and evicts Pods, but never a member. So a file and its copy may use them.
@@ -42,11 +42,11 @@ class Size:
 
 
 @dataclass(frozen=True, slots=True)
-class KeptLog:
+class MeasuredRaftLog:
     """The bytes of the entries that a member can have in memory, as its write-ahead log shows them."""
 
-    since_snapshot: int
-    for_followers: int = 0
+    bytes_since_snapshot: int
+    bytes_for_followers: int = 0
     """Those of the entries before the last raft snapshot that etcd keeps for slow followers."""
     purged_entries: int = 0
     """How many of the entries for followers the disk does not have."""
@@ -56,8 +56,8 @@ class KeptLog:
 class Host:
     """The memory and the data volume of one member. What is not known is None."""
 
-    memory: Size | None = None
-    volume: Size | None = None
+    memory: HostCapacity | None = None
+    volume: HostCapacity | None = None
     snapshot_count: int | None = None
     """The member's --snapshot-count."""
     memory_with_api_server: int | None = None
@@ -65,11 +65,11 @@ class Host:
 
     That is more than `memory` if a container limits the member.
     """
-    measure_log: Callable[[], KeptLog | None] | None = field(default=None, compare=False)
+    measure_log: Callable[[], MeasuredRaftLog | None] | None = field(default=None, compare=False)
     """A function that measures the member's log, if the member runs on this host."""
 
 
-def smallest(sizes: Iterable[Size | None]) -> Size | None:
+def smallest_capacity(sizes: Iterable[HostCapacity | None]) -> HostCapacity | None:
     """Return the smallest of the sizes that are known, or None."""
     return min(filter(None, sizes), key=lambda size: size.bytes, default=None)
 

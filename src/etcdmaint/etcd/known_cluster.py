@@ -47,7 +47,7 @@ class Fingerprint:
 
     cluster_id: int = 0
     peers: Peers = frozenset()
-    kube_system: str = ""
+    kube_system_digest: str = ""
 
     def has_peers_of(self, members: Iterable[Member]) -> bool:
         """Return whether the members have exactly these names and peer URLs, and not only the default URL."""
@@ -82,10 +82,10 @@ class KnownCluster:
         self.fingerprint = Fingerprint(
             stored.cluster_id,
             stored.peers or self.fingerprint.peers,
-            stored.kube_system or self.fingerprint.kube_system,
+            stored.kube_system_digest or self.fingerprint.kube_system_digest,
         )
 
-    def note(self, cluster_id: int, members: Iterable[Member]) -> None:
+    def remember_members(self, cluster_id: int, members: Iterable[Member]) -> None:
         """Remember the member list of a connection that has passed `admit`."""
         self._switch_to(cluster_id)
         self.fingerprint = replace(self.fingerprint, peers=peers_of(members))
@@ -95,7 +95,9 @@ class KnownCluster:
             self.fingerprint = Fingerprint(cluster_id)
             self._next_read = -math.inf
 
-    async def note_kube_system(self, cluster_id: int, voters: Iterable[Any], now: float) -> None:
+    async def refresh_kube_system_digest(
+        self, cluster_id: int, voters: Iterable[Any], now: float
+    ) -> None:
         """Read kube-system from a connected cluster, if that is due. `now` is in monotonic seconds.
 
         The read is repeated, because an API server may create the Namespace later, or encrypt it anew. It is no
@@ -107,7 +109,7 @@ class KnownCluster:
         with suppress(EtcdError):
             digest = await self.read_kube_system(voters)
             if cluster_id == self.fingerprint.cluster_id:
-                self.fingerprint = replace(self.fingerprint, kube_system=digest)
+                self.fingerprint = replace(self.fingerprint, kube_system_digest=digest)
                 self._next_read = now + _REREAD_SECONDS
 
     async def admit(self, found: MemberList, clients: list[Any]) -> None:
@@ -119,9 +121,9 @@ class KnownCluster:
         if known.has_peers_of(found.members):
             return
         unread = ""
-        if known.kube_system:
+        if known.kube_system_digest:
             try:
-                if await self.read_kube_system(clients) == known.kube_system:
+                if await self.read_kube_system(clients) == known.kube_system_digest:
                     self._switch_to(cluster_id)
                     self.fingerprint = replace(known, cluster_id=cluster_id)
                     return
@@ -132,10 +134,10 @@ class KnownCluster:
         raise UnknownCluster(
             f"{min(client.endpoint for client in clients)} leads to cluster {format_id(cluster_id)} "
             f"(members: {peers:.300}), and not to cluster {format_id(known.cluster_id)}.{unread} It may be "
-            f"somebody else's etcd, so it is left alone. {self.advice(cluster_id)}"
+            f"somebody else's etcd, so it is left alone. {self.acceptance_advice(cluster_id)}"
         )
 
-    def advice(self, cluster_id: int) -> str:
+    def acceptance_advice(self, cluster_id: int) -> str:
         """Return the sentence that says how to accept this cluster."""
         how = self.how_to_accept.replace("{id}", format_id(cluster_id))
         return f"If it has replaced yours, as after a restore, {how}"

@@ -1,6 +1,6 @@
 """Measures the round trip to a member, and sends as many requests at once as that distance needs.
 
-From afar, a long series of requests mostly waits for the network. So a `Link` keeps several open, but only as
+From afar, a long series of requests mostly waits for the network. So a `RequestPipeline` keeps several open, but only as
 many as fill the round trip. For a nearby member, that is one.
 """
 
@@ -28,21 +28,21 @@ _Item = TypeVar("_Item")
 _Result = TypeVar("_Result")
 
 
-class Link:
-    """The connection's `round_trip` in seconds, and how many requests may be open on it.
+class RequestPipeline:
+    """The connection's `round_trip_seconds` in seconds, and how many requests may be open on it.
 
     Work that is nested in other work takes one of the `slots` for each request.
     """
 
     def __init__(self, round_trip: float | None = None) -> None:
-        self.round_trip = round_trip or 0.0
-        self._width = min(1 + int(self.round_trip / _SPACING), _WIDEST)
+        self.round_trip_seconds = round_trip or 0.0
+        self._width = min(1 + int(self.round_trip_seconds / _SPACING), _WIDEST)
         self.slots = asyncio.Semaphore(self._width)
         self.is_known_near = round_trip is not None and self._width == 1
         """Whether a measurement has shown the member to be nearby. Without one, it is only treated so."""
 
     @classmethod
-    async def to(cls, member: MemberClient) -> Link:
+    async def for_member(cls, member: MemberClient) -> RequestPipeline:
         """Return the link to a member. It is measured unless the member is on this host.
 
         There, a late answer is not due to the network. A member behind a tunnel has its Pod's address, and is
@@ -51,7 +51,7 @@ class Link:
         return cls() if member.endpoint.is_local else await cls.measured(member)
 
     @classmethod
-    async def measured(cls, member: MemberClient) -> Link:
+    async def measured(cls, member: MemberClient) -> RequestPipeline:
         """Return a link with the quickest of a few round trips.
 
         The requests need neither raft nor the database. A member that fails one of them may be struggling, and
@@ -69,26 +69,26 @@ class Link:
                 break
         return cls(quickest)
 
-    def for_small_requests(self) -> Link:
+    def for_small_requests(self) -> RequestPipeline:
         """Return a link that keeps a few requests open also near by, if the member is known to answer quickly.
 
         On a busy machine, a request for one key or a count mostly waits for a processor.
         """
         if not self.is_known_near:
             return self
-        link = Link(self.round_trip)
+        link = RequestPipeline(self.round_trip_seconds)
         link._width = _SMALL_REQUESTS
         link.slots = asyncio.Semaphore(_SMALL_REQUESTS)
         return link
 
-    def allow(self, seconds: float) -> float:
+    def time_limit_for(self, seconds: float) -> float:
         """Return the time limit for a series of requests that may take `seconds` with a nearby member.
 
         For example, 10 s become 20 s at a round trip of 50 ms.
         """
-        return seconds + int(seconds * _WAITS * self.round_trip)
+        return seconds + int(seconds * _WAITS * self.round_trip_seconds)
 
-    async def each(
+    async def map_concurrently(
         self, work: Callable[[_Item], Awaitable[_Result]], items: Iterable[_Item]
     ) -> list[_Result]:
         """Call `work` for the items in order, several at once on a long link, and return the results in order.

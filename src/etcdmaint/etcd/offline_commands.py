@@ -21,7 +21,7 @@ RESTORE: Final = (
 COPY: Final = "cp -a DIR/. COPY_DIR"
 
 
-def start(flags: str, *, has_wal_dir: bool = False) -> str:
+def start_command(flags: str, *, has_wal_dir: bool = False) -> str:
     """Return the command that runs etcd on DIR, and gives the files back when etcd has ended.
 
     etcd runs as root, because a container's account often cannot enter the host's folders above its volume.

@@ -1,7 +1,7 @@
 """Reads all keys in a range from one member, at one revision and in bounded memory.
 
 It asks for *pages*: answers with a limited number of keys. With each page etcd counts what is left of the
-requested range, so paging through a whole keyspace takes quadratic time. `Window` therefore requests only a
+requested range, so paging through a whole keyspace takes quadratic time. `KeyWindow` therefore requests only a
 part of the range at a time. The caller decides what to do when a member or a revision goes away.
 
 etcd takes no limit in bytes, and needs several times a page's size to answer. A page is sized by the values
@@ -69,7 +69,7 @@ class RangeReader:
         # Seconds of the quickest request for a page.
         self._round_trip = math.inf
 
-    async def newest(self, key: bytes = b"\0") -> int:
+    async def newest_revision(self, key: bytes = b"\0") -> int:
         """Return the cluster's newest revision, which this member then has too. `key` must be readable."""
         answer = await self.client.range(key, keys_only=True, timeout=self._timeout)
         return answer.header.revision
@@ -91,7 +91,7 @@ class RangeReader:
 
         Close it (`aclosing`). Raises RevisionCompacted, also in the middle, and other EtcdErrors.
         """
-        window = Window(start, end, _PART_KEYS)
+        window = KeyWindow(start, end, _PART_KEYS)
         max_bytes, max_keys = self._page
         # `keys` is what the next request asks for. `key_limit` bounds it by the member's distance.
         key_limit = _USUAL_PAGE_KEYS
@@ -128,7 +128,7 @@ class RangeReader:
             self._round_trip = min(self._round_trip, now() - began)
             if answer.kvs:
                 chunk = _chunk(list(answer.kvs))
-                window.passed([entry.key for entry in answer.kvs], answer.count)
+                window.advance_past([entry.key for entry in answer.kvs], answer.count)
                 refused -= len(answer.kvs)
                 resource_end = (
                     _end_of_resource(answer.kvs[-1].key) if resources_left > 0 else _NO_END
@@ -171,7 +171,7 @@ def _chunk(entries: list[KeyValue]) -> Chunk:
     return Chunk(entries, sum([len(entry[0]) + len(entry[1]) for entry in entries]))
 
 
-class Window:
+class KeyWindow:
     """The part of a range from `position` up to but without `bound`, of about `most` keys.
 
     The keys themselves show where a range can be cut. Those of the latest page share a prefix, and the keys
@@ -188,7 +188,7 @@ class Window:
         self._most = most
         self._prefix = b""
 
-    def passed(self, keys: Sequence[bytes], counted: int) -> None:
+    def advance_past(self, keys: Sequence[bytes], counted: int) -> None:
         """Move past the `keys` of a page, and narrow the window if etcd has counted too many in it.
 
         `counted` is how many keys etcd found in the window, including these.

@@ -10,12 +10,12 @@ from enum import StrEnum
 from etcdmaint import errors
 from etcdmaint.errors import EtcdError
 
-SET_SERVER_NAME = (
+SERVER_NAME_ADVICE = (
     " (in an EtcdConnection, set spec.tls.serverName to a name that the certificate has)"
 )
 
 
-class Unreachable(StrEnum):
+class UnreachableReason(StrEnum):
     """Why a member does not answer."""
 
     REFUSED = "ConnectionRefused"
@@ -47,7 +47,7 @@ class Unreachable(StrEnum):
         """What to do about it, in whole sentences."""
         return _ADVICE[self]
 
-    def advice_beside(self, flag: str) -> str:
+    def advice_for_source_flag(self, flag: str) -> str:
         """Return the `advice` for a command whose etcd is named by this source flag, such as --connection.
 
         Such a flag refuses some of the flags that the usual advice names.
@@ -62,42 +62,42 @@ class Unreachable(StrEnum):
 
 _MAY_BE_DOWN = frozenset(
     {
-        Unreachable.REFUSED,
-        Unreachable.NO_ROUTE,
-        Unreachable.NAME_NOT_RESOLVED,
-        Unreachable.CONNECT_TIMEOUT,
-        Unreachable.NOT_RESPONDING,
-        Unreachable.CLOSED,
-        Unreachable.NOT_STARTED,
-        Unreachable.UNKNOWN,
-        Unreachable.POD_NOT_RUNNING,
-        Unreachable.NOT_FORWARDED,
+        UnreachableReason.REFUSED,
+        UnreachableReason.NO_ROUTE,
+        UnreachableReason.NAME_NOT_RESOLVED,
+        UnreachableReason.CONNECT_TIMEOUT,
+        UnreachableReason.NOT_RESPONDING,
+        UnreachableReason.CLOSED,
+        UnreachableReason.NOT_STARTED,
+        UnreachableReason.UNKNOWN,
+        UnreachableReason.POD_NOT_RUNNING,
+        UnreachableReason.NOT_FORWARDED,
     }
 )
 
 
-def _about_addresses(remedy: str) -> dict[Unreachable, str]:
+def _about_addresses(remedy: str) -> dict[UnreachableReason, str]:
     if_it_runs = f"If the member runs, {remedy}"
     return {
-        Unreachable.REFUSED: f"Start the member if it is stopped. {if_it_runs}",
-        Unreachable.NO_ROUTE: f"Check the member's host and the route to it. {if_it_runs}",
-        Unreachable.NAME_NOT_RESOLVED: f"Check the DNS record of the member. {if_it_runs}",
-        Unreachable.CONNECT_TIMEOUT: f"Check the member's host and the firewall. {if_it_runs}",
-        Unreachable.NOT_ETCD: f"Another program answers at this address: {remedy}",
-        Unreachable.OTHER_MEMBER: f"Another member answers at this address: {remedy}",
-        Unreachable.OTHER_CLUSTER: "Another cluster answers at this address. Check whether the member was "
+        UnreachableReason.REFUSED: f"Start the member if it is stopped. {if_it_runs}",
+        UnreachableReason.NO_ROUTE: f"Check the member's host and the route to it. {if_it_runs}",
+        UnreachableReason.NAME_NOT_RESOLVED: f"Check the DNS record of the member. {if_it_runs}",
+        UnreachableReason.CONNECT_TIMEOUT: f"Check the member's host and the firewall. {if_it_runs}",
+        UnreachableReason.NOT_ETCD: f"Another program answers at this address: {remedy}",
+        UnreachableReason.OTHER_MEMBER: f"Another member answers at this address: {remedy}",
+        UnreachableReason.OTHER_CLUSTER: "Another cluster answers at this address. Check whether the member was "
         f"restored or started anew on its own. Otherwise {remedy}",
     }
 
 
-def _about_certificates(source: str) -> dict[Unreachable, str]:
+def _about_certificates(source: str) -> dict[UnreachableReason, str]:
     return {
-        Unreachable.CERTIFICATE_UNTRUSTED: f"Check that the CA {source} has signed the member's certificate.",
-        Unreachable.CLIENT_CERTIFICATE: f"Check that there is a client certificate {source}, that it has not "
+        UnreachableReason.CERTIFICATE_UNTRUSTED: f"Check that the CA {source} has signed the member's certificate.",
+        UnreachableReason.CLIENT_CERTIFICATE: f"Check that there is a client certificate {source}, that it has not "
         "expired, and that the member's --trusted-ca-file accepts it.",
-        Unreachable.TLS_REQUIRED: f"The member requires TLS. It needs https:// addresses, and a CA {source}.",
-        Unreachable.TLS_NOT_SERVED: "Use an address at which the member serves TLS.",
-        Unreachable.TLS_FAILED: f"Check the CA and the client certificate {source}. The member's log names "
+        UnreachableReason.TLS_REQUIRED: f"The member requires TLS. It needs https:// addresses, and a CA {source}.",
+        UnreachableReason.TLS_NOT_SERVED: "Use an address at which the member serves TLS.",
+        UnreachableReason.TLS_FAILED: f"Check the CA and the client certificate {source}. The member's log names "
         "what it refused.",
     }
 
@@ -106,70 +106,70 @@ _ADVICE = {
     **_about_addresses(
         "list an address of every member in --endpoints, or use --etcd-address-map."
     ),
-    Unreachable.NOT_RESPONDING: "The address accepts connections. Read the member's log before you "
+    UnreachableReason.NOT_RESPONDING: "The address accepts connections. Read the member's log before you "
     "restart it: it may be starting, defragmenting, at its limit of open files, or waiting for its disk or "
     "its peers.",
-    Unreachable.CLOSED: "Check whether the member restarts, and any proxy or port-forward before it.",
-    Unreachable.NOT_STARTED: "Start the member, or remove it with `etcdctl member remove`.",
-    Unreachable.BAD_ADDRESS: "Correct the member's --advertise-client-urls, or list its address in "
+    UnreachableReason.CLOSED: "Check whether the member restarts, and any proxy or port-forward before it.",
+    UnreachableReason.NOT_STARTED: "Start the member, or remove it with `etcdctl member remove`.",
+    UnreachableReason.BAD_ADDRESS: "Correct the member's --advertise-client-urls, or list its address in "
     "--endpoints.",
-    Unreachable.CERTIFICATE_EXPIRED: "Renew the member's server certificate, or its CA if that has "
+    UnreachableReason.CERTIFICATE_EXPIRED: "Renew the member's server certificate, or its CA if that has "
     "expired.",
-    Unreachable.CERTIFICATE_NOT_YET_VALID: "Check the clocks of this host and of the certificate's issuer.",
-    Unreachable.CERTIFICATE_NAME: "Use an address that the member's certificate names: list every "
+    UnreachableReason.CERTIFICATE_NOT_YET_VALID: "Check the clocks of this host and of the certificate's issuer.",
+    UnreachableReason.CERTIFICATE_NAME: "Use an address that the member's certificate names: list every "
     "member that way in --endpoints. Or issue a certificate for this address.",
-    Unreachable.CERTIFICATE_UNTRUSTED: "Add the CA that signed the member's certificate to --cacert.",
-    Unreachable.CLIENT_CERTIFICATE: "Give --cert and --key a certificate that has not expired and that "
+    UnreachableReason.CERTIFICATE_UNTRUSTED: "Add the CA that signed the member's certificate to --cacert.",
+    UnreachableReason.CLIENT_CERTIFICATE: "Give --cert and --key a certificate that has not expired and that "
     "the member's --trusted-ca-file accepts.",
-    Unreachable.TLS_REQUIRED: "Use https:// endpoints, and give the CA with --cacert.",
-    Unreachable.TLS_NOT_SERVED: "Use an address at which the member serves TLS, or use http:// without "
+    UnreachableReason.TLS_REQUIRED: "Use https:// endpoints, and give the CA with --cacert.",
+    UnreachableReason.TLS_NOT_SERVED: "Use an address at which the member serves TLS, or use http:// without "
     "--cacert, --cert and --key.",
-    Unreachable.TLS_FAILED: "Check --cacert, --cert and --key. The member's log names what it refused. "
+    UnreachableReason.TLS_FAILED: "Check --cacert, --cert and --key. The member's log names what it refused. "
     "If the member serves no TLS, use http:// without those flags.",
-    Unreachable.AUTH: "Give --user and the password of a user with the role root.",
-    Unreachable.POD_NOT_RUNNING: "Read the Pod's events, and its log with `kubectl logs --previous`. "
+    UnreachableReason.AUTH: "Give --user and the password of a user with the role root.",
+    UnreachableReason.POD_NOT_RUNNING: "Read the Pod's events, and its log with `kubectl logs --previous`. "
     "If etcd is full, a probe may restart it: `etcdmaint rescue` waits for such Pods.",
-    Unreachable.NOT_FORWARDED: "The member may be running. Check its Pod's log and node, and whether "
+    UnreachableReason.NOT_FORWARDED: "The member may be running. Check its Pod's log and node, and whether "
     "`kubectl port-forward` reaches the Pod.",
-    Unreachable.UNKNOWN: "Try again, and read the member's log.",
+    UnreachableReason.UNKNOWN: "Try again, and read the member's log.",
 }
 _ADVICE_BY_SOURCE_FLAG = {
     "--connection": {
         **_about_addresses("check the EtcdConnection's spec.endpoints, or use --etcd-address-map."),
         **_about_certificates("in the EtcdConnection's spec.tls"),
-        Unreachable.BAD_ADDRESS: "Correct the member's --advertise-client-urls, or list its address in the "
+        UnreachableReason.BAD_ADDRESS: "Correct the member's --advertise-client-urls, or list its address in the "
         "EtcdConnection's spec.endpoints.",
-        Unreachable.CERTIFICATE_NAME: "Set the EtcdConnection's spec.tls.serverName to a name that the "
+        UnreachableReason.CERTIFICATE_NAME: "Set the EtcdConnection's spec.tls.serverName to a name that the "
         "member's certificate has. Or issue a certificate for this address.",
-        Unreachable.TLS_NOT_SERVED: "Use an address at which the member serves TLS, or use http:// without "
+        UnreachableReason.TLS_NOT_SERVED: "Use an address at which the member serves TLS, or use http:// without "
         "the EtcdConnection's spec.tls.",
-        Unreachable.AUTH: "Check the Secret in the EtcdConnection's spec.auth. It needs the present password "
+        UnreachableReason.AUTH: "Check the Secret in the EtcdConnection's spec.auth. It needs the present password "
         "of a user with the role root.",
     },
     "--statefulset": {
         **_about_addresses("check on which address and port etcd listens in its Pod."),
         **_about_certificates("in use"),
-        Unreachable.BAD_ADDRESS: "Correct the member's --advertise-client-urls.",
-        Unreachable.CERTIFICATE_NAME: "Issue a certificate for the member's advertised name.",
-        Unreachable.TLS_REQUIRED: "The member requires TLS. Give the CA with --cacert.",
+        UnreachableReason.BAD_ADDRESS: "Correct the member's --advertise-client-urls.",
+        UnreachableReason.CERTIFICATE_NAME: "Issue a certificate for the member's advertised name.",
+        UnreachableReason.TLS_REQUIRED: "The member requires TLS. Give the CA with --cacert.",
     },
     "--profile": _about_certificates("on this host"),
 }
-_BY_CLASS: dict[type[EtcdError], Unreachable] = {
-    errors.TLSFailed: Unreachable.TLS_FAILED,
-    errors.RPCTimeout: Unreachable.NOT_RESPONDING,
-    errors.ConnectionLost: Unreachable.CLOSED,
-    errors.NotEtcd: Unreachable.NOT_ETCD,
-    errors.WrongMember: Unreachable.OTHER_MEMBER,
-    errors.AuthenticationFailed: Unreachable.AUTH,
-    errors.AuthenticationRequired: Unreachable.AUTH,
-    errors.PermissionDenied: Unreachable.AUTH,
-    errors.TokenExpired: Unreachable.AUTH,
+_BY_CLASS: dict[type[EtcdError], UnreachableReason] = {
+    errors.TLSFailed: UnreachableReason.TLS_FAILED,
+    errors.RPCTimeout: UnreachableReason.NOT_RESPONDING,
+    errors.ConnectionLost: UnreachableReason.CLOSED,
+    errors.NotEtcd: UnreachableReason.NOT_ETCD,
+    errors.WrongMember: UnreachableReason.OTHER_MEMBER,
+    errors.AuthenticationFailed: UnreachableReason.AUTH,
+    errors.AuthenticationRequired: UnreachableReason.AUTH,
+    errors.PermissionDenied: UnreachableReason.AUTH,
+    errors.TokenExpired: UnreachableReason.AUTH,
 }
 
 
-def why_unreachable(error: EtcdError) -> Unreachable:
+def why_unreachable(error: EtcdError) -> UnreachableReason:
     """Classify the error of a connection or a call."""
     if error.unreachable_reason:
-        return Unreachable(error.unreachable_reason)
-    return _BY_CLASS.get(type(error), Unreachable.UNKNOWN)
+        return UnreachableReason(error.unreachable_reason)
+    return _BY_CLASS.get(type(error), UnreachableReason.UNKNOWN)

@@ -10,28 +10,28 @@ from dataclasses import dataclass, field, replace
 from typing import Any, NamedTuple
 
 from etcdmaint.etcd.endpoint import Endpoint
-from etcdmaint.etcd.host import Host, Size
+from etcdmaint.etcd.host import Host, HostCapacity
 from etcdmaint.etcd.local.disk import MeasuredDisk
 from etcdmaint.etcd.transport.access import Access
 from etcdmaint.etcd.types import DesiredMember, MemberStatus
 
-RENEW_DEADLINE = 10.0
+RENEW_DEADLINE_SECONDS = 10.0
 """Seconds without its API server after which kube-controller-manager exits, by default."""
 
 
 @dataclass(frozen=True, slots=True)
-class Controllers:
+class ControllerDeadline:
     """Says that Kubernetes controllers on the members' hosts exit if they cannot renew their Lease.
 
     They exit after `renew_deadline` seconds. With `enforce`, that limits how long a member may defragment.
     """
 
-    renew_deadline: float = RENEW_DEADLINE
+    renew_deadline: float = RENEW_DEADLINE_SECONDS
     enforce: bool = False
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Fields:
+class SettingNames:
     """How notes and messages name the settings that they advise.
 
     The defaults are the flags of a command. The operator names a field together with its object.
@@ -60,8 +60,8 @@ class DialSettings(NamedTuple):
 class Target:
     """The addresses and credentials of one etcd cluster, and the facts about it that etcd does not report.
 
-    `seeds` are the endpoints to dial first. `desired` lists the members that should exist. If it is None,
-    nothing manages the members, and etcd's own list counts. `paused` is a sentence that says who paused the
+    `seeds` are the endpoints to dial first. `desired_members` lists the members that should exist. If it is None,
+    nothing manages the members, and etcd's own list counts. `pause_message` is a sentence that says who paused the
     cluster, or None.
 
     `member_names` gives the names that people know the members by, by member ID. Other members go by etcd's
@@ -77,18 +77,18 @@ class Target:
     snapshot_count: int | None = None
     hosts: Mapping[int, Host] = field(default_factory=dict)
     """What was measured of the members' hosts, by member ID. The three fields above are a person's word."""
-    overrides: frozenset[str] = frozenset()
+    fields_set_by_flags: frozenset[str] = frozenset()
     """The names of the fields that a command's flags have set. No measurement counts beside those."""
-    other_volume: Size | None = field(default=None, compare=False)
+    fallback_volume: HostCapacity | None = field(default=None, compare=False)
     """Stands in for the volume of a member that is not measured. Only quota protection sets it."""
     quota_bytes: int | None = None
-    desired: tuple[DesiredMember, ...] | None = None
-    paused: str | None = None
+    desired_members: tuple[DesiredMember, ...] | None = None
+    pause_message: str | None = None
     member_names: Mapping[int, str] = field(default_factory=dict)
     kubernetes_prefix: str = "/registry"
     max_turn: float | None = None
-    controllers: Controllers | None = None
-    fields: Fields = Fields()
+    controllers: ControllerDeadline | None = None
+    setting_names: SettingNames = SettingNames()
     measure_disk: Callable[[MemberStatus], MeasuredDisk | None] | None = field(
         default=None, compare=False, repr=False
     )
@@ -106,15 +106,15 @@ class Target:
     def with_flags(self, **flags: Any) -> Target:
         """Return the target with these fields from a command's flags. A flag that is None is not given."""
         given = {name: value for name, value in flags.items() if value is not None}
-        return replace(self, overrides=self.overrides.union(given), **given)
+        return replace(self, fields_set_by_flags=self.fields_set_by_flags.union(given), **given)
 
     def without_volumes(self) -> Target:
         """Return the target that knows no member's volume."""
         hosts = {member_id: replace(host, volume=None) for member_id, host in self.hosts.items()}
-        return replace(self, volume_size=None, hosts=hosts, other_volume=None, measure_disk=None)
+        return replace(self, volume_size=None, hosts=hosts, fallback_volume=None, measure_disk=None)
 
     @property
     def has_volume_size(self) -> bool:
         """Whether the size of any volume is known without measuring it on this host."""
         recorded = (each.volume for each in self.hosts.values())
-        return bool(self.volume_size or self.other_volume or any(recorded))
+        return bool(self.volume_size or self.fallback_volume or any(recorded))

@@ -44,7 +44,7 @@ class Member:
         """False while etcd only knows of it: such a row has neither name nor client URLs."""
         return bool(self.name or self.client_urls)
 
-    def is_among(self, names: Collection[str]) -> bool:
+    def is_named_in(self, names: Collection[str]) -> bool:
         """Whether it is named: by its name, its ID, or both as where two members share a name."""
         shown = format_id(self.id)
         return any(n in names for n in (str(self), shown, f"{self.id:x}", f"{self.name}-{shown}"))
@@ -268,6 +268,6 @@ class DesiredMember:
     quota_bytes: int | None = None
     restarts: int = 0
 
-    def means(self, member_id: int, name: str) -> bool:
+    def matches(self, member_id: int, name: str) -> bool:
         """Whether it is this member: by its ID, or by its name as long as the ID is not known."""
         return self.member_id == member_id if self.member_id else self.name == name

@@ -38,15 +38,17 @@ class BackupState(Enum):
 def backup_of(metrics: MemberMetrics | None, *, after_commit: bool = False) -> BackupState:
     """Return whether a member's /metrics show a backup.
 
-    Some releases do not count every call (`misses_calls`), but still show the reads that were open at the last
+    Some releases do not count every call (`undercounts_grpc_calls`), but still show the reads that were open at the last
     commit. If that was only etcd's own read, no backup ran then. A backup begins after a commit of its own, so
     an older commit proves nothing. `after_commit` says that the member has just committed to its file.
     """
     if metrics is None:
         return BackupState.UNKNOWN
-    if metrics.has_snapshot:
+    if metrics.has_snapshot_in_flight:
         return BackupState.YES
-    if not metrics.misses_calls or (after_commit and metrics.open_reads in (0, 1)):
+    if not metrics.undercounts_grpc_calls or (
+        after_commit and metrics.open_read_transactions in (0, 1)
+    ):
         return BackupState.NO
     return BackupState.UNKNOWN
 

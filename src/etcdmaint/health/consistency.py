@@ -109,7 +109,9 @@ async def compare_members(
     lists and the number of keys, for which each member walks its index.
     """
     voters = [member for member in cluster.members if not member.is_learner]
-    others = [Replica(str(each.endpoint), each) for each in cluster.other_endpoints(skip)]
+    others = [
+        Replica(str(each.endpoint), each) for each in cluster.clients_of_unmatched_seeds(skip)
+    ]
     if len(voters) + len(others) < 2:
         return Comparison()
     reads = _Reads(len(voters), timeout)

@@ -132,7 +132,7 @@ async def observe(
         member_id for member_id, answer in first_statuses.items() if isinstance(answer, EtcdError)
     }
     accept_down = {*accept_down, *(also_down(first_statuses) if also_down else ())}
-    down = tuple(m for m in cluster.members if m.id in unanswered and m.is_among(accept_down))
+    down = tuple(m for m in cluster.members if m.id in unanswered and m.is_named_in(accept_down))
     members = tuple(member for member in cluster.members if member not in down)
     incomplete = any(member.id in unanswered for member in members)
     metrics: dict[int, MemberMetrics | None] = {}
@@ -257,7 +257,7 @@ def _agreement(observation: Observation, desired: Collection[DesiredMember] | No
         message = f"{members} desired, etcd lists {len(observation.members)}"
         yield "MembersDisagree", message
     for wanted in desired:
-        if not any(wanted.means(member.id, member.name) for member in observation.members):
+        if not any(wanted.matches(member.id, member.name) for member in observation.members):
             yield "MembersDisagree", f"member {wanted.name} is desired, but etcd does not list it"
 
 

@@ -12,7 +12,7 @@ from statistics import median_low
 from etcdmaint.api.vocabulary import LOCK_KEY
 from etcdmaint.errors import AuthenticationRequired, EtcdError, PermissionDenied, RPCTimeout
 from etcdmaint.etcd.client import MemberClient
-from etcdmaint.etcd.cluster import ClusterClient, voters_of
+from etcdmaint.etcd.cluster import ClusterClient, voter_clients
 from etcdmaint.task_group import TaskGroup
 
 # Seconds. Reads that are far apart do not meet the same stall.
@@ -49,7 +49,7 @@ async def time_reads(cluster: ClusterClient, seconds: float, every: float) -> di
     tasks = {}
     async with TaskGroup() as group:
         with suppress(EtcdError):
-            for member_id, client in voters_of(cluster).items():
+            for member_id, client in voter_clients(cluster).items():
                 tasks[member_id] = group.create_task(
                     time_member(client, int(seconds / every), every)
                 )

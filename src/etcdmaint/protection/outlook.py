@@ -44,7 +44,7 @@ def outlook(target: Target, observation: Observation) -> str:
     if unknown := statuses and unknown_sizes(target, observation):
         return f"Quota protection would be limited, because {unknown}."
     if UNKNOWN_QUOTA in quotas:
-        return f"Quota protection would need the members' quota: set {target.fields.quota}."
+        return f"Quota protection would need the members' quota: set {target.setting_names.quota}."
     if not (quota := smallest_quota(quotas)):
         return ""
     target = with_other_volume(target, observation)

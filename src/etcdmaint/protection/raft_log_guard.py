@@ -32,7 +32,7 @@ from etcdmaint.errors import NoDiskSpace, PermissionDenied
 from etcdmaint.etcd.client import MemberClient
 from etcdmaint.etcd.cluster import ClusterClient
 from etcdmaint.etcd.metrics import MemberMetrics
-from etcdmaint.etcd.target import Fields, Target
+from etcdmaint.etcd.target import SettingNames, Target
 from etcdmaint.health.room.next_fill import (
     ANY_OVERLOAD,
     ANY_WRITER,
@@ -82,7 +82,7 @@ class RaftLogGuard:
         # Each with its time, and with `writes.total` at that time.
         self._readings: dict[int, tuple[float, float, MemberMetrics]] = {}
         self._hold: Overload | None = None
-        self._fields = Fields()
+        self._fields = SettingNames()
         # Whether the hold was decided under NOSPACE.
         self._is_left_full = False
         self._unknown = UnknownSizes(self._fields)
@@ -211,7 +211,7 @@ class RaftLogGuard:
         observation = replace(self._sampler.observation, metrics=readings)
         # `believed` drops a stated volume size that is smaller than etcd's file, and so must be wrong.
         target = self._sampler.believed(target)
-        self._fields = target.fields
+        self._fields = target.setting_names
         # The sampler keeps the /metrics that show a quota for longer than `readings` does.
         sizes = sizes_for_fill(target, self._sampler.observation)
         quota = smallest_quota(each.quota for each in sizes)

@@ -120,13 +120,20 @@ class RecentWrites:
 
     def _compare(self, before: MemberMetrics, after: MemberMetrics, window: float) -> None:
         """Take what one etcd process has logged and stored between two readings."""
-        first = before.log_reading
-        last = after.log_reading
-        is_same = (before.server_id, before.process_start) == (after.server_id, after.process_start)
+        first = before.raft_log_counters
+        last = after.raft_log_counters
+        is_same = (before.server_id, before.process_start_unix_time) == (
+            after.server_id,
+            after.process_start_unix_time,
+        )
         if not (first and last and is_same) or before.put_bytes is None or after.put_bytes is None:
             return
-        if (logged := last.logged_since(first)) > 0 and last.index > first.index:
-            self._entry_size.add(logged / (last.index - first.index), logged, window)
+        if (
+            logged := last.bytes_logged_since(first)
+        ) > 0 and last.applied_index > first.applied_index:
+            self._entry_size.add(
+                logged / (last.applied_index - first.applied_index), logged, window
+            )
             # Only writes that are stored lead to NOSPACE, so only they have a share.
             if (stored := after.put_bytes - before.put_bytes) > 0:
                 self._stored_share.add(stored / logged, logged, window)

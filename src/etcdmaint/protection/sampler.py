@@ -3,7 +3,7 @@
 Every member reports the alarms of all, and all grow alike. So most samples ask only the fullest member.
 A quota or volume size that the user has stated is ignored if the samples contradict it.
 
-`desired` has the members that the operator of the cluster expects, each perhaps with a stated quota. `voices`
+`desired_members` has the members that the operator of the cluster expects, each perhaps with a stated quota. `voices`
 yields the voters that have answered.
 """
 
@@ -78,8 +78,10 @@ class Sampler:
         if any(each.db_size > (target.volume_size or math.inf) for each in self.sizes.values()):
             target = replace(target, volume_size=None)
         if self.contradiction and _stated_quotas(target) == self._stated:
-            desired = target.desired and tuple(replace(d, quota_bytes=None) for d in target.desired)
-            target = replace(target, quota_bytes=None, desired=desired)
+            desired = target.desired_members and tuple(
+                replace(d, quota_bytes=None) for d in target.desired_members
+            )
+            target = replace(target, quota_bytes=None, desired_members=desired)
         return target
 
     async def sample(
@@ -209,4 +211,4 @@ class Sampler:
 
 
 def _stated_quotas(target: Target) -> set[int | None]:
-    return {target.quota_bytes, *(each.quota_bytes for each in target.desired or ())}
+    return {target.quota_bytes, *(each.quota_bytes for each in target.desired_members or ())}

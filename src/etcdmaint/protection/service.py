@@ -19,7 +19,7 @@ from etcdmaint.compression.resources import Keyspace
 from etcdmaint.defrag.cluster.view import ClusterConnection, Connect
 from etcdmaint.defrag.run import RunDependencies
 from etcdmaint.errors import EtcdmaintError
-from etcdmaint.etcd.cluster import ClusterClient, voters_of
+from etcdmaint.etcd.cluster import ClusterClient, voter_clients
 from etcdmaint.etcd.metrics import MemberMetrics
 from etcdmaint.etcd.target import Target
 from etcdmaint.health.room.hosts import hosts_of
@@ -105,9 +105,9 @@ class ProtectionService:
                     known = self._connection.connected_access.memory.known_cluster
                     if known is None:
                         return
-                    voters = voters_of(cluster).values()
+                    voters = voter_clients(cluster).values()
                     now = self._deps.clock.monotonic()
-                    await known.note_kube_system(cluster.cluster_id, voters, now)
+                    await known.refresh_kube_system_digest(cluster.cluster_id, voters, now)
             await self._deps.clock.sleep(_RETRY)
 
     async def _watch_for_floods(self) -> None:

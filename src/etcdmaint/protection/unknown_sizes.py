@@ -11,7 +11,7 @@ from __future__ import annotations
 from dataclasses import dataclass, replace
 
 from etcdmaint.api.conditions import Condition
-from etcdmaint.etcd.target import Fields, Target
+from etcdmaint.etcd.target import SettingNames, Target
 from etcdmaint.health.observation import Observation
 from etcdmaint.health.room.hosts import hosts_of
 from etcdmaint.protection.reasons import NotProtected
@@ -23,7 +23,7 @@ _NOT_LIMITED = "Regular compaction, defragmentation and brakes are not limited."
 class UnknownSizes:
     """Which sizes are unknown for at least one member, and the `fields` that state them."""
 
-    fields: Fields
+    fields: SettingNames
     volume: bool = False
     memory: bool = False
 
@@ -49,7 +49,7 @@ class UnknownSizes:
     def ahead(self, *, compacts_early: bool, rescues: bool) -> Condition:
         """Return the condition Protected while etcd accepts writes, given the actions that are turned on."""
         sentences = [f"Not protected, because {self}."]
-        if self.volume and self.memory and self.fields == Fields():
+        if self.volume and self.memory and self.fields == SettingNames():
             sentences.append("On a member's host, root and etcd's user need neither flag.")
         if self.volume:
             sentences.append("Until then, a full etcd is neither rescued nor compacted.")
@@ -84,7 +84,7 @@ def unknown_sizes(target: Target, observation: Observation) -> UnknownSizes:
     """Return which sizes are neither stated nor measured."""
     hosts = hosts_of(target, observation).values()
     return UnknownSizes(
-        target.fields,
+        target.setting_names,
         volume=not all(each.volume for each in hosts),
         memory=not all(each.memory for each in hosts),
     )

@@ -11,7 +11,7 @@ from collections.abc import Iterable
 from typing import Final, NamedTuple, Protocol
 
 from etcdmaint.compression.resources import Location, named
-from etcdmaint.etcd.cluster import ClusterClient, ask_any
+from etcdmaint.etcd.cluster import ClusterClient, ask_any_voter
 from etcdmaint.etcd.types import RangeResult, prefix_end
 from etcdmaint.purge.outline import Outline, Owner, outline_of
 from etcdmaint.storage.attribution import document_of
@@ -42,7 +42,7 @@ def read_from_any(cluster: ClusterClient, timeout: float) -> ReadRange:
     async def read(
         key: bytes, range_end: bytes = b"", *, keys_only: bool = False, count_only: bool = False
     ) -> RangeResult:
-        _, answer = await ask_any(
+        _, answer = await ask_any_voter(
             cluster,
             lambda member: member.range(
                 key, range_end, keys_only=keys_only, count_only=count_only, timeout=timeout

@@ -77,7 +77,7 @@ async def compare(
     await scanner.wait_for_lock(progress)
     reader = await scanner.source.reader()
     first = progress.spans[0][0]
-    newest = await reader.newest(first)
+    newest = await reader.newest_revision(first)
     history = RevisionHistory(await oldest_revision(reader, first, newest), newest)
     busiest: list[tuple[int, bytes, int]] = []
 
@@ -124,7 +124,7 @@ def read_history(
                 history.groups.add(group_of(entry), 1, size)
                 keys.add(entry.key, 1, size)
         revisions = [entry.mod_revision for entry in (*current, *old)]
-        history.newest = file.newest
+        history.newest = file.newest_revision
         history.oldest = min(history.oldest or history.newest, *revisions, history.newest)
     by_revisions = ((count.values, key, count.bytes) for key, count in keys.counts.items())
     history.busiest = heapq.nlargest(keep, by_revisions)

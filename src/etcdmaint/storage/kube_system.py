@@ -24,7 +24,7 @@ async def read_digest(prefix: str, members: Iterable[MemberClient]) -> str:
     which a restore brings back unchanged. The first member that answers is believed. Raises EtcdError.
     """
     key = Keyspace(prefix.encode()).key(Location("", "namespaces", "", _NAME))
-    _, found = await discovery.first(
+    _, found = await discovery.first_answer(
         members, lambda member: member.range(key, limit=1, serializable=True), []
     )
     value = found.kvs[0].value if found.kvs else b""

@@ -161,7 +161,7 @@ class Scanner:
                 await self.wait_for_lock(progress)
                 reader = await self.source.reader()
                 if not pinned:
-                    progress.revisions.append(await reader.newest(progress.spans[0][0]))
+                    progress.revisions.append(await reader.newest_revision(progress.spans[0][0]))
                     pinned = True
                 await self._begin(reader, progress)
                 begun = True
@@ -288,7 +288,7 @@ def read_file(
     """
     progress.expected = None
     for entries, _ in file.revisions(prefixes_of(progress.spans)):
-        progress.revisions = [file.newest]
+        progress.revisions = [file.newest_revision]
         if progress.spans != (EVERYTHING,):
             entries = [entry for entry in entries if covers(progress.spans, entry.key)]
         take(entries)

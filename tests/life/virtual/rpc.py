@@ -13,7 +13,7 @@ from types import SimpleNamespace as Message
 from etcdmaint.errors import MemberUnreachable, RPCTimeout
 from etcdmaint.etcd.metrics import MemberMetrics
 from etcdmaint.etcd.proto import etcd_pb2 as pb
-from etcdmaint.etcd.reachability import Unreachable
+from etcdmaint.etcd.reachability import UnreachableReason
 from tests.life.virtual.etcd import QUOTA, wait
 from tests.life.virtual.loop import PROCESS
 
@@ -61,22 +61,22 @@ class Network:
         try:
             answer = await call.serve(request)
         except Refusal as refusal:
-            raise caller.fault(rpc, *refusal.args, seconds=seconds) from None
+            raise caller.call_failed_error(rpc, *refusal.args, seconds=seconds) from None
         call.accept = accept
         if accept:
             accept(answer)
         else:
-            caller.verify(rpc, answer.header)
+            caller.verify_sender(rpc, answer.header)
             caller.verified_link = call.member, call.boot
         return call, answer
 
-    async def send_prepared(self, caller, rpc, request, timeout):
+    async def send_on_verified_channel(self, caller, rpc, request, timeout):
         await self.open(caller, rpc, request, timeout, lambda _: None)
 
     async def _connect(self, call, now):
         caller = call.caller
         if caller._connection.closed:
-            raise caller.not_sent(call.rpc, "this client is closed")
+            raise caller.not_sent_error(call.rpc, "this client is closed")
         call.member, call.boot = getattr(caller, "link", (None, 0))
         if call.member and call.broken_at() > now:
             return
@@ -88,11 +88,11 @@ class Network:
                 f"{caller.endpoint}: no connection within {seconds:.2g} s",
                 code="UNAVAILABLE",
                 endpoint=str(caller.endpoint),
-                unreachable_reason=Unreachable.CONNECT_TIMEOUT,
+                unreachable_reason=UnreachableReason.CONNECT_TIMEOUT,
             )
         call.member, call.boot = caller.link = member, member.boot
 
-    async def read_metrics(self, endpoint, _, *, timeout=5.0, kept_pages=None):
+    async def read_metrics(self, endpoint, _, *, timeout=5.0, kept_connections=None):
         member = self.hosts.get(endpoint.host)
         if not (member and member.on):
             await asyncio.sleep(timeout)
@@ -101,14 +101,14 @@ class Network:
         return MemberMetrics(
             defrag_count=member.defragmentations,
             defrag_inflight=int(member.blocked),
-            process_start=round(self.epoch + member.started_at, 2),
+            process_start_unix_time=round(self.epoch + member.started_at, 2),
             quota=QUOTA,
             snapshot_streams=0,
             raft_snapshots_in_flight=0,
             server_id=member.id,
             compacted_revision=etcd.store.compacted,
-            in_use=member.in_use,
-            file_bytes=member.file,
+            db_size_in_use=member.in_use,
+            db_size=member.file,
             put_bytes=max(0, member.added - first.added),
             puts=etcd.store.revision - first.revision,
             keys=etcd.store.keys,
@@ -116,7 +116,9 @@ class Network:
             compactions_begun=member.compactions + bool(member.queue),
             compaction_seconds=member.compaction_seconds,
             has_leader=etcd.leader is not None,
-            peers=frozenset(each.id for each in etcd.members if each.on and each is not member),
+            active_peer_ids=frozenset(
+                each.id for each in etcd.members if each.on and each is not member
+            ),
         )
 
 
@@ -372,7 +374,7 @@ class _Call:
             if not etcd.leader:
                 raise Refusal("UNAVAILABLE", "etcdserver: no leader")
         except Refusal as refusal:
-            raise self.caller.fault(self.rpc, *refusal.args) from None
+            raise self.caller.call_failed_error(self.rpc, *refusal.args) from None
         self.next = etcd.store.revision + 1
         answer = Message(
             header=self.header(),

@@ -155,9 +155,9 @@ class VirtualStage(logging.Handler):
         seams = {
             "etcdmaint.clock.SystemClock.monotonic": lambda _: asyncio.get_running_loop().now,
             "etcdmaint.clock.SystemClock.now": lambda _: self._wall_clock(),
-            "etcdmaint.etcd.transport.calls.Caller.open": lambda *a, **k: network.open(*a, **k),
-            "etcdmaint.etcd.transport.calls.Caller.send_prepared": lambda *a: network.send_prepared(
-                *a
+            "etcdmaint.etcd.transport.calls.RpcCaller.open": lambda *a, **k: network.open(*a, **k),
+            "etcdmaint.etcd.transport.calls.RpcCaller.send_on_verified_channel": lambda *a: (
+                network.send_on_verified_channel(*a)
             ),
             "etcdmaint.etcd.metrics_finder.read_metrics": network.read_metrics,
             "etcdmaint.kube.client.open_session": lambda *_, **__: self.api,

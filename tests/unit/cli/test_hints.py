@@ -15,7 +15,7 @@ from etcdmaint.diagnosis.facts import Facts
 from etcdmaint.diagnosis.findings.members import silent
 from etcdmaint.diagnosis.summary import MemberReport
 from etcdmaint.etcd.cluster import ClusterClient
-from etcdmaint.etcd.reachability import SET_SERVER_NAME, Unreachable
+from etcdmaint.etcd.reachability import SERVER_NAME_ADVICE, UnreachableReason
 from tests.controlplane.certificates import CertificateAuthority
 from tests.unit.kube.hosting import Hosting
 
@@ -40,7 +40,9 @@ ERRORS = [
     for each in vars(errors).values()
     if isinstance(each, type) and issubclass(each, errors.EtcdError)
 ]
-ERRORS += [errors.MemberUnreachable("it failed", unreachable_reason=each) for each in Unreachable]
+ERRORS += [
+    errors.MemberUnreachable("it failed", unreachable_reason=each) for each in UnreachableReason
+]
 
 
 @pytest.fixture
@@ -93,9 +95,13 @@ def refused(run):
 @pytest.mark.parametrize("way", WAYS)
 def test_no_advice_for_any_failure_names_a_refused_flag(refused, way):
     remember_source_flags(way)
-    hints = [another_user_advice(), for_wrong_name(SET_SERVER_NAME, "")[1], *map(sentence, ERRORS)]
+    hints = [
+        another_user_advice(),
+        for_wrong_name(SERVER_NAME_ADVICE, "")[1],
+        *map(sentence, ERRORS),
+    ]
     hints += [advice_for(error.reason) for error in ERRORS]
-    hints += [why.advice_beside(way) for why in Unreachable]
+    hints += [why.advice_for_source_flag(way) for why in UnreachableReason]
     # Only an EtcdConnection can be paused, and that advice replaces --connection.
     hints += map(next_step, NEXT_STEPS.keys() - {"Paused"})
     assert [hint for hint in hints if refused(hint, "status", way)] == []
@@ -108,7 +114,7 @@ def test_each_command_gives_the_advice_of_its_way(run, refused, command, way):
         errors.AuthenticationFailed("it failed"),
         errors.PermissionDenied("it failed"),
         errors.TLSFailed("it failed"),
-        errors.MemberUnreachable("it failed", unreachable_reason=Unreachable.REFUSED),
+        errors.MemberUnreachable("it failed", unreachable_reason=UnreachableReason.REFUSED),
     ):
         said = run(command, way, error=error)
         assert "it failed" in said
@@ -118,7 +124,7 @@ def test_each_command_gives_the_advice_of_its_way(run, refused, command, way):
 @pytest.mark.parametrize("way", WAYS[1:])
 def test_the_plan_for_a_silent_member_follows_the_way(refused, way):
     unknown = dict.fromkeys(("endpoint", "quota", "defragmenting"))
-    for why in Unreachable:
+    for why in UnreachableReason:
         member = MemberReport(
             name="m", member_id=1, role=None, error="silent", unreachable=why, alarms=(), **unknown
         )
@@ -133,7 +139,7 @@ def test_an_outdated_password_is_looked_for_in_the_secret(run):
 
 def test_another_etcd_can_be_rescued_without_the_annotation_that_a_full_etcd_cannot_store(run):
     def refuse(target, **_):
-        raise errors.UnknownCluster(target.access.memory.known_cluster.advice(8))
+        raise errors.UnknownCluster(target.access.memory.known_cluster.acceptance_advice(8))
 
     said = run("rescue --yes", "--connection", error=refuse)
     assert f"accept-cluster-id={8:016x}`, or use --profile or --endpoints instead of" in said
@@ -152,7 +158,7 @@ def test_connect_does_not_ask_for_the_user_that_it_refuses(run, refused):
 
 
 def test_a_client_certificate_is_asked_for_in_the_way_that_it_was_given(run, hosting, tmp_path):
-    error = errors.TLSFailed("it failed", unreachable_reason=Unreachable.CLIENT_CERTIFICATE)
+    error = errors.TLSFailed("it failed", unreachable_reason=UnreachableReason.CLIENT_CERTIFICATE)
     pki = tmp_path / "etc/kubernetes/pki/etcd"
     files = [f"--cert={pki}/healthcheck-client.crt", f"--key={pki}/healthcheck-client.key"]
     said = run("status", "--statefulset", *files, f"--cacert={pki}/ca.crt", error=error)

@@ -90,7 +90,7 @@ class FakeCluster:
         voters = [Member(number, f"m{number}") for number in range(len(self.stores))]
         return (Member(99, "learner", is_learner=True), *voters)
 
-    def other_endpoints(self, skip: object) -> list[WatchedStore]:
+    def clients_of_unmatched_seeds(self, skip: object) -> list[WatchedStore]:
         return []
 
     def client(self, member_id: int) -> WatchedStore:

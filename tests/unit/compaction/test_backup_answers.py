@@ -29,7 +29,7 @@ class Backed(Stage):
 
     def __init__(self, monkeypatch, release, is_read, **situation):
         self.is_read = is_read
-        self.open_reads = 1
+        self.open_read_transactions = 1
         self.puts = 0
         self.beside_backup = []
         self.began = None
@@ -46,7 +46,11 @@ class Backed(Stage):
                 return page
             return {
                 "counts": replace(page, snapshot_streams=int(self.is_read)),
-                "misses": replace(page, misses_calls=True, open_reads=self.open_reads),
+                "misses": replace(
+                    page,
+                    undercounts_grpc_calls=True,
+                    open_read_transactions=self.open_read_transactions,
+                ),
                 "hidden": None,
             }[release]
 
@@ -54,7 +58,7 @@ class Backed(Stage):
 
     async def at(self, what, effect, *, sent=False):
         if what in COMMITS:
-            self.open_reads = 1 + self.is_read
+            self.open_read_transactions = 1 + self.is_read
         if what in ("compact", "defragment") and self.is_read:
             self.beside_backup.append(what)
         if what == "compact" and self.copies:
@@ -67,7 +71,7 @@ class Backed(Stage):
     def write(self, share):
         self.use(share)
         self.puts += 1
-        self.open_reads = 1 + self.is_read
+        self.open_read_transactions = 1 + self.is_read
 
     def end_backup_soon(self):
         asyncio.get_running_loop().call_later(BACKUP_SECONDS, setattr, self, "is_read", False)
@@ -156,16 +160,32 @@ def test_what_a_caller_does_on_an_answer(monkeypatch, caller, answer):
     ("page", "stale", "after_commit"),
     [
         (None, BackupState.UNKNOWN, BackupState.UNKNOWN),
-        (MemberMetrics(snapshot_streams=0, open_reads=3), BackupState.NO, BackupState.NO),
-        (MemberMetrics(snapshot_streams=1, open_reads=1), BackupState.YES, BackupState.YES),
         (
-            MemberMetrics(raft_snapshots_in_flight=1, misses_calls=True),
+            MemberMetrics(snapshot_streams=0, open_read_transactions=3),
+            BackupState.NO,
+            BackupState.NO,
+        ),
+        (
+            MemberMetrics(snapshot_streams=1, open_read_transactions=1),
             BackupState.YES,
             BackupState.YES,
         ),
-        (MemberMetrics(misses_calls=True, open_reads=1), BackupState.UNKNOWN, BackupState.NO),
-        (MemberMetrics(misses_calls=True, open_reads=2), BackupState.UNKNOWN, BackupState.UNKNOWN),
-        (MemberMetrics(misses_calls=True), BackupState.UNKNOWN, BackupState.UNKNOWN),
+        (
+            MemberMetrics(raft_snapshots_in_flight=1, undercounts_grpc_calls=True),
+            BackupState.YES,
+            BackupState.YES,
+        ),
+        (
+            MemberMetrics(undercounts_grpc_calls=True, open_read_transactions=1),
+            BackupState.UNKNOWN,
+            BackupState.NO,
+        ),
+        (
+            MemberMetrics(undercounts_grpc_calls=True, open_read_transactions=2),
+            BackupState.UNKNOWN,
+            BackupState.UNKNOWN,
+        ),
+        (MemberMetrics(undercounts_grpc_calls=True), BackupState.UNKNOWN, BackupState.UNKNOWN),
     ],
 )
 def test_only_a_fresh_commit_lets_open_reads_rule_out_a_backup(page, stale, after_commit):
@@ -291,7 +311,10 @@ def test_a_backup_that_begins_between_two_steps_is_found_before_the_next(monkeyp
     ],
 )
 def test_commits_are_repeated_only_while_they_are_quick(seconds, open_reads, commits, answer):
-    pages = [MemberMetrics(misses_calls=True, open_reads=each) for each in open_reads]
+    pages = [
+        MemberMetrics(undercounts_grpc_calls=True, open_read_transactions=each)
+        for each in open_reads
+    ]
     committed = []
 
     async def commit(member_id):

@@ -99,7 +99,7 @@ def test_a_successor_waits_for_a_silent_member_in_flight_even_if_it_may_be_down(
 @pytest.mark.parametrize("obstacle", ["snapshot", "lag"])
 def test_after_a_pause_the_lock_is_not_taken_again_before_the_cluster_is_healthy(obstacle):
     scene = Scene()
-    target, paused = scene.target, replace(scene.target, paused="by an annotation")
+    target, paused = scene.target, replace(scene.target, pause_message="by an annotation")
 
     def resume():
         scene.target = target

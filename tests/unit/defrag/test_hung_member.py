@@ -8,7 +8,7 @@ import pytest
 from etcdmaint.cli.defrag.outcome import advise
 from etcdmaint.defrag.record import RunOver
 from etcdmaint.defrag.rule import Rule
-from etcdmaint.etcd.discovery import unreachable
+from etcdmaint.etcd.discovery import unreachable_error
 from etcdmaint.protection.rescue.rescue import Rescue
 from tests.unit.diagnosis.diagnosing import diagnosed, down, member
 from tests.unit.protection.rescues import FakeHistory, full
@@ -41,7 +41,7 @@ def test_a_member_whose_login_hangs_in_a_defragmentation_is_not_accepted_as_down
 
     async def with_login(*arguments):
         found = await statuses(*arguments)
-        return found | {3: unreachable("member m3 cannot be reached", [found[3]])}
+        return found | {3: unreachable_error("member m3 cannot be reached", [found[3]])}
 
     monkeypatch.setattr(PretendedCluster, "statuses", with_login)
     block(scene := Scene(), backup=False)

@@ -25,7 +25,7 @@ class Slow(Process):
         self.reasons = []
         self.on_record = lambda state: self.reasons.append(state.reason)
         if was_readable:
-            self.target.access.memory.readable_pages[2] = self.target.seeds[0]
+            self.target.access.memory.metrics_endpoints[2] = self.target.seeds[0]
 
     def turn(self, turn):
         self.began.setdefault(turn.row.member_id, now())
@@ -95,7 +95,7 @@ def test_a_page_that_never_comes_costs_about_a_minute_and_only_one_run():
     assert (state.defragmented, is_blind(state), is_blind(never.run())) == (3, True, True)
     assert 45 < scene.ended - never.ended < 70
     assert "MetricsTimedOut" in scene.reasons
-    assert not scene.target.access.memory.readable_pages
+    assert not scene.target.access.memory.metrics_endpoints
 
 
 @pytest.mark.parametrize("was_readable", [True, False])
@@ -175,7 +175,7 @@ def test_a_late_page_also_rules_out_a_backup_that_its_release_does_not_count():
     class Uncounted(SlowPages):
         async def metrics(self, member_id, timeout):
             page = await super().metrics(member_id, timeout)
-            return page and replace(page, misses_calls=True, open_reads=1)
+            return page and replace(page, undercounts_grpc_calls=True, open_read_transactions=1)
 
     scene = Slow(3.0)
     scene.cluster = Uncounted

@@ -295,10 +295,10 @@ def test_without_a_place_it_makes_way_when_paused_and_comes_back_through_the_que
     async def main():
         it = await Absence().begin()
         _, other = await it.crowd()
-        it.process.target = replace(it.process.target, paused="an annotation pauses it")
+        it.process.target = replace(it.process.target, pause_message="an annotation pauses it")
         await asyncio.sleep(16)
         assert (it.world.state.reason, it.world.lock(), it.queue.free) == ("Paused", None, 0)
-        it.process.target = replace(it.process.target, paused=None)
+        it.process.target = replace(it.process.target, pause_message=None)
         await asyncio.sleep(30)
         assert (it.world.state.reason, it.world.lock()) == ("Queued", None)
         await other
@@ -311,10 +311,10 @@ def test_a_run_that_is_paused_while_its_member_is_absent_takes_no_lock_without_a
     async def main():
         it = await Absence().begin()
         elsewhere(it.queue, 200.0)
-        it.process.target = replace(it.process.target, paused="an annotation pauses it")
+        it.process.target = replace(it.process.target, pause_message="an annotation pauses it")
         await asyncio.sleep(16)
         it.end()
-        it.process.target = replace(it.process.target, paused=None)
+        it.process.target = replace(it.process.target, pause_message=None)
         looks = it.world.awaited.count("status")
         await asyncio.sleep(30)
         assert (it.world.state.reason, it.world.lock()) == ("Queued", None)

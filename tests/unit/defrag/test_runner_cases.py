@@ -849,7 +849,7 @@ class TestOnResume:
         """No further member is touched."""
         world = World([1.0, 1.0])
         process = Process(world, "1")
-        process.target = replace(process.target, paused="somebody says so")
+        process.target = replace(process.target, pause_message="somebody says so")
         result = timeless(process.sweep(patience=60.0).run(rows(world, reason=IN_FLIGHT)))
         assert result.state.reason == "Paused"
         assert {row.outcome for row in result.state.rows} == {MemberOutcome.SKIPPED}

@@ -17,11 +17,11 @@ def test_a_queued_run_that_has_begun_asks_once_a_second():
         process = Process(world, "1")
         start(process, queue)
         await asyncio.sleep(3)
-        process.target = replace(process.target, paused="an annotation pauses it")
+        process.target = replace(process.target, pause_message="an annotation pauses it")
         await asyncio.sleep(10)
         elsewhere(queue, 200.0)
         await asyncio.sleep(1)
-        process.target = replace(process.target, paused=None)
+        process.target = replace(process.target, pause_message=None)
         await asyncio.sleep(10)
         pauses, sleep = [], process.sleep
         process.sleep = lambda seconds: pauses.append(seconds) or sleep(seconds)

@@ -42,7 +42,7 @@ def seen(
     )  # fmt: skip
     count = (uptime // every if every else 0) if count is None else count
     metrics = MemberMetrics(
-        process_start=NOW - uptime, last_compaction=NOW - ago if count and timed else None,
+        process_start_unix_time=NOW - uptime, last_compaction_unix_time=NOW - ago if count and timed else None,
         compactions=count, put_bytes=round(put * MIB), defrag_count=defragmented,
     )  # fmt: skip
     signs = GrowthSigns(

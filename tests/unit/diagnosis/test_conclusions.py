@@ -11,7 +11,7 @@ from etcdmaint.cli.diagnosis.report import Diagnosis, conclude
 from etcdmaint.diagnosis.facts import Facts, State
 from etcdmaint.diagnosis.findings.members import not_connected
 from etcdmaint.errors import RPCTimeout
-from etcdmaint.etcd.reachability import Unreachable
+from etcdmaint.etcd.reachability import UnreachableReason
 from etcdmaint.etcd.types import AlarmKind
 from etcdmaint.health.check_result import CheckName
 from tests.unit.diagnosis.diagnosing import (
@@ -252,7 +252,7 @@ def test_a_member_without_a_leader_says_whether_the_majority_remains(majority: b
 
 
 def test_members_that_advertise_the_address_of_another() -> None:
-    others = (replace(down(name), unreachable=Unreachable.OTHER_MEMBER) for name in "bc")
+    others = (replace(down(name), unreachable=UnreachableReason.OTHER_MEMBER) for name in "bc")
     finding = diagnosed(member("a"), *others, majority=True, live=MIB).findings[0]
     advice = " ".join(step.text for step in finding.steps)
     assert finding.summary.startswith("another member answers at the address of b, c.")

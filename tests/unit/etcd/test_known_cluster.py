@@ -13,7 +13,7 @@ from etcdmaint.api.vocabulary import ClusterKind
 from etcdmaint.compression.frame import encode
 from etcdmaint.diagnosis.findings.members import not_connected
 from etcdmaint.errors import ClusterNotHealthy, MemberUnreachable, WrongMember
-from etcdmaint.etcd.cluster import ClusterClient, voters_of
+from etcdmaint.etcd.cluster import ClusterClient, voter_clients
 from etcdmaint.etcd.endpoint import AddressMap
 from etcdmaint.etcd.proto import etcd_pb2 as pb
 from etcdmaint.etcd.types import AlarmKind
@@ -117,7 +117,9 @@ class Scene:
         try:
             async with await self.connect() as cluster:
                 known = self.target.access.memory.known_cluster
-                await known.note_kube_system(cluster.cluster_id, voters_of(cluster).values(), 0)
+                await known.refresh_kube_system_digest(
+                    cluster.cluster_id, voter_clients(cluster).values(), 0
+                )
                 found.cluster_id = cluster.cluster_id
                 found.fingerprint = known.fingerprint
         except ClusterNotHealthy as error:

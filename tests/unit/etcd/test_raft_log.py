@@ -3,31 +3,41 @@
 import pytest
 
 from etcdmaint.etcd.metrics import parse_metrics
-from etcdmaint.etcd.raft_log import LogReading, RaftLog
+from etcdmaint.etcd.raft_log import RaftLog, RaftLogCounters
 
 MIB, MB = 1 << 20, 10**6
 
 
 def test_without_a_snapshot_the_log_is_all_that_was_logged():
-    assert LogReading(900 * MIB).log(1900 * MIB, keys=0) == RaftLog(900 * MIB, 900 * MIB, 900 * MIB)
+    assert RaftLogCounters(900 * MIB).estimate_log(1900 * MIB, keys=0) == RaftLog(
+        900 * MIB, 900 * MIB, 900 * MIB
+    )
 
 
 def test_the_heap_shows_the_log_from_before_a_restart():
-    assert LogReading(MIB).log(2128 * MIB, keys=0).at_most == 1000 * MIB
+    assert (
+        RaftLogCounters(MIB).estimate_log(2128 * MIB, keys=0).max_bytes_since_snapshot == 1000 * MIB
+    )
 
 
 @pytest.mark.parametrize(("stored", "at_most"), [(None, 2128), (9000 * MIB, 1064)])
 def test_after_a_snapshot_the_heap_bounds_the_log(stored, at_most):
-    log = LogReading(9000 * MIB, snapshots=8, stored=stored).log(2128 * MIB, keys=0)
+    log = RaftLogCounters(9000 * MIB, snapshots=8, put_bytes=stored).estimate_log(
+        2128 * MIB, keys=0
+    )
     assert log == RaftLog(9000 * MIB, 1000 * MIB, at_most * MIB)
 
 
 def test_the_index_of_many_keys_is_not_taken_for_a_log_that_piles_up():
-    assert not LogReading(9000 * MIB, snapshots=8).log(2128 * MIB, keys=4_000_000).piled_up
+    assert (
+        not RaftLogCounters(9000 * MIB, snapshots=8)
+        .estimate_log(2128 * MIB, keys=4_000_000)
+        .excess_wal_bytes
+    )
 
 
 def test_the_log_after_a_snapshot_is_no_longer_than_all_that_was_logged():
-    assert LogReading(5 * MIB, snapshots=1).log(2128 * MIB, keys=0) == RaftLog(
+    assert RaftLogCounters(5 * MIB, snapshots=1).estimate_log(2128 * MIB, keys=0) == RaftLog(
         5 * MIB, 5 * MIB, 5 * MIB
     )
 
@@ -36,7 +46,7 @@ def test_the_log_after_a_snapshot_is_no_longer_than_all_that_was_logged():
     "name", ["disk_wal_write_bytes_total", "snap_fsync_duration_seconds_count"]
 )
 def test_a_page_with_one_of_the_counters_tells_nothing(name):
-    assert parse_metrics(f"etcd_{name} 1\n").log_reading is None
+    assert parse_metrics(f"etcd_{name} 1\n").raft_log_counters is None
 
 
 @pytest.mark.parametrize(
@@ -49,9 +59,9 @@ def test_a_page_with_one_of_the_counters_tells_nothing(name):
     ],
 )
 def test_what_etcd_counts_twice_is_counted_once(entries, twice, logged):
-    stored = {"puts": 10_000, "stored": 400 * MB if twice else None}
-    reading = LogReading(800 * MB, index=entries, **stored)
-    assert reading.logged_since(LogReading()) == round(logged * MB)
+    put_bytes = {"puts": 10_000, "put_bytes": 400 * MB if twice else None}
+    reading = RaftLogCounters(800 * MB, applied_index=entries, **put_bytes)
+    assert reading.bytes_logged_since(RaftLogCounters()) == round(logged * MB)
 
 
 @pytest.mark.parametrize(
@@ -66,5 +76,8 @@ def test_the_page_has_the_counters(version, twice):
         "etcd_debugging_mvcc_total_put_size_in_bytes 300\n"
         "go_memstats_next_gc_bytes 1.2e+03\n"
     )
-    assert found.log_reading == LogReading(700, 2, stored=300 if twice else None)
-    assert (found.heap_goal, found.log) == (1200, found.log_reading.log(1200, keys=0))
+    assert found.raft_log_counters == RaftLogCounters(700, 2, put_bytes=300 if twice else None)
+    assert (found.heap_goal_bytes, found.raft_log) == (
+        1200,
+        found.raft_log_counters.estimate_log(1200, keys=0),
+    )

@@ -9,7 +9,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from etcdmaint.etcd.ranges import Window
+from etcdmaint.etcd.ranges import KeyWindow
 
 NO_END = b"\0"
 MOST = 1000
@@ -20,7 +20,7 @@ def read(
     keys: list[bytes], start: bytes = b"\0", end: bytes = NO_END, *, most: int, page: int
 ) -> tuple[list[bytes], int, int]:
     """What comes out of etcd with these keys; how many it has counted, and in how many calls."""
-    window = Window(start, end, most)
+    window = KeyWindow(start, end, most)
     found: list[bytes] = []
     counted = calls = 0
     more = True
@@ -33,7 +33,7 @@ def read(
         more = last - first > page
         if some:
             found += some
-            window.passed(some, last - first)
+            window.advance_past(some, last - first)
     return found, counted, calls
 
 

@@ -2,7 +2,7 @@
 
 from dataclasses import replace
 
-from etcdmaint.etcd.metrics import Durations, LoadMetrics, MemberMetrics
+from etcdmaint.etcd.metrics import DurationHistogram, LoadMetrics, MemberMetrics
 from etcdmaint.health.consistency import Comparison
 from etcdmaint.health.survey import Scrape, Survey
 from etcdmaint.health.timed_reads import TimedReads
@@ -14,12 +14,12 @@ NOW, DAY = 1_800_000_000.0, 86400.0
 def took(*milliseconds):
     """With etcd's buckets: from 1 ms, doubling."""
     buckets = tuple((2**n / 1000, sum(ms <= 2**n for ms in milliseconds)) for n in range(14))
-    return Durations(len(milliseconds), sum(milliseconds) / 1000, buckets)
+    return DurationHistogram(len(milliseconds), sum(milliseconds) / 1000, buckets)
 
 
 FAST, SLOW = [2] * 1000, [300] * 20
 WELL = MemberMetrics(
-    process_start=NOW - DAY, compacted_revision=50, wal_fsync=took(*FAST), backend_commit=took(*FAST),
+    process_start_unix_time=NOW - DAY, compacted_revision=50, wal_fsync=took(*FAST), backend_commit=took(*FAST),
     peer_round_trip=took(*FAST), leader_changes=1, proposals_pending=0, proposals_failed=0, proposals_applied=9,
 )  # fmt: skip
 
@@ -43,9 +43,9 @@ def loaded(before=None, seconds=5, of_member=None, **load):
         resident_bytes=60 * MIB, slow_requests=0, watchers=0, slow_watchers=0, pending_events=0
     )
     earlier = {"load": replace(calm, **before or {})}
-    now = {"file_bytes": 30 * MIB, "load": replace(calm, **load), **(of_member or {})}
+    now = {"db_size": 30 * MIB, "load": replace(calm, **load), **(of_member or {})}
     surveyed = survey(before=earlier, seconds=seconds, **now)
-    others = dict.fromkeys((1, 3), replace(WELL, file_bytes=30 * MIB, load=calm))
+    others = dict.fromkeys((1, 3), replace(WELL, db_size=30 * MIB, load=calm))
     return replace(surveyed, latest=Scrape(NOW, {**surveyed.latest.members, **others}))
 
 

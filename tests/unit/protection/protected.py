@@ -85,7 +85,7 @@ def on_volume(scene, size):
 def with_log(scene, size):
     """A writer of 1 MiB a revision has left so many MiB after the last raft snapshot of old members."""
     scene.entry = MIB
-    scene.shown["log"] = RaftLog(900_000 * MIB, size * MIB, size * MIB)
+    scene.shown["raft_log"] = RaftLog(900_000 * MIB, size * MIB, size * MIB)
 
 
 async def fill(scene, allowed=RESCUE):

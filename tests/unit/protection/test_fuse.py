@@ -11,7 +11,7 @@ from etcdmaint.cli.protection.log_warning import log_warning
 from etcdmaint.compaction.election import KEY
 from etcdmaint.defrag.runner import Sweep
 from etcdmaint.etcd.local.disk import MeasuredDisk
-from etcdmaint.etcd.target import Fields
+from etcdmaint.etcd.target import SettingNames
 from etcdmaint.health.room.fit import ValueSizes
 from etcdmaint.protection.contents import Contents
 from etcdmaint.protection.early_compaction.growth import Retention
@@ -124,7 +124,7 @@ def test_a_hold_outlasts_a_pause_of_the_writer_among_heartbeats(scene):
 )
 def test_an_unknown_size_is_never_stored_as_a_hold_and_stating_it_ends_that(scene, size, flag):
     known = scene.target
-    scene.target = replace(known, fields=Fields(**{size: "spec.size"}), **{size: None})
+    scene.target = replace(known, setting_names=SettingNames(**{size: "spec.size"}), **{size: None})
     scene.entry = MIB
 
     async def main():
@@ -264,7 +264,7 @@ def test_a_policys_run_judges_by_the_latest_changes_and_by_known_sizes(scene, si
 def test_without_history_a_policys_run_admits_only_what_the_live_data_leaves(scene, live, reason):
     scene.target = replace(scene.target, memory_size=8 << 30)
     with_log(scene, 100)
-    scene.shown["heap_goal"] = 2000 * MIB
+    scene.shown["heap_goal_bytes"] = 2000 * MIB
     scene.world.resize(2048 * MIB, live * MIB)
     scene.world.nospace = True
     assert scene.run(**POLICY).state.reason == reason
@@ -274,7 +274,7 @@ def test_without_history_a_policys_run_admits_only_what_the_live_data_leaves(sce
 def test_the_writes_after_the_last_reading_count_with_the_fill(scene, monkeypatch, memory, reason):
     scene.target = replace(scene.target, memory_size=memory << 30)
     scene.entry = MIB
-    scene.shown["heap_goal"] = 100 * MIB
+    scene.shown["heap_goal_bytes"] = 100 * MIB
 
     async def main():
         await scene.grow(BOTH)

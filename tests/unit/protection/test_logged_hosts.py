@@ -5,7 +5,7 @@ from unittest.mock import AsyncMock, Mock
 
 from etcdmaint.api.vocabulary import SizeSource
 from etcdmaint.defrag.run import Timing
-from etcdmaint.etcd.host import Host, Size
+from etcdmaint.etcd.host import Host, HostCapacity
 from etcdmaint.protection.protector import rescue_dependencies
 from etcdmaint.protection.service import ProtectionService
 from tests.unit.defrag.pretended import timeless
@@ -15,7 +15,7 @@ from tests.unit.protection.protected import RESCUE, with_tickets
 
 def test_each_member_is_logged_once_with_the_origin_of_its_sizes(monkeypatch):
     scene = with_tickets(monkeypatch)
-    here = Host(memory=Size(8 * GIB, SizeSource.MEASURED))
+    here = Host(memory=HostCapacity(8 * GIB, SizeSource.MEASURED))
     scene.target = replace(
         scene.target,
         memory_size=None,

@@ -6,7 +6,7 @@ from dataclasses import replace
 import pytest
 
 from etcdmaint.etcd.metrics import MemberMetrics
-from etcdmaint.etcd.target import Controllers, Target
+from etcdmaint.etcd.target import ControllerDeadline, Target
 from etcdmaint.protection.outlook import outlook
 from tests.unit.health.observations import observation, status
 
@@ -19,7 +19,7 @@ def said(memory=64, volume=64, *, member=(), heap=None, **fields):
         statuses={
             i: status(i, alike=True, **{"version": "3.6.0"} | dict(member)) for i in (1, 2, 3)
         },
-        metrics=dict.fromkeys((1, 2, 3), MemberMetrics(keys=10_000, heap_goal=heap)),
+        metrics=dict.fromkeys((1, 2, 3), MemberMetrics(keys=10_000, heap_goal_bytes=heap)),
     )
     return outlook(replace(Target(seeds=(), **sizes), **fields), seen)
 
@@ -37,7 +37,7 @@ def said(memory=64, volume=64, *, member=(), heap=None, **fields):
         # etcd 3.5 keeps 100,000 entries in memory.
         ({"memory": 4, "member": {"version": "3.5.21"}}, "16Ki", "16Mi"),
         # The API server caches 150 seconds of writes.
-        ({"memory": 8, "controllers": Controllers()}, "256Ki", "8Mi"),
+        ({"memory": 8, "controllers": ControllerDeadline()}, "256Ki", "8Mi"),
     ],
 )
 def test_it_names_the_largest_writer_that_the_hosts_bear_for_good(hosts, value, rate):

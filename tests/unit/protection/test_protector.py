@@ -22,7 +22,7 @@ from etcdmaint.etcd.metrics import MemberMetrics
 from etcdmaint.etcd.target import Target
 from etcdmaint.etcd.transport.access import Access
 from etcdmaint.etcd.transport.cluster_memory import ClusterMemory
-from etcdmaint.etcd.transport.last_seen import LastSeen
+from etcdmaint.etcd.transport.last_seen import LastSeenMembers
 from etcdmaint.health.room.fit import ValueSizes
 from etcdmaint.protection import protector
 from etcdmaint.protection.early_compaction import election as early_compaction
@@ -170,7 +170,7 @@ async def test_a_rescue_reaches_the_cluster_that_was_sampled(at_seed):
     [
         ("seed", "edited", None),
         ("member-1", "member-1", None),
-        ("seed", "seed", LastSeen(("seed",))),
+        ("seed", "seed", LastSeenMembers(("seed",))),
     ],
 )
 async def test_a_rescue_does_not_fall_back_on_members_that_are_outdated_or_were_tried(

@@ -8,7 +8,7 @@ import pytest
 from etcdmaint.compaction.manual import History
 from etcdmaint.errors import RPCTimeout
 from etcdmaint.etcd.metrics import MemberMetrics
-from etcdmaint.etcd.raft_log import LogReading
+from etcdmaint.etcd.raft_log import RaftLogCounters
 from etcdmaint.etcd.types import KeyValue
 from etcdmaint.protection import recent_writes
 from etcdmaint.protection.early_compaction.growth import Growth
@@ -39,8 +39,8 @@ class Samples:
             sizes = {"db_size": self.stored, "db_size_in_use": self.stored}
             told = status(member, raft_index=self.index, errors=errors, **sizes)
             told = replace(told, header=replace(told.header, revision=self.revision))
-            reading = LogReading(self.logged, index=self.index)
-            page = MemberMetrics(put_bytes=self.stored, log_reading=reading)
+            reading = RaftLogCounters(self.logged, applied_index=self.index)
+            page = MemberMetrics(put_bytes=self.stored, raft_log_counters=reading)
             self.growth.add(self.at, told, QUOTA, **hidden)
             self.writes.add(
                 self.at,

@@ -6,8 +6,8 @@ from unittest.mock import AsyncMock
 import pytest
 
 from etcdmaint.api.vocabulary import SizeSource
-from etcdmaint.etcd.host import Host, Size
-from etcdmaint.etcd.target import Fields
+from etcdmaint.etcd.host import Host, HostCapacity
+from etcdmaint.etcd.target import SettingNames
 from etcdmaint.protection.unknown_sizes import UnknownSizes
 from tests.unit.defrag.pretended import MIB, QUOTA, timeless
 from tests.unit.protection.parts import GIB, ROOMY
@@ -47,13 +47,13 @@ def test_the_first_step_names_each_missing_size_and_stating_it_ends_that(scene, 
 
 
 def test_the_operator_names_the_object_of_both_fields_once_and_no_user():
-    fields = Fields(volume_size="spec.a of the Object", memory_size="spec.b of the Object")
+    fields = SettingNames(volume_size="spec.a of the Object", memory_size="spec.b of the Object")
     found = UnknownSizes(fields, volume=True, memory=True).ahead(compacts_early=True, rescues=True)
     assert "set spec.a and spec.b of the Object. Until then" in found.message
 
 
 def test_the_measurement_of_one_host_is_enough(scene):
-    size = Size(100 * GIB, SizeSource.MEASURED)
+    size = HostCapacity(100 * GIB, SizeSource.MEASURED)
     state(scene, **dict.fromkeys(FLAGS), hosts={2: Host(memory=size, volume=size)})
     assert timeless(scene.step(BOTH)) == "Protected"
 

@@ -103,7 +103,7 @@ class FakeEtcd(AbstractAsyncContextManager):
     async def refresh(self):
         pass
 
-    def other_endpoints(self, _skip):
+    def clients_of_unmatched_seeds(self, _skip):
         return []
 
     async def member_list(self, **_):

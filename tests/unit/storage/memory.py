@@ -51,7 +51,7 @@ class MemoryEtcd:
         self._fail()
         return self
 
-    async def newest(self, key: bytes = b"\0") -> int:
+    async def newest_revision(self, key: bytes = b"\0") -> int:
         self._fail()
         return self.revision
 

@@ -48,7 +48,7 @@ async def hold_round(connection: ConnectionOptions, interval: float) -> CompactR
     """
     from etcdmaint.cli.compaction.stepping import CompactionRefused, StepsBeforeRound
     from etcdmaint.compaction.election import ask_until_sent
-    from etcdmaint.etcd.cluster import voters_of
+    from etcdmaint.etcd.cluster import voter_clients
     from etcdmaint.health.consistency import require_same_data
 
     timeout = connection.command_timeout
@@ -70,7 +70,7 @@ async def hold_round(connection: ConnectionOptions, interval: float) -> CompactR
         except CompactionRefused as refusal:
             what = "nothing more was compacted" if steps.compacted else "nothing was compacted"
             return _refused(what, refusal, steps.compacted)
-        voters = list(voters_of(cluster).values())
+        voters = list(voter_clients(cluster).values())
         # `once`: no round follows, so the election's key is not created in an etcd without Kubernetes.
         finished_round = await ask_until_sent(voters, state, timeout=timeout, once=True)
         result = _after_steps(result_of(finished_round, state), steps.compacted)
@@ -169,7 +169,7 @@ async def _wait_until_freed(cluster: ClusterClient, timeout: float) -> list[Memb
         metrics = await cluster.metrics(member.id, timeout)
         if backup_of(metrics) is BackupState.YES:
             print_note(f"warning: etcd member {member} frees no page while its snapshot is read")
-        if metrics and 0 < (metrics.quota or 0) <= (metrics.file_bytes or 0):
+        if metrics and 0 < (metrics.quota or 0) <= (metrics.db_size or 0):
             full.append(member)
 
     await asyncio.gather(*(wait_for(each) for each in cluster.members if not each.is_learner))

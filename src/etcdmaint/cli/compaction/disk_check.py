@@ -18,7 +18,7 @@ from etcdmaint.compaction.steps.stepped import read_voter_history
 from etcdmaint.defrag.copy_room import why_copy_does_not_fit
 from etcdmaint.defrag.members import member_sizes
 from etcdmaint.errors import RevisionCompacted
-from etcdmaint.etcd.cluster import ClusterClient, ask_any
+from etcdmaint.etcd.cluster import ClusterClient, ask_any_voter
 from etcdmaint.etcd.target import Target
 from etcdmaint.health.backups import BackupState, backup_of
 from etcdmaint.health.observation import Observation
@@ -130,7 +130,7 @@ class DiskCheck:
         """Return the values that the compaction leaves. The first call reads all of them."""
         if self._live is None:
             with working("measuring what a compaction copies"):
-                member, _ = await ask_any(
+                member, _ = await ask_any_voter(
                     cluster, lambda voter: voter.status(timeout=self._timeout)
                 )
                 live_data = LiveData(SystemClock(), self._timeout)

@@ -17,8 +17,8 @@ if TYPE_CHECKING:
 
 def require_unpaused(target: Target) -> None:
     """Raise ClusterNotReady if the connection is paused."""
-    if target.paused:
-        raise ClusterNotReady("Paused", target.paused)
+    if target.pause_message:
+        raise ClusterNotReady("Paused", target.pause_message)
 
 
 async def state_before_round(cluster: ClusterClient, timeout: float) -> State:
@@ -27,11 +27,11 @@ async def state_before_round(cluster: ClusterClient, timeout: float) -> State:
     Raises EtcdError, and MembersDiffer.
     """
     from etcdmaint.compaction.election import KEY, State
-    from etcdmaint.etcd.cluster import ask_any
+    from etcdmaint.etcd.cluster import ask_any_voter
     from etcdmaint.health.consistency import require_same_data
 
     await require_same_data(cluster, timeout=timeout, thorough=False)
-    _, response = await ask_any(cluster, lambda client: client.range(KEY, timeout=timeout))
+    _, response = await ask_any_voter(cluster, lambda client: client.range(KEY, timeout=timeout))
     return State(response.kvs[0].version if response.kvs else 0, response.header.revision)
 
 

@@ -39,7 +39,7 @@ from etcdmaint.compaction.steps.stepped import (
 from etcdmaint.compression.resources import Keyspace
 from etcdmaint.defrag.locking.lock import ClusterLockObserver
 from etcdmaint.errors import ClusterNotHealthy, EtcdmaintError, NoDiskSpace, RevisionCompacted
-from etcdmaint.etcd.cluster import ClusterClient, ask_any
+from etcdmaint.etcd.cluster import ClusterClient, ask_any_voter
 from etcdmaint.health.consistency import MembersDiffer, require_same_data
 from etcdmaint.health.room.fit import QuotaUsage, ValueSizes, copied_by_compaction
 from etcdmaint.quantities import format_count, format_duration
@@ -177,7 +177,7 @@ class _DiskGuard:
             # If another client compacts meanwhile, less history is left to scan.
             with suppress(RevisionCompacted):
                 count = partial(keys_lost, first=compacted, last=revision, timeout=timeout)
-                _, deleted = await ask_any(self._cluster, count)
+                _, deleted = await ask_any_voter(self._cluster, count)
                 return await store.read_beside(compacted, revision, deleted)
 
 

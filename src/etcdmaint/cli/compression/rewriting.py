@@ -217,11 +217,11 @@ async def gateway_policy(scope: Scope, cluster: ClusterClient) -> tuple[GatewayP
     If etcd has none, the policy selects nothing.
     """
     from etcdmaint.compression.gateway_policy import GatewayPolicy, policy_key
-    from etcdmaint.etcd.cluster import ask_any
+    from etcdmaint.etcd.cluster import ask_any_voter
     from etcdmaint.etcd.types import Compare
 
     key = policy_key(scope.keyspace.root.decode())
-    _, response = await ask_any(cluster, lambda member: member.range(key))
+    _, response = await ask_any_voter(cluster, lambda member: member.range(key))
     if not response.kvs:
         return GatewayPolicy(b""), Compare.mod_revision(key, 0)
     (kv,) = response.kvs

@@ -10,7 +10,7 @@ from contextlib import suppress
 from etcdmaint.cli.source.connection import ConnectionOptions
 from etcdmaint.compression.gateway_policy import policy_key
 from etcdmaint.errors import PermissionDenied, SpaceExceeded
-from etcdmaint.etcd.cluster import ask_any
+from etcdmaint.etcd.cluster import ask_any_voter
 
 
 class UnfinishedMark:
@@ -29,7 +29,7 @@ class UnfinishedMark:
         """Return whether an earlier invocation has left the mark."""
         async with await self._connection.open() as cluster:
             with suppress(PermissionDenied):
-                _, answer = await ask_any(cluster, lambda member: member.range(self._key))
+                _, answer = await ask_any_voter(cluster, lambda member: member.range(self._key))
                 return bool(answer.kvs)
         return False
 
@@ -38,11 +38,11 @@ class UnfinishedMark:
         async with await self._connection.open() as cluster:
             with suppress(PermissionDenied, SpaceExceeded):
                 # Write through one member only. A retry through another could arrive after the removal.
-                member, _ = await ask_any(cluster, lambda member: member.range(self._key))
+                member, _ = await ask_any_voter(cluster, lambda member: member.range(self._key))
                 await member.put(self._key, b"")
 
     async def remove(self) -> None:
         """Remove the mark. Call this after the command's last step."""
         async with await self._connection.open() as cluster:
             with suppress(PermissionDenied):
-                await ask_any(cluster, lambda member: member.delete_range(self._key))
+                await ask_any_voter(cluster, lambda member: member.delete_range(self._key))

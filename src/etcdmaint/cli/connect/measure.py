@@ -13,10 +13,10 @@ from pathlib import Path
 
 from etcdmaint.cli.source.connection import ConnectionOptions
 from etcdmaint.etcd.cluster import ClusterClient
-from etcdmaint.etcd.discovery import advertised
+from etcdmaint.etcd.discovery import advertised_endpoints
 from etcdmaint.etcd.endpoint import Endpoint, hosts_of
 from etcdmaint.etcd.local.process_memory import available_memory, total_memory
-from etcdmaint.etcd.raft_log import OPEN_SEGMENTS, SEGMENT
+from etcdmaint.etcd.raft_log import OPEN_SEGMENTS, WAL_SEGMENT_BYTES
 from etcdmaint.etcd.types import Member, MemberStatus
 from etcdmaint.host.addresses import is_on_this_host
 from etcdmaint.host.clusters import HostCluster
@@ -52,7 +52,7 @@ async def measure(connection: ConnectionOptions, cluster: ClusterClient) -> Meas
         return None
     status = await cluster.client(member.id).status(timeout=connection.command_timeout)
     metrics = await cluster.metrics(member.id, connection.command_timeout)
-    heap = (metrics and metrics.heap_goal) or None
+    heap = (metrics and metrics.heap_goal_bytes) or None
     if (unused := available_memory(PROC)) is None:
         return None
     # Go's goal for the heap is twice what is in use, so the member has at least half of it already.
@@ -62,7 +62,7 @@ async def measure(connection: ConnectionOptions, cluster: ClusterClient) -> Meas
     volume = None
     if found := _volume(configured, setup):
         volume = VolumeRecord(
-            bytes=found.free + status.db_size + OPEN_SEGMENTS * SEGMENT,
+            bytes=found.free + status.db_size + OPEN_SEGMENTS * WAL_SEGMENT_BYTES,
             at=now,
             data_dir=str(setup.data_dir),
             kept_free=_kept_by_kubelet(found, INSTALLERS[place.profile].eviction_thresholds),
@@ -85,7 +85,7 @@ def _own_member(
     address_map = connection.target.access.address_map
     own = []
     for member in cluster.members:
-        client_urls = advertised(member)[0]
+        client_urls = advertised_endpoints(member)[0]
         if setup.advertised and set(setup.advertised).isdisjoint(client_urls):
             continue
         # Members can advertise a shared address to clients, but not to their peers.

@@ -22,10 +22,10 @@ from etcdmaint.cli.source.connection import ConnectionOptions
 from etcdmaint.cli.source.statefulset import EtcdInPods
 from etcdmaint.clock import SystemClock
 from etcdmaint.errors import InvalidInput, KubeError
-from etcdmaint.etcd.cluster import ask_any
-from etcdmaint.etcd.discovery import advertised
+from etcdmaint.etcd.cluster import ask_any_voter
+from etcdmaint.etcd.discovery import advertised_endpoints
 from etcdmaint.etcd.endpoint import Endpoint
-from etcdmaint.etcd.host import Host, smallest
+from etcdmaint.etcd.host import Host, smallest_capacity
 from etcdmaint.etcd.types import Member
 from etcdmaint.kube.client import Json, KubeApi, NotFound
 from etcdmaint.kube.pods.credentials import Credential, name_to_verify
@@ -54,7 +54,7 @@ async def connect_statefulset(
     statefulset = pods.statefulset
     async with await connection.open() as cluster:
         # A certificate without a user gets the member list, and could maintain nothing.
-        await ask_any(cluster, lambda voter: voter.range(b"\0", serializable=True))
+        await ask_any_voter(cluster, lambda voter: voter.range(b"\0", serializable=True))
     spec = _spec(connection, pods, cluster.members) | given
     objects = [_object(ETCD_CONNECTIONS, statefulset, spec)]
     if policy:
@@ -143,7 +143,7 @@ def _address(pods: EtcdInPods, pod: EtcdPod, members: Sequence[Member]) -> Endpo
     """Return an address of one Pod that outlasts it, and that works in another namespace."""
     statefulset = pods.statefulset
     tunnel = pods.tunnels.endpoints[pod.name]
-    urls = [url for member in members for url in advertised(member)[0]]
+    urls = [url for member in members for url in advertised_endpoints(member)[0]]
     listeners = [
         listener
         for listener in pod.urls("listen-client-urls") or urls
@@ -237,7 +237,7 @@ def _size_notes(hosts: Sequence[Host] | None, spec: Json) -> Iterator[str]:
     """Yield advice on each size that the operator will lack, and on a volumeSize below the claims."""
     if hosts is None:
         return
-    volume = smallest(each.volume for each in hosts)
+    volume = smallest_capacity(each.volume for each in hosts)
     stated = size_or_none(spec.get("volumeSize"))
     if not (volume or stated):
         yield (

@@ -96,7 +96,7 @@ class RunOptions:
         """
         from etcdmaint.defrag.duration.turn_limit import predict, still_valid, time_blocked
         from etcdmaint.defrag.member.turns import read_turns
-        from etcdmaint.etcd.cluster import ask_any
+        from etcdmaint.etcd.cluster import ask_any_voter
         from etcdmaint.etcd.types import MemberStatus
         from etcdmaint.health.defragmenting import find_defragmenting
 
@@ -107,7 +107,7 @@ class RunOptions:
             members = cluster.members
             member_names = set(map(str, members))
             unknown_down = {
-                n for n in self.accept_down if not any(m.is_among([n]) for m in members)
+                n for n in self.accept_down if not any(m.is_named_in([n]) for m in members)
             }
             named = (("--accept-down", unknown_down), ("--member", self.rule.members))
             for flag, names in named:
@@ -120,11 +120,13 @@ class RunOptions:
             # A member that is being defragmented may not answer, but is not down.
             running = {*up, *await find_defragmenting(cluster, statuses)}
             down = sorted(
-                str(m) for m in members if m.is_among(self.accept_down) and m.id not in running
+                str(m) for m in members if m.is_named_in(self.accept_down) and m.id not in running
             )
             if not down:
                 return ""
-            _, turns = await ask_any(cluster, lambda client: read_turns(client, timeout=timeout))
+            _, turns = await ask_any_voter(
+                cluster, lambda client: read_turns(client, timeout=timeout)
+            )
         # *Turns* are the earlier defragmentations that etcd has a record of. They predict how long each member
         # is blocked.
         turns = still_valid(turns, datetime.now(UTC))

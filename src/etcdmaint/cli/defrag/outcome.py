@@ -31,7 +31,7 @@ from etcdmaint.defrag.record import (
 )
 from etcdmaint.defrag.rule import Rule
 from etcdmaint.errors import LockHeld, PermissionDenied
-from etcdmaint.etcd.reachability import SET_SERVER_NAME
+from etcdmaint.etcd.reachability import SERVER_NAME_ADVICE
 from etcdmaint.health.consistency import DIFFERENCES
 from etcdmaint.health.defragmenting import DEFRAGMENTING
 from etcdmaint.quantities import format_part_of_whole, format_size
@@ -42,7 +42,7 @@ def for_wrong_name(message: str, step: str) -> tuple[str, str]:
 
     Both are returned unchanged for any other fault.
     """
-    if SET_SERVER_NAME not in message:
+    if SERVER_NAME_ADVICE not in message:
         return message, step
     if is_source_flag("--connection"):
         step = "set the EtcdConnection's spec.tls.serverName to a name that the certificate has"
@@ -50,7 +50,7 @@ def for_wrong_name(message: str, step: str) -> tuple[str, str]:
         step = "issue a certificate for the member's advertised name"
     else:
         step = "list every member in --endpoints by a name that its certificate has"
-    return message.replace(SET_SERVER_NAME, ""), step
+    return message.replace(SERVER_NAME_ADVICE, ""), step
 
 
 CODES = {

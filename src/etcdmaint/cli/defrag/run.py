@@ -26,7 +26,7 @@ from etcdmaint.defrag.rule import Rule
 from etcdmaint.defrag.run import MemberTurn, RunDependencies, RunRequest, Timing
 from etcdmaint.diagnosis.measuring.hashes import compare_hashes
 from etcdmaint.etcd.cluster import ClusterClient
-from etcdmaint.etcd.target import Fields, Target
+from etcdmaint.etcd.target import SettingNames, Target
 from etcdmaint.etcd.types import Member
 from etcdmaint.health.consistency import Comparison
 from etcdmaint.health.control_plane.probes import Probes
@@ -53,8 +53,8 @@ class TerminalRun:
     def __init__(
         self, connection: ConnectionOptions, limits: dict[str, Any], *, quiet: bool = False
     ) -> None:
-        # With the default `Fields`, messages name the command's options, and not an EtcdConnection's fields.
-        self._target = replace(connection.target, fields=Fields()).with_flags(**limits)
+        # With the default `SettingNames`, messages name the command's options, and not an EtcdConnection's fields.
+        self._target = replace(connection.target, setting_names=SettingNames()).with_flags(**limits)
         self._connection = connection
         self._quiet = quiet
         self._progress = ProgressLine(self._progress_line)

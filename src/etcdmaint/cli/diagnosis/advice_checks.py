@@ -53,8 +53,8 @@ from etcdmaint.errors import (
     PermissionDenied,
 )
 from etcdmaint.etcd.client import MemberClient
-from etcdmaint.etcd.cluster import ask_any
-from etcdmaint.etcd.link import Link
+from etcdmaint.etcd.cluster import ask_any_voter
+from etcdmaint.etcd.link import RequestPipeline
 from etcdmaint.etcd.metrics import MemberMetrics
 from etcdmaint.etcd.types import MemberStatus
 from etcdmaint.health.room.fit import CopySize
@@ -114,7 +114,7 @@ async def _check_new_calls(connection: ConnectionOptions, facts: Facts) -> Facts
         checked_call = replace(call, brake=None, resource="") if facts.route.is_guest else call
         try:
             async with asyncio.timeout(
-                Link(facts.round_trip).allow(2 * connection.command_timeout)
+                RequestPipeline(facts.round_trip).time_limit_for(2 * connection.command_timeout)
             ):
                 obstacles[call] = await checks[call.verb](call_connection, checked_call)
         except _CopyTooLarge as error:
@@ -227,7 +227,7 @@ async def _check_rescue(connection: ConnectionOptions, call: AdvisedCall) -> str
         without_alarm=call.without_alarm,
     ).look()
     async with await connection.open() as cluster:
-        _, root = await ask_any(cluster, lambda member: is_root(member, timeout))
+        _, root = await ask_any_voter(cluster, lambda member: is_root(member, timeout))
         if root and (call.without_alarm or (findings.full and findings.drops_history())):
             disks = DiskCheck(connection.target, timeout)
             if lacking := await disks.why_copies_may_not_fit(cluster):

@@ -19,7 +19,7 @@ from etcdmaint.clock import SystemClock
 from etcdmaint.compression.resources import Keyspace
 from etcdmaint.diagnosis.facts import Facts
 from etcdmaint.errors import EtcdmaintError, InvalidInput
-from etcdmaint.etcd.cluster import ClusterClient, ask_any
+from etcdmaint.etcd.cluster import ClusterClient, ask_any_voter
 from etcdmaint.quantities import format_list
 from etcdmaint.storage.frames.value_search import ValueSearch, is_frame
 
@@ -118,6 +118,6 @@ async def _missed_by_sample(
         plural, _, whole_group = name.partition(".")
         with suppress(InvalidInput):
             search = ValueSearch(keyspace.prefix(whole_group, plural), is_frame)
-            if (await ask_any(cluster, search.finds))[1]:
+            if (await ask_any_voter(cluster, search.finds))[1]:
                 framed[name] = False
     return framed

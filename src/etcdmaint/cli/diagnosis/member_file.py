@@ -20,7 +20,7 @@ from etcdmaint.diagnosis.measuring.file_examination import facts_of_member
 from etcdmaint.errors import EtcdError, EtcdmaintError
 from etcdmaint.etcd.cluster import ClusterClient
 from etcdmaint.etcd.discovery import endpoint_faults
-from etcdmaint.etcd.reachability import Unreachable, why_unreachable
+from etcdmaint.etcd.reachability import UnreachableReason, why_unreachable
 from etcdmaint.host.clusters import HostCluster
 from etcdmaint.host.member_file import DATABASE, host_profile_of, quota_in_data_directory
 from etcdmaint.host.profiles import INSTALLERS
@@ -28,7 +28,7 @@ from etcdmaint.host.root import exists
 
 # systemd starts a server again after five seconds.
 _POLL_SECONDS = 1.0
-_GONE = (Unreachable.REFUSED, Unreachable.CLOSED)
+_GONE = (UnreachableReason.REFUSED, UnreachableReason.CLOSED)
 
 
 def host_cluster(connection: ConnectionOptions) -> HostCluster | None:

@@ -154,7 +154,7 @@ async def prepare_late_brake(
     That share can be higher than usual, because the brake stops the client that has filled etcd.
     """
     from etcdmaint.cli.source.apiserver import check_etcd
-    from etcdmaint.etcd.cluster import ask_any
+    from etcdmaint.etcd.cluster import ask_any_voter
     from etcdmaint.health.room.members import quota_of
     from etcdmaint.health.room.quota import HEADROOM_LIMIT
     from etcdmaint.protection.brakes.late_brake import (
@@ -178,7 +178,7 @@ async def prepare_late_brake(
             for each in await list_brakes(api)
             if each.after_rescue and api.server_now() < each.until
         ]
-        _, status = await ask_any(cluster, lambda voter: voter.status(timeout=timeout))
+        _, status = await ask_any_voter(cluster, lambda voter: voter.status(timeout=timeout))
         member_id = status.header.member_id
         size = await read_flood_size(cluster, member_id, keyspace, request.scope)
         metrics = await cluster.metrics(member_id, timeout=timeout)

@@ -30,7 +30,7 @@ from etcdmaint.defrag.presence import Presence
 from etcdmaint.defrag.record import Ending, MemberRow, RunOver
 from etcdmaint.defrag.run import RunDependencies
 from etcdmaint.errors import ClusterNotHealthy, EtcdError, EtcdmaintError, StopRequested, TLSFailed
-from etcdmaint.etcd.cluster import ask_any
+from etcdmaint.etcd.cluster import ask_any_voter
 from etcdmaint.etcd.types import MemberStatus
 from etcdmaint.kube.pods.state import PodState
 from etcdmaint.protection.rescue.rescue import Rescue, Rescued
@@ -175,7 +175,7 @@ class CrashLoop:
         try:
             async with await self.connection.open() as cluster:
                 timeout = self.connection.command_timeout
-                await ask_any(cluster, lambda voter: voter.range(b"\0", timeout=timeout))
+                await ask_any_voter(cluster, lambda voter: voter.range(b"\0", timeout=timeout))
         except EtcdError as error:
             self._last_error = str(error)
             # If the port-forward to every Pod fails, waiting for etcd does not help.

@@ -20,7 +20,7 @@ from etcdmaint.cli.source.scanning import ClusterReading, reading_cluster
 from etcdmaint.clock import SystemClock
 from etcdmaint.compression.resources import Keyspace, shown
 from etcdmaint.errors import InvalidInput
-from etcdmaint.etcd.cluster import ask_any, voters_of
+from etcdmaint.etcd.cluster import ask_any_voter, voter_clients
 from etcdmaint.health.consistency import require_same_data
 from etcdmaint.objects.finished import JOBS, PODS
 from etcdmaint.purge.definitions import CustomResources, read_from_any
@@ -142,7 +142,7 @@ async def _require_one_tenant(etcd: ClusterReading, keyspace: Keyspace) -> None:
     The detection that other commands use is not enough: it gives up after a while, and does not look inside a
     prefix.
     """
-    member, _ = await ask_any(etcd.cluster, lambda each: each.range(b"\0", serializable=True))
+    member, _ = await ask_any_voter(etcd.cluster, lambda each: each.range(b"\0", serializable=True))
     detected = await detect(member, keyspace)
     # Each has a `root`, the prefix of one Kubernetes cluster (a *tenant*) that may share this etcd.
     prefixes = [detected, *detected.tenants, *[each async for each in nested(member, [detected])]]
@@ -161,7 +161,7 @@ async def _describe(request: PurgeRequest, etcd: ClusterReading) -> None:
     read = read_from_any(cluster, etcd.timeout)
     hooks = await deletion_hooks(read, scope.object_reader, *request.resource, request.namespace)
     members = ", ".join(map(str, cluster.members))
-    endpoint = next(iter(voters_of(cluster).values())).endpoint
+    endpoint = next(iter(voter_clients(cluster).values())).endpoint
     where = f"at {endpoint}"
     url = str(endpoint)
     if pods := request.connection.pods:

@@ -31,9 +31,13 @@ def list_source_flags(sources: Collection[Source]) -> str:
 
 def nothing_listens(error: BaseException) -> bool:
     """Whether no program has accepted the connection."""
-    from etcdmaint.etcd.reachability import Unreachable
+    from etcdmaint.etcd.reachability import UnreachableReason
 
-    no_listener = (Unreachable.REFUSED, Unreachable.CONNECT_TIMEOUT, Unreachable.NO_ROUTE)
+    no_listener = (
+        UnreachableReason.REFUSED,
+        UnreachableReason.CONNECT_TIMEOUT,
+        UnreachableReason.NO_ROUTE,
+    )
     return isinstance(error, MemberUnreachable) and error.unreachable_reason in no_listener
 
 

@@ -274,13 +274,13 @@ class FileReading:
         """Return the file's name, sizes and damage. This computes the checksum of a snapshot."""
         file = self.file
         fault = await asyncio.to_thread(file.damage)
-        return Origin(file.name, None, file.size, file.in_use, fault)
+        return Origin(file.name, None, file.size, file.bytes_in_use, fault)
 
     async def beside_keys(self) -> dict[str, int]:
         """Count the bytes that the file has apart from keys, by part."""
         from etcdmaint.storage.account import parts_of_buckets
 
-        return dict(parts_of_buckets(await asyncio.to_thread(self.file.other_buckets)))
+        return dict(parts_of_buckets(await asyncio.to_thread(self.file.measure_other_buckets)))
 
 
 Reading = ClusterReading | FileReading

@@ -23,8 +23,8 @@ from etcdmaint.cli.exits import cause
 from etcdmaint.cli.options import Kubernetes, ObjectName
 from etcdmaint.cli.source.credential_flags import read_file, read_login, require_pair
 from etcdmaint.etcd.endpoint import Endpoint
-from etcdmaint.etcd.host import Host, smallest
-from etcdmaint.etcd.reachability import Unreachable, why_unreachable
+from etcdmaint.etcd.host import Host, smallest_capacity
+from etcdmaint.etcd.reachability import UnreachableReason, why_unreachable
 from etcdmaint.etcd.target import Target
 from etcdmaint.etcd.transport.access import Access
 from etcdmaint.etcd.types import Member
@@ -142,11 +142,15 @@ class EtcdInPods:
         template = "Name a Secret with {} in --client-secret"
         if pair and pair[0].source == "--cert":
             template = "Give {} with --cert and --key"
-        if why is Unreachable.AUTH and pair:
+        if why is UnreachableReason.AUTH and pair:
             return template.format("root's certificate") + ", or give --user"
-        if why in (Unreachable.TLS_REQUIRED, Unreachable.CLIENT_CERTIFICATE):
+        if why in (UnreachableReason.TLS_REQUIRED, UnreachableReason.CLIENT_CERTIFICATE):
             return template.format("a client certificate") + ", and check --cacert"
-        return why.advice_beside("--statefulset") if type(error) is errors.MemberUnreachable else ""
+        return (
+            why.advice_for_source_flag("--statefulset")
+            if type(error) is errors.MemberUnreachable
+            else ""
+        )
 
 
 def given_credentials(flags: Mapping[str, Any]) -> Credentials:
@@ -244,7 +248,7 @@ def _memory_note(hosts: Mapping[str, Host], given: int | None) -> str:
     """Return the members' least memory and where it is from, or "" if no Pod has a limit."""
     if given:
         return f"{format_size(given)} (--memory-size)"
-    least = smallest(each.memory for each in hosts.values())
+    least = smallest_capacity(each.memory for each in hosts.values())
     return f"{format_size(least.bytes)} (the container's limit)" if least else ""
 
 

@@ -39,9 +39,12 @@ class ExportReader:
         await asyncio.to_thread(self.export.take, keys_at(file, prefixes_of(self.export), revision))
         if revision:
             _require_revision(
-                revision, file.compacted(), max(file.newest, file.compacted()), file.name
+                revision,
+                file.compacted_revision(),
+                max(file.newest_revision, file.compacted_revision()),
+                file.name,
             )
-        return revision or file.newest
+        return revision or file.newest_revision
 
     async def read_cluster(self, source: ClusterReading) -> int:
         """Read a running etcd, and return the revision. Raises InvalidInput and EtcdError."""

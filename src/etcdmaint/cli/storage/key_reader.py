@@ -111,8 +111,8 @@ class MemberKeyReader:
         So a missing majority is waited for only once. Raises EtcdError if no member answers.
         """
         # Reading a file needs no gRPC, which is slow to import.
-        from etcdmaint.etcd.cluster import ask_any
-        from etcdmaint.etcd.discovery import ANSWERS
+        from etcdmaint.etcd.cluster import ask_any_voter
+        from etcdmaint.etcd.discovery import DEFINITIVE_ERRORS
 
         def ask(alone: bool) -> Callable[[MemberClient], Awaitable[RangeResult]]:
             return lambda client: client.range(
@@ -120,14 +120,14 @@ class MemberKeyReader:
             )
 
         try:
-            client, response = await ask_any(cluster, ask(alone=False))
+            client, response = await ask_any_voter(cluster, ask(alone=False))
             return cls(client, False, timeout, response.header.revision)
-        except ANSWERS:
+        except DEFINITIVE_ERRORS:
             # etcd has refused the request itself, as for a wrong password. One member alone would too.
             raise
         except EtcdError as error:
             fault = error
-        client, response = await ask_any(cluster, ask(alone=True))
+        client, response = await ask_any_voter(cluster, ask(alone=True))
         console.print_note(
             f"no majority confirms the read ({fault}); reading from {client.endpoint} alone, which may be "
             "behind"

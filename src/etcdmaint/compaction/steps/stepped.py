@@ -51,7 +51,7 @@ from etcdmaint.compaction.steps.step_size import (
 )
 from etcdmaint.errors import ClusterNotHealthy, MemberUnreachable, RevisionCompacted
 from etcdmaint.etcd.client import MemberClient
-from etcdmaint.etcd.cluster import ClusterClient, ask_any, voters_of
+from etcdmaint.etcd.cluster import ClusterClient, ask_any_voter, voter_clients
 from etcdmaint.etcd.types import AlarmKind, MemberStatus
 from etcdmaint.health.backups import (
     HELD_SHARE,
@@ -112,7 +112,7 @@ class Store(Protocol):
 
 async def read_voter_history(cluster: ClusterClient, timeout: float | None = None) -> History:
     """Return the history of any voter. Raises EtcdError."""
-    return (await ask_any(cluster, partial(read_history, timeout=timeout)))[1]
+    return (await ask_any_voter(cluster, partial(read_history, timeout=timeout)))[1]
 
 
 class SteppedCompaction:
@@ -268,7 +268,7 @@ class SteppedCompaction:
 
     async def _answering_voters(self) -> dict[int, MemberClient]:
         statuses = await self._cluster.statuses(self._timeout)
-        voters = voters_of(self._cluster).items()
+        voters = voter_clients(self._cluster).items()
         if answering := {
             member_id: voter
             for member_id, voter in voters
@@ -378,7 +378,9 @@ class SteppedCompaction:
 
     async def is_full(self) -> bool:
         """Whether NOSPACE is armed. Raises EtcdError."""
-        _, alarms = await ask_any(self._cluster, lambda voter: voter.alarms(timeout=self._timeout))
+        _, alarms = await ask_any_voter(
+            self._cluster, lambda voter: voter.alarms(timeout=self._timeout)
+        )
         return any(alarm.kind is AlarmKind.NOSPACE for alarm in alarms)
 
     async def _backlog(

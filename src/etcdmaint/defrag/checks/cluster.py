@@ -44,7 +44,7 @@ async def healthy(context: CheckContext) -> RunCheckResult:
     """Ask every member, and wait unless the cluster is healthy. Sets `context.seen`."""
     try:
         context.seen = await context.view.observe(patient=True)
-        judge(context.seen, desired=context.view.target.desired)
+        judge(context.seen, desired=context.view.target.desired_members)
     except ClusterNotHealthy as error:
         return wait(error)
     return GO
@@ -73,7 +73,7 @@ def pages_read(context: CheckContext) -> RunCheckResult:
     # `awaited` counts this try. It returns no member after the last try, under an alarm, or in a rescue of a
     # full etcd. The run then goes on without those metrics.
     late = context.view.late_pages.awaited(
-        context.seen, context.view.target.access.memory.readable_pages
+        context.seen, context.view.target.access.memory.metrics_endpoints
     )
     if not late:
         return GO

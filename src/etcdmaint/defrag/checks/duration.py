@@ -55,7 +55,7 @@ async def within_time_limit(candidate: Candidate) -> RunCheckResult:
         # It has restarted in this rescue. As `doubtful`, it is tried again only if its data has shrunk.
         restart = replace(presence.restarts[member_id], doubtful=True)
         retry_at = None
-    field = candidate.view.target.fields.max_turn
+    field = candidate.view.target.setting_names.max_turn
     if refused := turn_limit.refusal(prediction, budget, restart, field, size):
         reason, message = refused
         if retry_at and reason == "MemberRestarted":

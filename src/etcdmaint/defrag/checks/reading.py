@@ -107,11 +107,15 @@ class CacheWarmup:
     def _is_reading(self, member_id: int) -> bool | None:
         """Return whether any client's read runs on the member, or None if its /metrics do not show that."""
         metrics = self._candidate.seen.metrics.get(member_id)
-        # A release that does not count every call (`misses_calls`) gives None for no reads. It has shown this
-        # one, so None now means that it has ended. `hashes` is the number of Hash calls in progress.
-        if metrics and metrics.misses_calls and self._seen_in_metrics:
-            return bool(metrics.hashes)
-        return None if metrics is None or metrics.hashes is None else metrics.hashes > 0
+        # A release that does not count every call (`undercounts_grpc_calls`) gives None for no reads. It has shown this
+        # one, so None now means that it has ended. `hash_calls_in_flight` is the number of Hash calls in progress.
+        if metrics and metrics.undercounts_grpc_calls and self._seen_in_metrics:
+            return bool(metrics.hash_calls_in_flight)
+        return (
+            None
+            if metrics is None or metrics.hash_calls_in_flight is None
+            else metrics.hash_calls_in_flight > 0
+        )
 
     def _record_read_time(self, member_id: int) -> None:
         self._candidate.turns.reads[member_id] = self._deps.clock.monotonic() - self._began

@@ -22,10 +22,12 @@ def unchecked(
     yield from without_metrics(target, observation, blind)
     if unknown := unknown_disks(target, observation):
         whose = f" for {', '.join(unknown)}" if len(unknown) < len(observation.voters) else ""
-        text = f"Room on the disk is not checked: set {target.fields.volume_size}{whose}"
+        text = f"Room on the disk is not checked: set {target.setting_names.volume_size}{whose}"
         yield RunNote(NoteReason.DISK_SIZE_UNKNOWN, text)
     if lacks_limit:
-        yield RunNote(NoteReason.PROBES_UNKNOWN, f"{PROBES_UNKNOWN}: set {target.fields.max_turn}")
+        yield RunNote(
+            NoteReason.PROBES_UNKNOWN, f"{PROBES_UNKNOWN}: set {target.setting_names.max_turn}"
+        )
 
 
 def without_metrics(
@@ -33,6 +35,6 @@ def without_metrics(
 ) -> Iterator[RunNote]:
     """Yield what is not checked if the /metrics of one of these members could not be read."""
     if names := [observation.name(i) for i in member_ids if observation.metrics.get(i) is None]:
-        why = f"/metrics of {', '.join(names)} cannot be read, see {target.fields.metrics}"
+        why = f"/metrics of {', '.join(names)} cannot be read, see {target.setting_names.metrics}"
         text = f"Clients that read a snapshot are not noticed: {why}"
         yield RunNote(NoteReason.METRICS_UNREADABLE, text)

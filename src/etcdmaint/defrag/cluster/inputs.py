@@ -7,7 +7,7 @@ import math
 from dataclasses import dataclass, field
 
 from etcdmaint.defrag.rule import MemberSizes
-from etcdmaint.etcd.target import Fields
+from etcdmaint.etcd.target import SettingNames
 from etcdmaint.health.leadership.leases import LeaseSample
 from etcdmaint.health.room.filling import seconds_until_full
 
@@ -74,5 +74,5 @@ class MemberInputs:
     """The growth of each voter's file."""
     compaction_wait: float | None = None
     """How much longer the member's compaction may be waited for; None if there is none."""
-    fields: Fields = field(default_factory=Fields)
+    fields: SettingNames = field(default_factory=SettingNames)
     """How advice names the settings."""

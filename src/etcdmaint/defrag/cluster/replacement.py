@@ -14,14 +14,14 @@ from etcdmaint.defrag.cluster.view import ClusterView
 from etcdmaint.errors import ClusterNotHealthy, EtcdError, WrongMember
 from etcdmaint.etcd.client import MemberClient
 from etcdmaint.etcd.endpoint import Endpoint
-from etcdmaint.etcd.reachability import Unreachable, why_unreachable
+from etcdmaint.etcd.reachability import UnreachableReason, why_unreachable
 from etcdmaint.etcd.transport.access import Access
 from etcdmaint.etcd.transport.calls import MemberIdentity
 from etcdmaint.etcd.types import Member
 from etcdmaint.health.defragmenting import may_be_blocked
 from etcdmaint.task_group import TaskGroup
 
-_CONCLUSIVE = (None, Unreachable.OTHER_CLUSTER)
+_CONCLUSIVE = (None, UnreachableReason.OTHER_CLUSTER)
 """The results of a probe that show who is at an address: the member itself, or another etcd."""
 
 
@@ -41,7 +41,7 @@ async def is_replaced(view: ClusterView, failure: BaseException | None, timeout:
     return is_gone(await _probe_voters(view, timeout), is_redirected=is_redirected)
 
 
-def is_gone(voters: Collection[Unreachable | None], *, is_redirected: bool) -> bool:
+def is_gone(voters: Collection[UnreachableReason | None], *, is_redirected: bool) -> bool:
     """Return whether an etcd is gone, given that its endpoints lead to another.
 
     `voters` has what was found at each voter's address, with None where the voter itself may be.
@@ -49,13 +49,13 @@ def is_gone(voters: Collection[Unreachable | None], *, is_redirected: bool) -> b
     """
     if None in voters:
         return False
-    taken_over = sum(found is Unreachable.OTHER_CLUSTER for found in voters)
-    stopped = sum(found is Unreachable.REFUSED for found in voters)
+    taken_over = sum(found is UnreachableReason.OTHER_CLUSTER for found in voters)
+    stopped = sum(found is UnreachableReason.REFUSED for found in voters)
     # A silent host may be dead or only cut off. It is given up for a person's choice, or for a majority.
     return is_redirected or 2 * taken_over > len(voters) or taken_over + stopped == len(voters)
 
 
-async def _probe_voters(view: ClusterView, timeout: float) -> list[Unreachable | None]:
+async def _probe_voters(view: ClusterView, timeout: float) -> list[UnreachableReason | None]:
     """Dial the last address of each voter anew, and return what is found for each voter.
 
     The connection only knows why each member was lost, and not what is at its address by now.
@@ -71,13 +71,13 @@ async def _probe_voters(view: ClusterView, timeout: float) -> list[Unreachable |
             group.create_task(_probe(view, member, endpoint, timeout))
             for endpoint, member in voter_at.items()
         ]
-    not_probed = [Unreachable.UNKNOWN] * (len(voters) - len(probes))
+    not_probed = [UnreachableReason.UNKNOWN] * (len(voters) - len(probes))
     return [*(probe.result() for probe in probes), *not_probed]
 
 
 async def _probe(
     view: ClusterView, member: Member, endpoint: Endpoint, timeout: float
-) -> Unreachable | None:
+) -> UnreachableReason | None:
     """Return why the member does not answer at this address, or None if it does.
 
     If the credentials have changed during the run, both are tried. The member may accept only the old
@@ -93,7 +93,7 @@ async def _probe(
 
 async def _ask(
     endpoint: Endpoint, identity: MemberIdentity, access: Access, timeout: float
-) -> Unreachable | None:
+) -> UnreachableReason | None:
     """Make one call with these credentials. Return why it fails, or None if the member may be there."""
     async with MemberClient(endpoint, access, timeout=timeout, identity=identity) as client:
         try:

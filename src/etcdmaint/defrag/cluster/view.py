@@ -22,7 +22,7 @@ from etcdmaint.defrag.record_writer import RecordWriter
 from etcdmaint.defrag.run import RunDependencies
 from etcdmaint.errors import ClusterNotReady, EtcdmaintError, MemberUnreachable, WrongMember
 from etcdmaint.etcd.client import MemberClient
-from etcdmaint.etcd.cluster import ClusterClient, voters_of
+from etcdmaint.etcd.cluster import ClusterClient, voter_clients
 from etcdmaint.etcd.target import DialSettings, Target
 from etcdmaint.etcd.transport.access import Access
 from etcdmaint.etcd.transport.calls import RpcObserver
@@ -106,7 +106,7 @@ class ClusterConnection:
 
         Voters in `avoid`, and those that are down, are chosen only if there is no other.
         """
-        voters = voters_of(self.cluster)
+        voters = voter_clients(self.cluster)
         self._client_calls += 1
         first = self._client_calls % len(voters)
         rotated = [*voters][first:] + [*voters][:first]
@@ -234,8 +234,8 @@ class ClusterView(ClusterConnection):
             self.target = await self._deps.environment.look()
             self._target_read_at = now
             self._pending_count = pending_count
-        if self.target.paused and heed_pause:
-            raise ClusterNotReady(PAUSED, self.target.paused)
+        if self.target.pause_message and heed_pause:
+            raise ClusterNotReady(PAUSED, self.target.pause_message)
         return await self.connect(self.target, same_cluster=self._record.state.begun)
 
     async def reach_somehow(self) -> ClusterClient:

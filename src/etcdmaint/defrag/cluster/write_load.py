@@ -61,7 +61,7 @@ class WriteLoad:
             write_rate=self._write_rate(),
             uncompacted=seconds,
             files=tuple(self.file(target, each.id) for each in observation.voters),
-            fields=target.fields,
+            fields=target.setting_names,
         )
 
     def file(self, target: Target, member_id: int) -> FileGrowth:
@@ -101,10 +101,15 @@ class WriteLoad:
         """
         metrics = self._observations[-1][1].metrics.get(member_id)
         count = metrics.compactions or 0 if metrics else 0
-        if not (metrics and metrics.last_compaction and metrics.process_start and count > 1):
+        if not (
+            metrics
+            and metrics.last_compaction_unix_time
+            and metrics.process_start_unix_time
+            and count > 1
+        ):
             return 0.0
-        interval = (metrics.last_compaction - metrics.process_start) / count
-        passed = max(0.0, self._deps.clock.now().timestamp() - metrics.last_compaction)
+        interval = (metrics.last_compaction_unix_time - metrics.process_start_unix_time) / count
+        passed = max(0.0, self._deps.clock.now().timestamp() - metrics.last_compaction_unix_time)
         return self._write_rate() * max(0.0, interval - passed)
 
     @property

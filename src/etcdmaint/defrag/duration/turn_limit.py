@@ -23,7 +23,7 @@ from dataclasses import dataclass, replace
 from datetime import datetime, timedelta
 from statistics import median
 
-from etcdmaint.etcd.target import RENEW_DEADLINE, Controllers
+from etcdmaint.etcd.target import RENEW_DEADLINE_SECONDS, ControllerDeadline
 from etcdmaint.health.control_plane.probes import Probe, Probes
 from etcdmaint.quantities import format_size, rough_duration
 
@@ -148,21 +148,21 @@ def predict(member_id: int, size: int, run: Sequence[Turn], kept: Sequence[Turn]
     return Prediction(max(seconds, min_seconds), assumed=not rate and seconds >= min_seconds)
 
 
-def _exits_with_controllers(probes: Probes, controllers: Controllers | None) -> bool:
+def _exits_with_controllers(probes: Probes, controllers: ControllerDeadline | None) -> bool:
     """Whether the member has no known probe, and may share a process with the controllers, as on k3s."""
     return (probes.api_server or controllers is not None) and not probes.found
 
 
-def counts_when_full(turn: Turn, probes: Probes, controllers: Controllers | None) -> bool:
+def counts_when_full(turn: Turn, probes: Probes, controllers: ControllerDeadline | None) -> bool:
     """Return whether a turn still counts under NOSPACE, when skipping its member keeps etcd read-only."""
     # As on k3s: only the controllers' deadline explains the restart, and they have lost their Leases already.
     by_controllers = _exits_with_controllers(probes, controllers)
     return not (turn.doubtful or (turn.restarted and by_controllers))
 
 
-def deadline_of(probes: Probes, stated: Controllers | None) -> float:
+def deadline_of(probes: Probes, stated: ControllerDeadline | None) -> float:
     """Return the seconds without etcd after which the Kubernetes controllers exit. `stated` comes first."""
-    return stated.renew_deadline if stated else probes.renew_deadline or RENEW_DEADLINE
+    return stated.renew_deadline if stated else probes.renew_deadline or RENEW_DEADLINE_SECONDS
 
 
 def budget_of(probes: Probes, max_turn: float | None, field: str) -> Budget:
@@ -177,7 +177,7 @@ def budget_of(probes: Probes, max_turn: float | None, field: str) -> Budget:
     return Budget(shortest.budget, f"the liveness probe of {shortest.owner}")
 
 
-def within(budget: Budget, controllers: Controllers | None) -> Budget:
+def within(budget: Budget, controllers: ControllerDeadline | None) -> Budget:
     """Shorten a budget to the controllers' deadline, where that is enforced."""
     if (
         controllers
@@ -251,7 +251,7 @@ def restarted_message(seconds: float, size: int, *, presumed: bool) -> str:
 
 
 def restart_limit(
-    probes: Probes, controllers: Controllers | None, max_turn: float | None
+    probes: Probes, controllers: ControllerDeadline | None, max_turn: float | None
 ) -> float | None:
     """Return the seconds without an answer after which a member is restarted, or None if that is unknown.
 

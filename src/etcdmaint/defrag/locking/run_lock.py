@@ -261,7 +261,7 @@ class RunLock:
             self._own_value,
             member=member_id,
             defrag_count=metrics.defrag_count if metrics else None,
-            process_start=metrics.process_start if metrics else None,
+            process_start=metrics.process_start_unix_time if metrics else None,
         )
         self.deps.leadership.assert_held()
         if self.locked:

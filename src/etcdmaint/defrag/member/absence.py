@@ -21,7 +21,7 @@ from etcdmaint.errors import (
     MemberUnreachable,
     RPCTimeout,
 )
-from etcdmaint.etcd.reachability import Unreachable, why_unreachable
+from etcdmaint.etcd.reachability import UnreachableReason, why_unreachable
 from etcdmaint.health.defragmenting import may_be_blocked
 
 _NO_ANSWER = frozenset(
@@ -59,7 +59,7 @@ def may_defragment_unseen(error: EtcdmaintError, lock: RunLock) -> bool:
             failure = fault
     if not isinstance(failure, EtcdError):
         return False
-    return may_be_blocked(failure) or why_unreachable(failure) is Unreachable.NOT_RESPONDING
+    return may_be_blocked(failure) or why_unreachable(failure) is UnreachableReason.NOT_RESPONDING
 
 
 def _had_metrics(member_id: int, lock: RunLock) -> bool:
@@ -71,7 +71,7 @@ def _had_metrics(member_id: int, lock: RunLock) -> bool:
     mark = lock.evidence
     # Before each Defragment, the run writes the member into the lock, with `defrag_count` from its /metrics.
     is_marked = mark is not None and mark.member == member_id and mark.defrag_count is not None
-    return is_marked or member_id in lock.view.target.access.memory.readable_pages
+    return is_marked or member_id in lock.view.target.access.memory.metrics_endpoints
 
 
 def reports_absence(error: EtcdmaintError, lock: RunLock) -> bool:

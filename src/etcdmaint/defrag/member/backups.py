@@ -31,7 +31,7 @@ class BackupWaits:
         for observation in filter(None, (None if self._misses_calls else self._view.first, seen)):
             all_metrics = observation.metrics.items()
             self._misses_calls |= {
-                each: member_metrics.misses_calls
+                each: member_metrics.undercounts_grpc_calls
                 for each, member_metrics in all_metrics
                 if member_metrics
             }

@@ -75,7 +75,7 @@ def weigh(
         why = "the earlier process stopped before it had asked the member"
         return Conclusion(Resolution.NOT_DONE, why)
     restart_time = _restarted_at(row, mark, metrics)
-    lacks_metrics = metrics is None or metrics.process_start is None
+    lacks_metrics = metrics is None or metrics.process_start_unix_time is None
     maybe_restarted = lacks_metrics and isinstance(failure, ConnectionLost)
     # After a possible restart, only a smaller file shows success. Otherwise it is enough that the rule no
     # longer selects the member.
@@ -103,7 +103,7 @@ def _ran_by_count(mark: LockValue | None, metrics: MemberMetrics | None) -> bool
         or mark.defrag_count is None
         or metrics.defrag_count is None
         or mark.process_start is None
-        or mark.process_start != metrics.process_start
+        or mark.process_start != metrics.process_start_unix_time
     ):
         return None
     return metrics.defrag_count > mark.defrag_count
@@ -116,7 +116,7 @@ def _restarted_at(
 
     This compares with the start time in the mark. Without one, it compares the member's clock with the run's.
     """
-    started = metrics.process_start if metrics else None
+    started = metrics.process_start_unix_time if metrics else None
     if started is None:
         return None
     if mark is not None and mark.process_start is not None:

@@ -41,7 +41,7 @@ from etcdmaint.defrag.notes import NoteReason, RunNote
 from etcdmaint.defrag.record import MemberRow
 from etcdmaint.errors import EtcdError, LockLost, SpaceExceeded
 from etcdmaint.etcd.client import MemberClient
-from etcdmaint.etcd.cluster import ClusterClient, ask_any
+from etcdmaint.etcd.cluster import ClusterClient, ask_any_voter
 from etcdmaint.health.control_plane.probes import Probes
 
 TURNS_KEY = b"etcdmaint.io/turns"
@@ -234,7 +234,7 @@ class Turns:
         except (SpaceExceeded, LockLost) as error:
             text = (
                 f"Later runs do not know that {member_name} restarted ({error}): to limit their "
-                f"time, set {self._view.target.fields.max_turn}"
+                f"time, set {self._view.target.setting_names.max_turn}"
             )
             self._record.note(RunNote(NoteReason.OTHER, text))
 
@@ -279,7 +279,11 @@ class Turns:
         target = self._view.target
         max_turn = self._max_turn
         has_own_limit = self._deps.request.max_turn is not None
-        source = target.fields.request_max_turn if has_own_limit else target.fields.max_turn
+        source = (
+            target.setting_names.request_max_turn
+            if has_own_limit
+            else target.setting_names.max_turn
+        )
         budget = budget_of(probes, max_turn, source)
         # Without `maxTurn`, an enforced deadline for the controllers' Leases can shorten the budget. It does
         # not apply under NOSPACE, when the controllers cannot renew their Leases anyway.
@@ -295,7 +299,7 @@ async def read_turns_for_advice(cluster: ClusterClient, now: datetime) -> tuple[
     Without records, a prediction uses the assumed rate of the disk.
     """
     try:
-        _, turns = await ask_any(cluster, partial(read_turns, timeout=_TIMEOUT_SECONDS))
+        _, turns = await ask_any_voter(cluster, partial(read_turns, timeout=_TIMEOUT_SECONDS))
     except EtcdError:
         return ()
     return still_valid(turns, now)

@@ -21,7 +21,7 @@ from etcdmaint.diagnosis.facts import Facts, Finding, Role, State, Step
 from etcdmaint.diagnosis.model.calls import Verb
 from etcdmaint.diagnosis.model.effects import Effect
 from etcdmaint.diagnosis.summary import MemberReport
-from etcdmaint.etcd.raft_log import SEGMENT
+from etcdmaint.etcd.raft_log import WAL_SEGMENT_BYTES
 from etcdmaint.health.backups import BackupState, backup_of
 from etcdmaint.health.room.disk import OVERRUN, Disk, with_sizes
 from etcdmaint.health.room.fit import copied_beside
@@ -193,16 +193,14 @@ def data_directory_findings(facts: Facts) -> Iterator[Finding]:
     """Report a data directory on a full volume, or with the copy of a defragmentation."""
     if (disk := facts.directory_disk) is None:
         return
-    summary = f"the volume of this directory has {format_size(disk.free)} free."
+    summary = f"the volume of this directory has {format_size(disk.free_bytes)} free."
     steps = []
     if is_full := _directory_is_full(facts):
         summary += (
             " If the member runs on this volume, that can stop it, and keep it from starting."
         )
-    if disk.leftovers:
-        summary += (
-            f" A defragmentation that has not finished has written {with_sizes(disk.leftovers)}."
-        )
+    if disk.failed_defrag_copies:
+        summary += f" A defragmentation that has not finished has written {with_sizes(disk.failed_defrag_copies)}."
         # A locked database is not read, but not every file system has locks.
         text = "Unless etcd or etcdutl is running on this directory, delete member/snap/db.tmp.* in it."
         steps.append(Step(text, role=Role.PREPARATION, effect=Effect.FREES_VOLUME))
@@ -230,7 +228,7 @@ def on_full_directory(facts: Facts, finding: Finding) -> Finding:
 def _directory_is_full(facts: Facts) -> bool:
     disk = facts.directory_disk
     # With a write-ahead log on it, the volume needs room for one more file of that log; otherwise for 2 MiB.
-    return disk is not None and disk.free < (SEGMENT if disk.wal else OVERRUN)
+    return disk is not None and disk.free_bytes < (WAL_SEGMENT_BYTES if disk.wal_bytes else OVERRUN)
 
 
 def _delete_leftovers(volumes: _Volumes) -> Iterator[Step]:

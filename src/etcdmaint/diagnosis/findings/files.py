@@ -52,13 +52,17 @@ def cannot_start(facts: Facts) -> Iterator[Finding]:
     if (files := facts.file) is None:
         return
     faults = []
-    # In a damaged database, a raft index (`applied`) of 0 may only mean that the index is lost.
-    # `is_behind`: the database is older than the raft snapshot. That is no fault if the leader has sent a
-    # `replacement`, which etcd takes at its start.
-    if files.is_behind and not files.replacement and (files.applied or not facts.file_fault):
+    # In a damaged database, a raft index (`applied_index`) of 0 may only mean that the index is lost.
+    # `is_behind_raft_snapshot`: the database is older than the raft snapshot. That is no fault if the leader has sent a
+    # `received_snapshot_db`, which etcd takes at its start.
+    if (
+        files.is_behind_raft_snapshot
+        and not files.received_snapshot_db
+        and (files.applied_index or not facts.file_fault)
+    ):
         faults.append(
-            f"The database is older than the raft snapshot beside it: it is at raft index {files.applied}, "
-            f"and the snapshot at {files.raft_snapshot}. The disk has lost writes, as in a power cut, or the "
+            f"The database is older than the raft snapshot beside it: it is at raft index {files.applied_index}, "
+            f"and the snapshot at {files.raft_snapshot_index}. The disk has lost writes, as in a power cut, or the "
             "file was replaced by an older copy."
         )
     if files.wal and files.wal.fault:
@@ -90,7 +94,7 @@ def of_directory(facts: Facts) -> Iterator[Finding]:
         return
     if files.wrong_owner:
         yield of_wrong_owner(files.wrong_owner)
-    elif files.is_roots_restore:
+    elif files.was_restored_by_root:
         yield Finding(
             State.CHECKED,
             "this directory belongs to root, and etcd has not run on it since its restore. If etcd has an "
@@ -116,10 +120,10 @@ def of_directory(facts: Facts) -> Iterator[Finding]:
                 ),
             ),
         )
-    if files.is_behind and files.replacement:
+    if files.is_behind_raft_snapshot and files.received_snapshot_db:
         yield Finding(
             State.CHECKED,
-            f"the leader has sent a newer database, {files.replacement}, which replaces this one at the "
+            f"the leader has sent a newer database, {files.received_snapshot_db}, which replaces this one at the "
             "next start. It was not checked: choose it with --file-entry.",
         )
 

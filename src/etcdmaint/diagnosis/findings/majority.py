@@ -18,7 +18,7 @@ from etcdmaint.etcd import offline_commands
 from etcdmaint.etcd.discovery import endpoint_faults
 from etcdmaint.etcd.endpoint import Endpoint
 from etcdmaint.etcd.metrics import read_metrics
-from etcdmaint.etcd.reachability import Unreachable, why_unreachable
+from etcdmaint.etcd.reachability import UnreachableReason, why_unreachable
 from etcdmaint.etcd.transport.access import Access
 from etcdmaint.health.survey import METRICS_SECONDS
 
@@ -37,7 +37,7 @@ WAYS_OUT = (
         "restart would repeat it. The latest writes may be lost, also some that clients saw succeed. The "
         "others must never start with their old data. FLAGS are the member's other flags. Once it serves, end "
         "it with Ctrl-C, and start it as usual:",
-        offline_commands.start("--force-new-cluster FLAGS"),
+        offline_commands.start_command("--force-new-cluster FLAGS"),
         role=Role.SEQUEL,
     ),
     Step(
@@ -72,7 +72,7 @@ async def has_no_leader(error: EtcdError, access: Access, metrics_port: int | No
     It asks the endpoint's host at `metrics_port`, and at the known addresses of --listen-metrics-urls.
     """
     metrics_endpoints: set[Endpoint] = set()
-    for fault in _faults_by(endpoint_faults(error), Unreachable.NOT_RESPONDING):
+    for fault in _faults_by(endpoint_faults(error), UnreachableReason.NOT_RESPONDING):
         endpoint = Endpoint.parse(fault.endpoint)
         if metrics_port:
             # Try plain HTTP, and also HTTPS if the user has given TLS settings.
@@ -102,13 +102,15 @@ def serves_nothing(error: EtcdError, *, leaderless: bool) -> Finding | None:
     `leaderless` is the result of `has_no_leader`.
     """
     faults = endpoint_faults(error)
-    hanging = _faults_by(faults, Unreachable.NOT_RESPONDING)
+    hanging = _faults_by(faults, UnreachableReason.NOT_RESPONDING)
     if not hanging or not all(why_unreachable(each).may_be_down for each in faults):
         return None
     missing = [each for each in faults if each not in hanging]
     verb = "accepts connections and serves" if len(hanging) == 1 else "accept connections and serve"
     # A refused connection shows that no member runs there. If that is so at half of them, there is no majority.
-    is_majority_lost = leaderless or 2 * len(_faults_by(faults, Unreachable.REFUSED)) >= len(faults)
+    is_majority_lost = leaderless or 2 * len(_faults_by(faults, UnreachableReason.REFUSED)) >= len(
+        faults
+    )
     sign = ", as a member does that starts without a majority" if is_majority_lost else ""
     summary = f"{_addresses(hanging)} {verb} nothing{sign}."
     if leaderless:
@@ -141,7 +143,7 @@ def serves_nothing(error: EtcdError, *, leaderless: bool) -> Finding | None:
     )
 
 
-def _faults_by(faults: Sequence[EtcdError], why: Unreachable) -> list[EtcdError]:
+def _faults_by(faults: Sequence[EtcdError], why: UnreachableReason) -> list[EtcdError]:
     return [each for each in faults if each.endpoint and why_unreachable(each) is why]
 
 

@@ -41,7 +41,7 @@ from etcdmaint.errors import (
     UnknownCluster,
 )
 from etcdmaint.etcd.discovery import endpoint_faults
-from etcdmaint.etcd.reachability import Unreachable, why_unreachable
+from etcdmaint.etcd.reachability import UnreachableReason, why_unreachable
 from etcdmaint.etcd.types import AlarmKind
 from etcdmaint.health.consistency import MIXED_CLUSTERS
 from etcdmaint.health.defragmenting import BEHIND_BACKUP, MAYBE_BEHIND_BACKUP
@@ -147,9 +147,9 @@ def not_connected(error: EtcdmaintError, *, leaderless: bool, login: bool, way: 
     if login and not leaderless and any(isinstance(each, RPCTimeout) for each in faults):
         return Finding(State.UNKNOWN, "the login takes too long.", f"{error}.", steps=_SLOW_LOGIN)
     # Pods that crash-loop one after another have no majority either, and need no restore.
-    pods = sum(why_unreachable(each) is Unreachable.POD_NOT_RUNNING for each in faults)
+    pods = sum(why_unreachable(each) is UnreachableReason.POD_NOT_RUNNING for each in faults)
     if 2 * pods >= len(faults) > 0:
-        error = MemberUnreachable(str(error), unreachable_reason=Unreachable.POD_NOT_RUNNING)
+        error = MemberUnreachable(str(error), unreachable_reason=UnreachableReason.POD_NOT_RUNNING)
     # That finding is for endpoints that accept connections and do not answer.
     if isinstance(error, EtcdError) and (finding := serves_nothing(error, leaderless=leaderless)):
         if finding.state is State.UNKNOWN:
@@ -163,11 +163,14 @@ def not_connected(error: EtcdmaintError, *, leaderless: bool, login: bool, way: 
             _REJOIN,
         )
         return Finding(State.DAMAGED, f"{error}.", steps=steps)
-    why = why_unreachable(error) if isinstance(error, EtcdError) else Unreachable.UNKNOWN
+    why = why_unreachable(error) if isinstance(error, EtcdError) else UnreachableReason.UNKNOWN
     # The advice depends on `way`, because such a flag refuses some of the flags that the usual advice names.
-    advice = [Step(why.advice_beside(way))]
-    if why.may_be_down and why not in (Unreachable.POD_NOT_RUNNING, Unreachable.NOT_FORWARDED):
-        advice += [_RESTARTS] if why is Unreachable.REFUSED else []
+    advice = [Step(why.advice_for_source_flag(way))]
+    if why.may_be_down and why not in (
+        UnreachableReason.POD_NOT_RUNNING,
+        UnreachableReason.NOT_FORWARDED,
+    ):
+        advice += [_RESTARTS] if why is UnreachableReason.REFUSED else []
         advice.append(
             Step("If a member does not start, give its data directory to `diagnose --file`.")
         )
@@ -214,7 +217,7 @@ def silent(facts: Facts) -> Iterator[Finding]:
                 else (wait,),
             )
         elif member.error and member.role == "learner":
-            unstarted = member.unreachable is Unreachable.NOT_STARTED
+            unstarted = member.unreachable is UnreachableReason.NOT_STARTED
             fault = "was added and has never started" if unstarted else "cannot be reached"
             summary = (
                 f"learner {member.name} {fault}. It does not count for the majority, but by default "
@@ -251,9 +254,9 @@ def _describe_missing(missing: list[MemberReport]) -> str:
     names = ", ".join(member.name for member in missing)
     if all(member.role == "unstarted" for member in missing):
         return f"member {names} was added and has never started"
-    if all(member.unreachable is Unreachable.OTHER_CLUSTER for member in missing):
+    if all(member.unreachable is UnreachableReason.OTHER_CLUSTER for member in missing):
         return f"another cluster answers at the address of {names}"
-    if all(member.unreachable is Unreachable.OTHER_MEMBER for member in missing):
+    if all(member.unreachable is UnreachableReason.OTHER_MEMBER for member in missing):
         return f"another member answers at the address of {names}"
     return f"{names} cannot be reached from here"
 
@@ -290,7 +293,7 @@ def _removal_command(facts: Facts, member_id: int) -> str:
 
 def _why_silent(member: MemberReport) -> str:
     """Say what the member's connection showed, without what the finding says anyway."""
-    if member.unreachable is Unreachable.NOT_STARTED:
+    if member.unreachable is UnreachableReason.NOT_STARTED:
         return ""
     why = (member.error or "").removeprefix(f"{member.name} gives no status: ")
     return f"{member.name}: {why.removeprefix(f'member {member.name} cannot be reached: ')}."
@@ -350,10 +353,10 @@ def _advice(
 
     With `removable`, the removal of those that may be down is offered as an alternative.
     """
-    names_by_reason: dict[Unreachable, list[str]] = {}
+    names_by_reason: dict[UnreachableReason, list[str]] = {}
     steps = []
     for member in members:
-        if member.unreachable is Unreachable.NOT_STARTED:
+        if member.unreachable is UnreachableReason.NOT_STARTED:
             # It has no name yet: only its peer URL tells which host it is.
             steps.append(
                 Step(
@@ -364,17 +367,17 @@ def _advice(
                 )
             )
         else:
-            names_by_reason.setdefault(member.unreachable or Unreachable.UNKNOWN, []).append(
+            names_by_reason.setdefault(member.unreachable or UnreachableReason.UNKNOWN, []).append(
                 member.name
             )
     for why, member_names in names_by_reason.items():
-        flag = Effect.SETS_FLAG if why is Unreachable.BAD_ADDRESS else Effect.NONE
-        text = f"{', '.join(member_names)}: {why.advice_beside(_source_flag(facts))}"
+        flag = Effect.SETS_FLAG if why is UnreachableReason.BAD_ADDRESS else Effect.NONE
+        text = f"{', '.join(member_names)}: {why.advice_for_source_flag(_source_flag(facts))}"
         steps.append(Step(text, role=role, effect=Effect.RESTORES_MEMBER | flag))
-        steps += [_RESTARTS] if why is Unreachable.REFUSED else []
-    if Unreachable.OTHER_CLUSTER in names_by_reason:
+        steps += [_RESTARTS] if why is UnreachableReason.REFUSED else []
+    if UnreachableReason.OTHER_CLUSTER in names_by_reason:
         steps.append(_REJOIN)
-    if Unreachable.OTHER_MEMBER in names_by_reason:
+    if UnreachableReason.OTHER_MEMBER in names_by_reason:
         steps.append(_OWN_ADDRESS)
     if gone := [each for each in members if each.may_be_down and removable]:
         commands = ", ".join(f"`{_removal_command(facts, each.member_id)}`" for each in gone)

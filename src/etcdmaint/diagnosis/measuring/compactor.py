@@ -39,7 +39,7 @@ def history_stays(facts: Facts, survey: Survey) -> bool:
     if 10 * history < member.quota:
         return False
     scrapes = [each for each in survey.latest.members.values() if each]
-    last_compaction = max((each.last_compaction or 0 for each in scrapes), default=0)
+    last_compaction = max((each.last_compaction_unix_time or 0 for each in scrapes), default=0)
     is_late = (
         facts.kubernetes
         and last_compaction

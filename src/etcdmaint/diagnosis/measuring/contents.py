@@ -33,7 +33,7 @@ from etcdmaint.diagnosis.measuring.inventory import Inventory
 from etcdmaint.diagnosis.old_revisions.estimate import OVERTIME_SECONDS
 from etcdmaint.errors import EtcdmaintError
 from etcdmaint.etcd.client import MemberClient
-from etcdmaint.etcd.link import Link
+from etcdmaint.etcd.link import RequestPipeline
 from etcdmaint.etcd.types import AlarmKind
 from etcdmaint.health.check_result import CheckName
 from etcdmaint.health.room.quota import NEARLY_FULL
@@ -74,7 +74,7 @@ class ContentsReader:
     object_reader: ObjectReader
     seconds: float
     unknown: list[str]
-    link: Link = field(default_factory=Link)
+    link: RequestPipeline = field(default_factory=RequestPipeline)
 
     async def add_to(self, facts: Facts, history: History | None, put_bytes: int | None) -> Facts:
         """Add live data, old revisions and leases. `put_bytes` were written since the member's start."""

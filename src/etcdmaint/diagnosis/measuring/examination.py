@@ -46,7 +46,7 @@ from etcdmaint.diagnosis.summary import ClusterSummary
 from etcdmaint.errors import ClusterNotHealthy, EtcdError, EtcdmaintError
 from etcdmaint.etcd.client import MemberClient
 from etcdmaint.etcd.cluster import ClusterClient
-from etcdmaint.etcd.link import Link
+from etcdmaint.etcd.link import RequestPipeline
 from etcdmaint.etcd.metrics import MemberMetrics
 from etcdmaint.etcd.ranges import RangeReader
 from etcdmaint.etcd.target import Target
@@ -152,7 +152,7 @@ class Examination:
                 each.name
                 for each in readings(self.survey)
                 if (each.uptime or RECENT_SECONDS) < RECENT_SECONDS
-                and 10 * (each.now.put_bytes or 0) < (each.now.in_use or 0)
+                and 10 * (each.now.put_bytes or 0) < (each.now.db_size_in_use or 0)
             ),
             distant_leader=distant_leader(
                 self.survey.latest.members, voters, observation.leader, self.survey.reads.values()
@@ -191,9 +191,11 @@ class Examination:
         assert status is not None
         # Before anything slow: a rescue may end meanwhile.
         facts = await self._with_rescue_signs(facts, client)
-        link = await _link_to(client) if facts.majority else await Link.to(client)
-        self.counting_seconds = link.allow(self.counting_seconds)
-        facts = replace(facts, round_trip=link.round_trip)
+        link = (
+            await _link_to(client) if facts.majority else await RequestPipeline.for_member(client)
+        )
+        self.counting_seconds = link.time_limit_for(self.counting_seconds)
+        facts = replace(facts, round_trip=link.round_trip_seconds)
         # The read needs a majority. A plan under NOSPACE leaves the prediction to the rescue.
         if facts.majority and AlarmKind.NOSPACE not in facts.alarms:
             turns = await read_turns_for_advice(self.cluster, SystemClock().now())
@@ -316,7 +318,7 @@ class Examination:
                     return ""
             return client.endpoint.url
 
-        urls = await asyncio.gather(*map(stray, self.cluster.other_endpoints(members)))
+        urls = await asyncio.gather(*map(stray, self.cluster.clients_of_unmatched_seeds(members)))
         return tuple(filter(None, urls))
 
     def _best_effort(self, what: str, seconds: float) -> AbstractAsyncContextManager[None]:
@@ -380,7 +382,9 @@ class Examination:
         by_status = growth_by_member[self.survey.observation.name(member_id)]
         file_growth = by_status.file / elapsed
         # The member that has run longest has seen most compactions.
-        oldest = min(surveyed, key=lambda each: surveyed[each].process_start or 0, default=0)
+        oldest = min(
+            surveyed, key=lambda each: surveyed[each].process_start_unix_time or 0, default=0
+        )
         signs = GrowthSigns(
             before=surveyed.get(oldest) or MemberMetrics(),
             after=latest.members.get(oldest) or MemberMetrics(),
@@ -422,7 +426,7 @@ class Examination:
         return replace(facts, full_in=full_in, full_by=full_by)
 
 
-async def _link_to(client: MemberClient) -> Link:
+async def _link_to(client: MemberClient) -> RequestPipeline:
     """Return the link to a member, whose round trip decides how many requests are sent at once.
 
     A member whose reads are slow counts as near by: it must not get more requests at once. The reads need a
@@ -430,20 +434,20 @@ async def _link_to(client: MemberClient) -> Link:
     """
     timed = await time_member(client, _FIRST_READS, _FIRST_READS_EVERY)
     if not timed.seconds:
-        return await Link.to(client)
+        return await RequestPipeline.for_member(client)
     # Without the network's part (`on_the_way`), this is the time that the member itself took.
     if median_low(timed.seconds) - timed.on_the_way > SLOW_SECONDS:
-        return Link()
+        return RequestPipeline()
     # Also on loopback, which may be a forwarded port.
-    return Link(timed.round_trip)
+    return RequestPipeline(timed.round_trip)
 
 
 def _in_use_growth(before: MemberMetrics | None, after: MemberMetrics | None) -> int:
     """Return the bytes by which writes have grown the size in use; 0 if that is unknown or only noise."""
-    if not (before and after and before.in_use and after.in_use):
+    if not (before and after and before.db_size_in_use and after.db_size_in_use):
         return 0
     # What was written just before the survey is committed just after it: that is no growth.
-    grown = after.in_use - before.in_use
+    grown = after.db_size_in_use - before.db_size_in_use
     moving = before.proposals_applied != after.proposals_applied
     return grown if moving and grown > NOISE_BYTES else 0
 

@@ -31,7 +31,7 @@ from etcdmaint.diagnosis.summary import MemberReport
 from etcdmaint.errors import InvalidInput
 from etcdmaint.etcd.local.disk import measure_directory
 from etcdmaint.etcd.snapshot.data_directory import MemberFiles, read_member_files
-from etcdmaint.etcd.snapshot.database_file import FIELD, DatabaseFile
+from etcdmaint.etcd.snapshot.database_file import FILE_FLAG, DatabaseFile
 from etcdmaint.etcd.types import AlarmKind
 from etcdmaint.health.room.quota import is_full
 from etcdmaint.purge.candidates.disposal import certificates_of, disposal_by_references
@@ -74,8 +74,8 @@ def facts_of_file(
         footprint.add_in_order(revisions.current)
         old_writes.add(revisions.old)
         old_bytes += sum(map(size_of, revisions.old))
-    in_use = file.in_use
-    buckets = file.other_buckets()
+    in_use = file.bytes_in_use
+    buckets = file.measure_other_buckets()
     live_size = footprint.estimate()
     other_buckets = parts_of_buckets(buckets)
     in_use += other_buckets.total()
@@ -85,7 +85,7 @@ def facts_of_file(
     files = read_member_files(file)
     # Pages that could not be reached are not known to be free.
     is_whole = not file.fault()
-    size = file.allocated if is_whole else file.size
+    size = file.allocated_bytes if is_whole else file.size
     # A member that exits suddenly has not stored the alarm that its last request has armed.
     is_refusing = is_whole and not file.is_snapshot and is_full(size, quota)
     member = MemberReport(
@@ -156,7 +156,7 @@ def facts_of_member(
             if not (file.is_replaced() or (looks_damaged and file.has_changed())):
                 return facts
     raise InvalidInput(
-        FIELD,
+        FILE_FLAG,
         f"{database} changed each time that it was read. Stop what starts etcd, and run this again",
     )
 
@@ -201,7 +201,7 @@ def _not_checked(file: DatabaseFile, files: MemberFiles, quota: int | None) -> I
     if files.error:
         yield f"The raft snapshot and the write-ahead log: {files.error}."
     # Raft has committed these entries, but the database does not have them yet.
-    elif files.wal and (unapplied := files.wal.commit - files.applied) > 0:
+    elif files.wal and (unapplied := files.wal.commit_index - files.applied_index) > 0:
         entries = format_count(unapplied, "later entry", "later entries")
         yield f"What is in {entries} of the write-ahead log: all figures are of the database."
     elif not (files.in_directory or file.is_snapshot):

@@ -109,7 +109,7 @@ class _Hasher:
                 "TurnTooLong",
                 f"{observation.name(member_id)} may need {rough_duration(RESERVE * expected)} for its "
                 f"checksum, and {budget.source} allows {rough_duration(budget.seconds)}; "
-                f"{self._view.target.fields.max_turn} sets another limit",
+                f"{self._view.target.setting_names.max_turn} sets another limit",
             )
         return self._view.allow(member_id, size, expected)
 

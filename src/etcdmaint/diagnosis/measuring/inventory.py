@@ -23,7 +23,7 @@ from etcdmaint.diagnosis.old_revisions.past_reader import probed_reader
 from etcdmaint.diagnosis.old_revisions.rounds import MIN_ROUNDS
 from etcdmaint.errors import RevisionCompacted
 from etcdmaint.etcd.client import MemberClient
-from etcdmaint.etcd.link import Link
+from etcdmaint.etcd.link import RequestPipeline
 from etcdmaint.etcd.ranges import RangeReader
 from etcdmaint.etcd.types import KeyValue, prefix_end
 from etcdmaint.purge.candidates.picks import ValueSample
@@ -70,7 +70,7 @@ class Inventory:
         client: MemberClient,
         in_use: int,
         object_reader: ObjectReader,
-        link: Link,
+        link: RequestPipeline,
         compacted: int,
     ) -> None:
         self.live = Usage(object_reader)
@@ -123,7 +123,7 @@ class Inventory:
         await self._sampling.refine(largest_first=True)
         self.live_sample = LiveSample(self._sampling.resources)
         self._use_sample()
-        await self._link.each(self._count_namespace, range(len(self.samples)))
+        await self._link.map_concurrently(self._count_namespace, range(len(self.samples)))
         least, likely, most = self.live_size
         # The estimate is over a third above all that is in use, or its range is wider than that size.
         if 3 * likely > 4 * self._in_use or most - least > self._in_use:

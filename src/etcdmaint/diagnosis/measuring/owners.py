@@ -23,7 +23,7 @@ from etcdmaint.storage.object_reader import ObjectReader
 
 if TYPE_CHECKING:
     from etcdmaint.etcd.client import MemberClient
-    from etcdmaint.etcd.link import Link
+    from etcdmaint.etcd.link import RequestPipeline
     from etcdmaint.etcd.snapshot.database_file import DatabaseFile
 
 Outlines = Mapping[Location, Outline | None]
@@ -58,7 +58,7 @@ def with_runs(facts: Facts, owners: Outlines) -> Facts:
 
 async def read_from_member(
     client: MemberClient,
-    link: Link,
+    link: RequestPipeline,
     object_reader: ObjectReader,
     wanted: Collection[Location],
 ) -> Outlines:
@@ -70,7 +70,7 @@ async def read_from_member(
         for entry in (await client.range(key, serializable=True)).kvs:
             outlines[location] = outline_of(location, object_reader.plaintext(entry))
 
-    await link.each(read, sorted(wanted))
+    await link.map_concurrently(read, sorted(wanted))
     return outlines
 
 

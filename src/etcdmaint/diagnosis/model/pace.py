@@ -190,7 +190,7 @@ def pace_of(report: ClusterSummary, now: Activity, signs: GrowthSigns) -> Pace |
         (history_bytes / history_rate, free_bytes / history_rate) if history_rate else (0.0, 0.0)
     )
     put_bytes = signs.before.put_bytes or 0
-    start = signs.before.process_start
+    start = signs.before.process_start_unix_time
     uptime = max(signs.at - start, 1) if start else math.inf
     # The present write rate, as a multiple of the mean since the member's start.
     surge = now.scale * watched_bytes * uptime / put_bytes if put_bytes and start else 1.0
@@ -271,11 +271,11 @@ def _irregular_retention(
        server's next round is not overdue.
     3. It was compacted at an unknown time: `most` assumes that history at most doubles.
     """
-    last_compaction = signs.before.last_compaction
+    last_compaction = signs.before.last_compaction_unix_time
     history = report.history
     # etcd 3.4 counts its compactions, but does not tell when the last one was.
     counted_from = last_compaction or (
-        None if signs.before.compactions else signs.before.process_start
+        None if signs.before.compactions else signs.before.process_start_unix_time
     )
     since_compaction = max(signs.at - counted_from, 0) if counted_from else 0.0
     event = (
@@ -322,8 +322,10 @@ def _irregular_retention(
 
 def _seconds_to_last_compaction(metrics: MemberMetrics) -> float:
     """Return the seconds from the member's start to its last compaction, or 0."""
-    last = metrics.last_compaction
-    return last - metrics.process_start if last and metrics.process_start else 0.0
+    last = metrics.last_compaction_unix_time
+    return (
+        last - metrics.process_start_unix_time if last and metrics.process_start_unix_time else 0.0
+    )
 
 
 def _judge_compactions(
@@ -359,9 +361,9 @@ def _regular_retention(
     """
     before = signs.before
     history = report.history
-    last_compaction = before.last_compaction
+    last_compaction = before.last_compaction_unix_time
     count = before.compactions
-    if not (last_compaction and before.process_start and count and history):
+    if not (last_compaction and before.process_start_unix_time and count and history):
         return None
     since_compaction = max(signs.at - last_compaction, 0)
     # The seconds of history that the last compaction has left: 500 s now, 200 s after it, means 300 s.
@@ -382,9 +384,13 @@ def _regular_retention(
         < max_interval
         > 4 * abs(since_compaction + free_seconds - max_interval)
     )
-    if (new_rounds := (signs.after.compactions or 0) - count) > 0 and signs.after.last_compaction:
+    if (
+        new_rounds := (signs.after.compactions or 0) - count
+    ) > 0 and signs.after.last_compaction_unix_time:
         # A compaction came during the watch, so the interval was measured.
-        max_interval = max((signs.after.last_compaction - last_compaction) / new_rounds, 1)
+        max_interval = max(
+            (signs.after.last_compaction_unix_time - last_compaction) / new_rounds, 1
+        )
     elif since_compaction - 1 + watched > 1.5 * max_interval:
         # The next one is overdue. The 1 is because etcd rounds the time down to a second.
         return None

@@ -14,7 +14,7 @@ A key that lived for 1 % of the history is met by about 1 % of the visits. If on
 stands for 100 / 20 = 5 such keys. A key's *life* is counted in revisions.
 
 Each folder with deleted keys is a range of its own, so that a few large values are not lost among many small
-ones. `link.each` maps a function over items, several at once if the member is far away.
+ones. `link.map_concurrently` maps a function over items, several at once if the member is far away.
 """
 
 from __future__ import annotations
@@ -101,15 +101,17 @@ class DeletionSampler:
         # of a range that contains one would be slow.
         by_keys = sorted(self._index.live.sampled, key=lambda each: -each.values)
         resources = by_keys[: max(_LARGE_RESOURCES, sum(each.is_crowded for each in by_keys))]
-        await self._link.each(self._add_resource, resources)
+        await self._link.map_concurrently(self._add_resource, resources)
         large = sorted(each.span for each in resources)
         edges = [EVERYTHING[0], *(edge for span in large for edge in span), EVERYTHING[1]]
         between = [span for span in zip(edges[::2], edges[1::2], strict=True) if span[0] != span[1]]
-        await self._link.each(
+        await self._link.map_concurrently(
             lambda span: self._divide(span, revisions), between if large else [EVERYTHING]
         )
         self._ranges.sort(key=lambda each: each.span)
-        await self._link.each(self._try_folder, [each for each in self._ranges if each.is_folder])
+        await self._link.map_concurrently(
+            self._try_folder, [each for each in self._ranges if each.is_folder]
+        )
 
     async def _add_resource(self, resource: ResourceSample) -> None:
         """Add the ranges of a sampled resource, in which most keys that a search meets are still alive.
@@ -163,7 +165,7 @@ class DeletionSampler:
         blocks = list(pairwise([span[0], *cuts, span[1]]))
         middle = self._kept.oldest + self._kept.length // 2
         count = partial(self._history.reader.count, revision=middle)
-        counts = [keys for keys, _ in await self._link.each(count, blocks)]
+        counts = [keys for keys, _ in await self._link.map_concurrently(count, blocks)]
         if 2 * max(counts) >= sum(counts):
             return None
         # A block that was empty then may have had keys at another time.
@@ -177,7 +179,7 @@ class DeletionSampler:
     async def _divide(self, span: Span, revisions: list[int]) -> None:
         """Cut one folder with unknown keys out of a span, and go on with what lies before and behind it."""
         whole = KeyRange(span)
-        surpluses = await self._link.each(partial(self._visit, whole, span), revisions)
+        surpluses = await self._link.map_concurrently(partial(self._visit, whole, span), revisions)
         hits = [hit for hit in zip(revisions, surpluses, strict=True) if hit[1] > 0]
         found: Found = []
         if hits and self._folders < _MAX_FOLDERS:
@@ -198,7 +200,7 @@ class DeletionSampler:
         sides += [(end, span[1])] if end != span[1] else []
         # The other revisions had no unknown keys in the whole span.
         revisions = [revision for revision, _ in hits]
-        await self._link.each(lambda side: self._divide(side, revisions), sides)
+        await self._link.map_concurrently(lambda side: self._divide(side, revisions), sides)
 
     def _new_folder(self, span: Span) -> KeyRange:
         """Return the range for a folder. Its largest known value limits how many keys one request may list."""
@@ -219,7 +221,7 @@ class DeletionSampler:
             candidates = await self._candidates(key_range, requests * share)
             return await self._follow_some(key_range, candidates, 1 + round(draws * share))
 
-        samples = await self._link.each(sample_range, self._ranges)
+        samples = await self._link.map_concurrently(sample_range, self._ranges)
         return [row for sample in samples for row in sample]
 
     async def _candidates(self, key_range: KeyRange, requests: float) -> list[_Candidate]:
@@ -234,7 +236,9 @@ class DeletionSampler:
         candidates = [_Candidate(entry, kept.oldest, number) for entry, number in first_keys]
         visits, searches = key_range.plan(requests, self._history.reader.quickest_seconds)
         revisions = sorted(kept.draw(min(visits, kept.length), self._history.random))
-        surpluses = await self._link.each(partial(self._visit, key_range, span), revisions)
+        surpluses = await self._link.map_concurrently(
+            partial(self._visit, key_range, span), revisions
+        )
         hits = [hit for hit in zip(revisions, surpluses, strict=True) if hit[1] > 0]
         # Not every hit can be searched. Prefer those with a large surplus, at a revision that is rarely drawn.
         # `kept.chance(a, b)` is the chance that one drawn revision is at least a, and below b.
@@ -255,7 +259,9 @@ class DeletionSampler:
                 _Candidate(entry, revision, n * stands_for / len(revisions)) for entry, n in new
             ]
 
-        for found in await self._link.each(new_keys_at, drawn.draw(searches, self._history.random)):
+        for found in await self._link.map_concurrently(
+            new_keys_at, drawn.draw(searches, self._history.random)
+        ):
             candidates += found
         return [each._replace(number=each.number * blocks) for each in candidates]
 
@@ -267,7 +273,7 @@ class DeletionSampler:
         The range records the bytes that were found, and the largest value.
         """
         drawn = self._weighted(key_range, candidates).draw(draws, self._history.random)
-        followed = await self._link.each(partial(self._follow, key_range), drawn)
+        followed = await self._link.map_concurrently(partial(self._follow, key_range), drawn)
         sample = [row for rows in followed for row in rows]
         key_range.old_bytes += sum(size_of(entry) * number for entry, number in sample)
         if sample and key_range.is_folder:

@@ -5,7 +5,7 @@ key (`live_keys.py`) or to a deleted key (`deleted_keys.py`). A *round* samples 
 draws anew, so their spread shows how far their mean can be off.
 
 The *leader* is the writer with the most bytes of old revisions, and has nothing to do with raft. `live.sampled`
-lists the resources of which only some live keys are known. `link.allow` lengthens a time limit for a distant
+lists the resources of which only some live keys are known. `link.time_limit_for` lengthens a time limit for a distant
 member.
 """
 
@@ -83,7 +83,7 @@ class OldRevisionEstimate:
         # More time helps a starved machine, but not a member that is struggling.
         overtime = OVERTIME_SECONDS if self._history.reader.answers_quickly else 0
         with suppress(TimeoutError):
-            async with asyncio.timeout(self._link.allow(_MAX_SECONDS) + overtime):
+            async with asyncio.timeout(self._link.time_limit_for(_MAX_SECONDS) + overtime):
                 await self._sample()
 
     async def _sample(self) -> None:
@@ -109,7 +109,7 @@ class OldRevisionEstimate:
             # No more than a sample needs: any further revision may be the deletion of a million keys.
             revisions = MOST_BYTES * self._history.kept.length // self._expected_bytes + 1
             revisions = min(revisions, self._history.kept.length)
-            seconds = self._link.allow(_LISTING_SECONDS)
+            seconds = self._link.time_limit_for(_LISTING_SECONDS)
             await self._live.complete(self._history.reader, seconds, revisions)
             updates = UpdateSampler(self._live, self._history, self._expected_bytes)
         deletions = DeletionSampler(self._live, self._history)
@@ -147,7 +147,9 @@ class OldRevisionEstimate:
             return False
         if self._history.reader.requests < _LEAST_REQUESTS:
             return True
-        return len(self.rounds) < _USUAL_ROUNDS and seconds < self._link.allow(_MAX_SECONDS)
+        return len(self.rounds) < _USUAL_ROUNDS and seconds < self._link.time_limit_for(
+            _MAX_SECONDS
+        )
 
     def _is_answered(self) -> bool:
         """Whether a writer can be named: one clearly leads, and the rounds explain over half of the bytes."""
@@ -172,4 +174,6 @@ class OldRevisionEstimate:
                 sample += await deletions.sample(requests, round(_DELETED_DRAWS * deleted_effort))
             self.rounds.add(sample)
 
-        await self._link.each(add_round, range(len(self.rounds), len(self.rounds) + count))
+        await self._link.map_concurrently(
+            add_round, range(len(self.rounds), len(self.rounds) + count)
+        )

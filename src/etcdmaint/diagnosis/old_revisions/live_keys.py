@@ -124,7 +124,9 @@ class LiveKeys:
                 keys_left -= resource.values
                 bytes_left -= resource.bytes
                 affordable.append(resource)
-        await reader.link.each(lambda resource: self._list(reader, resource), affordable)
+        await reader.link.map_concurrently(
+            lambda resource: self._list(reader, resource), affordable
+        )
 
     async def _list(self, reader: PastReader, resource: ResourceSample) -> None:
         """Replace the sample of a resource by all its keys. An unfinished list changes nothing."""
@@ -142,7 +144,9 @@ class LiveKeys:
                     return entries
                 start = entries[-1].key + b"\0"
 
-        for entries in await reader.link.each(list_span, _spans(resource.span, resource.parts)):
+        for entries in await reader.link.map_concurrently(
+            list_span, _spans(resource.span, resource.parts)
+        ):
             for entry in entries:
                 read = self.known.get(entry.key)
                 self.known[entry.key] = LiveKey(entry, read.size if read else mean_size, 1)
@@ -187,7 +191,7 @@ class UpdateSampler:
         rows = self._folds[round_number % len(self._folds)]
         count = _FEW_KEYS if self.is_exact else min(draws, affordable)
         drawn = rows.draw(count, self._history.random)
-        samples = await self._history.reader.link.each(self._look_up, drawn)
+        samples = await self._history.reader.link.map_concurrently(self._look_up, drawn)
         return [row for sample in samples for row in sample]
 
     def _fold(self, rewritten: list[LiveKey], fold: int) -> WeightedRows[LiveKey]:

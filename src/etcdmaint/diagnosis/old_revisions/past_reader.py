@@ -12,7 +12,7 @@ import math
 from typing import Any
 
 from etcdmaint.etcd.client import MemberClient
-from etcdmaint.etcd.link import Link
+from etcdmaint.etcd.link import RequestPipeline
 from etcdmaint.etcd.types import KeyValue, RangeResult
 from etcdmaint.storage.scan import EVERYTHING, Span
 
@@ -31,7 +31,9 @@ _STEADY_FACTOR = 1.3
 _FORWARDED_SECONDS = 0.055
 
 
-async def probed_reader(member: MemberClient, link: Link, max_stall: float) -> PastReader:
+async def probed_reader(
+    member: MemberClient, link: RequestPipeline, max_stall: float
+) -> PastReader:
     """Return a reader that has timed a few reads of a missing key. Raises EtcdError.
 
     A link to this host is not measured, but may be a forwarded port. Its answers are then all late by the same
@@ -44,9 +46,13 @@ async def probed_reader(member: MemberClient, link: Link, max_stall: float) -> P
         began = clock()
         await reader.key(EVERYTHING[0], 0, keys_only=True)
         times.append(clock() - began)
-    if link.round_trip or reader.answers_quickly or max(times) > _STEADY_FACTOR * min(times):
+    if (
+        link.round_trip_seconds
+        or reader.answers_quickly
+        or max(times) > _STEADY_FACTOR * min(times)
+    ):
         return reader
-    return PastReader(member, Link(min(*times, _FORWARDED_SECONDS)), max_stall)
+    return PastReader(member, RequestPipeline(min(*times, _FORWARDED_SECONDS)), max_stall)
 
 
 class PastReader:
@@ -58,7 +64,7 @@ class PastReader:
     wide span is passed.
     """
 
-    def __init__(self, member: MemberClient, link: Link, max_stall: float) -> None:
+    def __init__(self, member: MemberClient, link: RequestPipeline, max_stall: float) -> None:
         self.member = member
         self.max_stall = max_stall
         self.link = link.for_small_requests()
@@ -67,7 +73,7 @@ class PastReader:
         self.requests = 0
         # Before 3.7, etcd loads the value of each key that it lists. So near by, one list is open at a time.
         self._list_slots = link.slots
-        self._wide_slots = asyncio.Semaphore(1 + int(link.round_trip / _WIDE_SPACING))
+        self._wide_slots = asyncio.Semaphore(1 + int(link.round_trip_seconds / _WIDE_SPACING))
         self._narrow_spans: list[Span] = []
         # The least time in which etcd has passed each wide span, and the span of each slow request.
         self._wide_spans: dict[Span, float] = {}

@@ -29,7 +29,7 @@ from etcdmaint.diagnosis.remedies import cures, writers
 from etcdmaint.diagnosis.remedies.defrag_steps import advised_run
 from etcdmaint.diagnosis.remedies.deletion import why_nospace_blocks_deletion
 from etcdmaint.diagnosis.remedies.purge_steps import deletion_steps, is_disposable, prefix_in_etcd
-from etcdmaint.etcd.raft_log import SEGMENT
+from etcdmaint.etcd.raft_log import WAL_SEGMENT_BYTES
 from etcdmaint.health.room.quota import NEARLY_FULL, has_room
 from etcdmaint.host.installer import EtcdInstaller, Server
 from etcdmaint.quantities import format_size
@@ -133,9 +133,9 @@ def _missing_room(space: SpaceAnalysis, quota: int) -> int:
     if (disk := space.facts.directory_disk) is None:
         return 0
     # etcd deletes these when it starts.
-    free = disk.free + sum(size for _, size in disk.leftovers)
+    free = disk.free_bytes + sum(size for _, size in disk.failed_defrag_copies)
     # The file's growth to the quota, a copy of that size, a copy of the log, and one new file of the log.
-    return max(2 * quota - space.size + disk.wal + SEGMENT - free, 0)
+    return max(2 * quota - space.size + disk.wal_bytes + WAL_SEGMENT_BYTES - free, 0)
 
 
 def _quota_that_fits(space: SpaceAnalysis) -> int:

@@ -14,7 +14,7 @@ from etcdmaint.diagnosis.analysis.space_analysis import SpaceAnalysis
 from etcdmaint.diagnosis.model.pace import FAR_SECONDS
 from etcdmaint.diagnosis.remedies.defrag_steps import leader_has_room
 from etcdmaint.diagnosis.summary import MemberReport
-from etcdmaint.etcd.target import RENEW_DEADLINE
+from etcdmaint.etcd.target import RENEW_DEADLINE_SECONDS
 from etcdmaint.health.room.fit import disk_need
 from etcdmaint.health.room.quota import NEARLY_FULL
 
@@ -67,5 +67,7 @@ def _stalls_controllers(space: SpaceAnalysis) -> bool:
     """
     with_history = blocked_seconds(space.facts, space.member, space.member.db_size_in_use or 0)
     without_history = blocked_seconds(space.facts, space.member, space.unreclaimable_bytes)
-    decides = without_history < RENEW_DEADLINE <= with_history
-    return space.facts.kubernetes and (decides or with_history - without_history >= RENEW_DEADLINE)
+    decides = without_history < RENEW_DEADLINE_SECONDS <= with_history
+    return space.facts.kubernetes and (
+        decides or with_history - without_history >= RENEW_DEADLINE_SECONDS
+    )

@@ -137,7 +137,7 @@ def _plain_etcd(facts: Facts) -> Iterator[Step]:
         yield Step(
             f"Start a majority of the members. {lead} If yours does, on each member's host, stop the "
             "application, and back up etcd's data directory DIR. As root, start a plain etcd of the same "
-            f"minor release with `{offline_commands.start('FLAGS')}`. FLAGS are that member's name, URLs, "
+            f"minor release with `{offline_commands.start_command('FLAGS')}`. FLAGS are that member's name, URLs, "
             f"certificates and {quota}.",
             effect=Effect.RESTORES_MEMBER,
         )
@@ -159,7 +159,7 @@ def _plain_etcd(facts: Facts) -> Iterator[Step]:
     yield Step(
         f"Start the member. {lead} If yours does, stop it, and back up etcd's data directory DIR, which has "
         f"the folder `member`. As root, start a plain etcd of the same minor release{quota_hint}:",
-        offline_commands.start(flags, has_wal_dir=has_wal_dir),
+        offline_commands.start_command(flags, has_wal_dir=has_wal_dir),
         effect=Effect.RESTORES_MEMBER,
     )
     yield Step(

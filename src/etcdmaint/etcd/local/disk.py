@@ -28,15 +28,15 @@ _SIZE_TOLERANCE = 0.1
 
 @dataclass(frozen=True, slots=True)
 class MeasuredDisk:
-    """The measured volume of a member's file, in bytes. `wal` is 0 if the write-ahead log is on another one.
+    """The measured volume of a member's file, in bytes. `wal_bytes` is 0 if the write-ahead log is on another one.
 
-    `leftovers` are the copies of defragmentations that have failed, by their paths as the member sees them.
+    `failed_defrag_copies` are the copies of defragmentations that have failed, by their paths as the member sees them.
     """
 
-    free: int
-    wal: int = 0
-    leftovers: tuple[tuple[str, int], ...] = ()
-    other_files: int = field(default=0, compare=False)
+    free_bytes: int
+    wal_bytes: int = 0
+    failed_defrag_copies: tuple[tuple[str, int], ...] = ()
+    other_files_bytes: int = field(default=0, compare=False)
     """What is taken of a running member's volume outside its folders."""
 
 
@@ -69,7 +69,9 @@ class LocalMember:
             return False
         with _inside(self.process, self.database).open("rb") as file:
             self.confirmed = self.confirmed or any(
-                math.isclose(page.end * page.page_size, status.db_size, rel_tol=_SIZE_TOLERANCE)
+                math.isclose(
+                    page.page_count * page.page_size, status.db_size, rel_tol=_SIZE_TOLERANCE
+                )
                 for page in meta_pages(lambda size, at: os.pread(file.fileno(), size, at))
             )
         return self.confirmed
@@ -90,9 +92,11 @@ class LocalMember:
         etcd_bytes = log + sum(size for _, size in _sizes(snap, "*"))
         return MeasuredDisk(
             free,
-            wal=log,
-            other_files=max(volume.f_frsize * (volume.f_blocks - volume.f_bfree) - etcd_bytes, 0),
-            leftovers=tuple(sorted((str(path), size) for path, size in copies.items())),
+            wal_bytes=log,
+            other_files_bytes=max(
+                volume.f_frsize * (volume.f_blocks - volume.f_bfree) - etcd_bytes, 0
+            ),
+            failed_defrag_copies=tuple(sorted((str(path), size) for path, size in copies.items())),
         )
 
 

@@ -18,7 +18,7 @@ from functools import partial
 from pathlib import Path
 
 from etcdmaint.api.vocabulary import SizeSource
-from etcdmaint.etcd.host import Host, Size, parse_snapshot_count
+from etcdmaint.etcd.host import Host, HostCapacity, parse_snapshot_count
 from etcdmaint.etcd.local.disk import LocalDisks, LocalMember
 from etcdmaint.etcd.local.kept_log import measure_log
 from etcdmaint.etcd.local.process_memory import (
@@ -132,13 +132,13 @@ def _measure(member: LocalMember, watched: _Watched, minute: int) -> Host | None
     memory = data_limit(process) or shared
     groups = [cgroup_of(each) for each in servers]
     for each in cgroup_limits(process):
-        room = each.limit - each.taken + own
+        room = each.limit - each.unreclaimable_bytes + own
         if any(group and group.is_relative_to(each.path) for group in groups):
             shared = min(shared, each.limit, room + growth)
         else:
             memory = min(memory, each.limit, room)
     return Host(
-        memory=Size(max(1, min(memory, shared)), SizeSource.MEASURED),
+        memory=HostCapacity(max(1, min(memory, shared)), SizeSource.MEASURED),
         snapshot_count=watched.snapshot_count,
         memory_with_api_server=None if usual is None else max(1, shared),
         measure_log=partial(measure_log, member),

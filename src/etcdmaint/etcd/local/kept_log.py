@@ -12,7 +12,7 @@ from contextlib import suppress
 from functools import lru_cache
 from pathlib import Path
 
-from etcdmaint.etcd.host import KeptLog
+from etcdmaint.etcd.host import MeasuredRaftLog
 from etcdmaint.etcd.local.disk import LocalMember
 from etcdmaint.etcd.raft_log import ENTRIES_FOR_FOLLOWERS
 from etcdmaint.etcd.snapshot.wal import bytes_up_to, first_index
@@ -21,7 +21,7 @@ from etcdmaint.etcd.snapshot.wal import bytes_up_to, first_index
 _SNAPSHOT = re.compile(r"[0-9a-f]{16}-([0-9a-f]{16})\.snap")
 
 
-def measure_log(member: LocalMember) -> KeptLog | None:
+def measure_log(member: LocalMember) -> MeasuredRaftLog | None:
     """Return the log of a running member; None if it cannot be read."""
     with suppress(OSError):
         snap, wal = member.folders
@@ -31,9 +31,9 @@ def measure_log(member: LocalMember) -> KeptLog | None:
             oldest_index = next(iter(segments.values()))[0]
             dropped = max(0, snapshot - ENTRIES_FOR_FOLLOWERS)
             since_snapshot = _bytes_after(segments, snapshot)
-            return KeptLog(
+            return MeasuredRaftLog(
                 since_snapshot,
-                for_followers=max(0, _bytes_after(segments, dropped) - since_snapshot),
+                bytes_for_followers=max(0, _bytes_after(segments, dropped) - since_snapshot),
                 purged_entries=max(0, min(oldest_index - 1, snapshot) - dropped),
             )
     return None

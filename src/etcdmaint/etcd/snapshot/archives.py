@@ -18,11 +18,11 @@ from typing import IO
 
 from etcdmaint.errors import InvalidInput
 from etcdmaint.etcd.snapshot.bolt import HEAD_BYTES, meta_pages
-from etcdmaint.etcd.snapshot.database_file import FIELD
+from etcdmaint.etcd.snapshot.database_file import FILE_FLAG
 from etcdmaint.etcd.snapshot.spool import spooled
 from etcdmaint.quantities import format_size
 
-MOST_ENTRIES = 100_000
+MAX_ARCHIVE_ENTRIES = 100_000
 _DEEPEST = 5
 _CHUNK = 1 << 16
 _COMPRESSED = {b"\x1f\x8b\x08": "gzip", b"BZh": "bz2", b"\xfd7zXZ\0": "lzma"}
@@ -108,7 +108,7 @@ class ArchiveSearch:
                 if self._unpacked[depth] > self.limit:
                     message = f"{self.name} unpacks to more than {format_size(self.limit)}"
                     raise InvalidInput(
-                        FIELD, f"{message}: raise --max-unpacked-size if that is expected"
+                        FILE_FLAG, f"{message}: raise --max-unpacked-size if that is expected"
                     )
             yield chunk
 
@@ -191,9 +191,7 @@ class ArchiveSearch:
     def _inside(self, entry: ArchiveEntry, name: str) -> str:
         """Return the full name of a file inside `entry`. Raises InvalidInput after too many entries."""
         self._entries += 1
-        if self._entries > MOST_ENTRIES:
-            message = (
-                f"{self.name} has more than {MOST_ENTRIES:,} entries: unpack the database first"
-            )
-            raise InvalidInput(FIELD, message)
+        if self._entries > MAX_ARCHIVE_ENTRIES:
+            message = f"{self.name} has more than {MAX_ARCHIVE_ENTRIES:,} entries: unpack the database first"
+            raise InvalidInput(FILE_FLAG, message)
         return f"{entry.name}/{name.removeprefix('./')}".lstrip("/")

@@ -22,7 +22,7 @@ from typing import IO
 
 from etcdmaint.errors import DamagedArchive, InvalidInput
 from etcdmaint.etcd.snapshot.bolt import meta_pages
-from etcdmaint.etcd.snapshot.database_file import FIELD, DatabaseFile
+from etcdmaint.etcd.snapshot.database_file import FILE_FLAG, DatabaseFile
 from etcdmaint.etcd.snapshot.ownership import user_name
 from etcdmaint.files import MAX_UNPACKED_BYTES
 
@@ -54,11 +54,11 @@ def open_backup(
             metas = meta_pages(partial(os.pread, source.fileno())) if size and not entry else []
             # A file that begins with bbolt's first meta page is a database itself. Anything else is searched.
             if metas and metas[0].offset == 0:
-                file = DatabaseFile.of_descriptor(os.dup(source.fileno()), path, name)
+                file = DatabaseFile.from_descriptor(os.dup(source.fileno()), path, name)
             else:
                 file = _unpacked(source, size, path, name, entry, limit, note)
     except OSError as error:
-        raise InvalidInput(FIELD, f"{name} cannot be read: {_why(error)}") from None
+        raise InvalidInput(FILE_FLAG, f"{name} cannot be read: {_why(error)}") from None
     if file.name != given:
         note(f"reading {file.name}")
     file.start_checksum()
@@ -79,10 +79,10 @@ def _why(error: OSError) -> str:
 def _source(path: Path) -> Iterator[tuple[IO[bytes], int]]:
     """Open a file, and yield it with its size, which is 0 for a stream."""
     if "\0" in str(path):
-        raise InvalidInput(FIELD, f"{path} cannot be read: it is no name of a file")
+        raise InvalidInput(FILE_FLAG, f"{path} cannot be read: it is no name of a file")
     with open(os.dup(sys.stdin.fileno()) if str(path) == "-" else path, "rb") as source:
         if source.isatty():
-            raise InvalidInput(FIELD, "standard input is a terminal: pipe a snapshot into it")
+            raise InvalidInput(FILE_FLAG, "standard input is a terminal: pipe a snapshot into it")
         file_status = os.fstat(source.fileno())
         yield source, file_status.st_size if stat.S_ISREG(file_status.st_mode) else 0
 
@@ -110,7 +110,7 @@ def _unpacked(
             )
         chosen = _chosen(name, names, entry, list(messages.values()), damaged=bool(search.faults))
         assert copy is not None
-        file = DatabaseFile.of_descriptor(os.dup(copy.fileno()), path, _joined(name, chosen))
+        file = DatabaseFile.from_descriptor(os.dup(copy.fileno()), path, _joined(name, chosen))
     for each, text in messages.items():
         # Damage around the chosen database may affect it. Any other problem is only reported.
         if each in search.faults and _contains(each, chosen):
@@ -122,7 +122,7 @@ def _unpacked(
 
 def _in_directory(folder: Path, entry: str | None, limit: int, note: Note) -> tuple[Path, str]:
     """Find the file that has the database, and the database's name inside it."""
-    from etcdmaint.etcd.snapshot.archives import MOST_ENTRIES, ArchiveSearch
+    from etcdmaint.etcd.snapshot.archives import MAX_ARCHIVE_ENTRIES, ArchiveSearch
 
     locations: dict[str, tuple[Path, str]] = {}
     problems: list[str] = []
@@ -131,8 +131,10 @@ def _in_directory(folder: Path, entry: str | None, limit: int, note: Note) -> tu
     entry_paths = [folder / each for each in (Path(entry), *Path(entry).parents)] if entry else []
     named = [each for each in entry_paths if folder in each.parents and each.is_file()]
     for number, path in enumerate(named or _files(folder, problems)):
-        if number >= MOST_ENTRIES:
-            raise InvalidInput(FIELD, f"{folder} has more than {MOST_ENTRIES:,} files: name one")
+        if number >= MAX_ARCHIVE_ENTRIES:
+            raise InvalidInput(
+                FILE_FLAG, f"{folder} has more than {MAX_ARCHIVE_ENTRIES:,} files: name one"
+            )
         search = ArchiveSearch(str(path), limit)
         try:
             with _source(path.absolute()) as (source, size):
@@ -189,7 +191,7 @@ def _chosen(
             "; ".join(problems[:_LISTED])
             or f"{source_name} contains no database or snapshot of etcd"
         )
-        raise (DamagedArchive if damaged else InvalidInput)(FIELD, message)
+        raise (DamagedArchive if damaged else InvalidInput)(FILE_FLAG, message)
     if not any(names):
         raise InvalidInput(
             "--file-entry", f"{source_name} is a single database, and has no entries"
@@ -203,7 +205,7 @@ def _chosen(
     listed += f", and {len(names) - _LISTED} more" if len(names) > _LISTED else ""
     contents = f"{len(names)} databases" if meant else f"no database named {entry or 'db'}"
     raise InvalidInput(
-        FIELD, f"{source_name} contains {contents}; choose one with --file-entry: {listed}"
+        FILE_FLAG, f"{source_name} contains {contents}; choose one with --file-entry: {listed}"
     )
 
 

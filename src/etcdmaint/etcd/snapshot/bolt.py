@@ -10,7 +10,7 @@ import struct
 from collections.abc import Callable, Iterator
 from typing import Final, NamedTuple
 
-PAGE: Final = struct.Struct("<QHHI")
+PAGE_HEADER: Final = struct.Struct("<QHHI")
 """A page's number, its kind, its number of elements, and how many following pages belong to it."""
 BRANCH = 1
 LEAF = 2
@@ -28,7 +28,7 @@ _VERSION = 2
 _BRANCH_ELEMENT: Final = struct.Struct("<IIQ")
 _PAGE_SIZES: Final = (4096, 8192, 16384, 32768, 65536)
 
-HEAD_BYTES: Final = max(_PAGE_SIZES) + PAGE.size + _META_PAGE.size
+HEAD_BYTES: Final = max(_PAGE_SIZES) + PAGE_HEADER.size + _META_PAGE.size
 """So many bytes at the start of a file contain both meta pages."""
 
 
@@ -42,7 +42,7 @@ class MetaPage(NamedTuple):
     transaction: int
     page_size: int
     root: int
-    end: int
+    page_count: int
     free_list: int
     offset: int
 
@@ -52,7 +52,7 @@ def meta_pages(read: Callable[[int, int], bytes]) -> list[MetaPage]:
     metas = []
     # The second one is at the page size, which is unknown if the first is damaged.
     for offset in (0, *_PAGE_SIZES):
-        data = read(_META_PAGE.size, offset + PAGE.size)
+        data = read(_META_PAGE.size, offset + PAGE_HEADER.size)
         if len(data) < _META_PAGE.size:
             continue
         magic, version, size, _, root, _, free, end, number, checksum = _META_PAGE.unpack(data)
@@ -62,11 +62,11 @@ def meta_pages(read: Callable[[int, int], bytes]) -> list[MetaPage]:
     return metas
 
 
-def elements(page: bytes) -> Iterator[tuple[int, bytes, bytes]]:
+def leaf_elements(page: bytes) -> Iterator[tuple[int, bytes, bytes]]:
     """Yield the flags, key and value of each element of a leaf, the last first. Raises DamagedPage."""
     try:
-        _, _, count, _ = PAGE.unpack_from(page)
-        for element_offset in range(PAGE.size * count, 0, -PAGE.size):
+        _, _, count, _ = PAGE_HEADER.unpack_from(page)
+        for element_offset in range(PAGE_HEADER.size * count, 0, -PAGE_HEADER.size):
             flags, position, key_size, value_size = LEAF_ELEMENT.unpack_from(page, element_offset)
             start = element_offset + position
             middle = start + key_size
@@ -80,12 +80,14 @@ def elements(page: bytes) -> Iterator[tuple[int, bytes, bytes]]:
         raise DamagedPage from None
 
 
-def children(page: bytes) -> tuple[list[int], bool]:
+def branch_children(page: bytes) -> tuple[list[int], bool]:
     """Return the pages below a branch, and whether these are all. Raises DamagedPage."""
-    size = PAGE.unpack_from(page)[2] * _BRANCH_ELEMENT.size
-    if not 0 < size <= len(page) - PAGE.size:
+    size = PAGE_HEADER.unpack_from(page)[2] * _BRANCH_ELEMENT.size
+    if not 0 < size <= len(page) - PAGE_HEADER.size:
         raise DamagedPage
-    branch_elements = list(_BRANCH_ELEMENT.iter_unpack(page[PAGE.size : PAGE.size + size]))
+    branch_elements = list(
+        _BRANCH_ELEMENT.iter_unpack(page[PAGE_HEADER.size : PAGE_HEADER.size + size])
+    )
     # The first key follows the last element.
     return [each[2] for each in branch_elements], branch_elements[0][0] == size
 

@@ -21,10 +21,10 @@ from etcdmaint.etcd.snapshot.bolt import (
     FREE_LIST,
     IS_BUCKET,
     LEAF,
-    PAGE,
+    PAGE_HEADER,
     DamagedPage,
-    children,
-    elements,
+    branch_children,
+    leaf_elements,
 )
 
 Leaf = tuple[int, int, bytes]
@@ -35,17 +35,17 @@ _BUCKET_HEADER = 16
 
 @dataclass(slots=True)
 class BoltTree:
-    """The first `end` pages of an open file.
+    """The first `page_count` pages of an open file.
 
-    Reading adds the offset of each damaged page to `damaged`, and the bytes of all others to `in_use`.
+    Reading adds the offset of each damaged page to `damaged_page_offsets`, and the bytes of all others to `bytes_in_use`.
     """
 
     descriptor: int
     page_size: int
     root: int
-    end: int
-    damaged: set[int]
-    in_use: int = 0
+    page_count: int
+    damaged_page_offsets: set[int]
+    bytes_in_use: int = 0
 
     def buckets(self) -> dict[bytes, bytes]:
         """Return the entry of each top-level bucket, by its name."""
@@ -59,18 +59,18 @@ class BoltTree:
         # A small bucket lies in its own entry, as a page without a number.
         offset = self.root * self.page_size
         page = bucket[_BUCKET_HEADER:]
-        if len(page) < PAGE.size:
-            self.damaged.add(offset)
+        if len(page) < PAGE_HEADER.size:
+            self.damaged_page_offsets.add(offset)
             return iter(())
-        return iter([(offset, PAGE.unpack_from(page)[2], page)])
+        return iter([(offset, PAGE_HEADER.unpack_from(page)[2], page)])
 
     def items(self, leaves: Iterable[Leaf]) -> Iterator[tuple[int, bytes, bytes]]:
         """Yield the flags, key and value of each element of these leaves."""
         for offset, _, page in leaves:
             try:
-                yield from elements(page)
+                yield from leaf_elements(page)
             except DamagedPage:
-                self.damaged.add(offset)
+                self.damaged_page_offsets.add(offset)
 
     def leaves_among(self, numbers: Iterable[int]) -> Iterator[Leaf]:
         """Yield those of these pages that are leaves, the last first, whether or not they are in the tree."""
@@ -79,15 +79,18 @@ class BoltTree:
     def is_free_list(self, number: int) -> bool:
         """Whether this page lists other pages of the file, each once. etcd overwrites what it lists."""
         offset = number * self.page_size
-        listed = bytearray(self.end)
+        listed = bytearray(self.page_count)
         try:
-            stated_number, kind, count, overflow_pages = PAGE.unpack(
-                os.pread(self.descriptor, PAGE.size, offset)
+            stated_number, kind, count, overflow_pages = PAGE_HEADER.unpack(
+                os.pread(self.descriptor, PAGE_HEADER.size, offset)
             )
-            if (stated_number, kind) != (number, FREE_LIST) or number + overflow_pages >= self.end:
+            if (stated_number, kind) != (
+                number,
+                FREE_LIST,
+            ) or number + overflow_pages >= self.page_count:
                 return False
             page = os.pread(self.descriptor, (1 + overflow_pages) * self.page_size, offset)
-            entries = struct.iter_unpack("<Q", page[PAGE.size :])
+            entries = struct.iter_unpack("<Q", page[PAGE_HEADER.size :])
             # bbolt stores a larger count as the first entry.
             if count == 0xFFFF:
                 (count,) = next(entries)
@@ -112,9 +115,9 @@ class BoltTree:
         """
         descriptor = self.descriptor
         page_size = self.page_size
-        end = self.end
+        end = self.page_count
         read = os.pread
-        header = PAGE.unpack_from
+        header = PAGE_HEADER.unpack_from
         # To detect a cycle. Only branches can form one, and they are few.
         visited_branches = set[int]()
         while pending:
@@ -131,16 +134,16 @@ class BoltTree:
                     if kind != BRANCH or number in visited_branches or not linked:
                         raise DamagedPage
                     visited_branches.add(number)
-                    below, is_whole = children(page)
+                    below, is_whole = branch_children(page)
                     pending += below
                     if not is_whole:
                         raise DamagedPage
                     self._read_ahead(below)
             except (DamagedPage, OSError, OverflowError, struct.error):
                 if linked:
-                    self.damaged.add(offset)
+                    self.damaged_page_offsets.add(offset)
                 continue
-            self.in_use += len(page)
+            self.bytes_in_use += len(page)
             if kind == LEAF:
                 yield offset, count, page
 

@@ -24,51 +24,51 @@ _RAFT_SNAPSHOT: Final = re.compile(r"[0-9a-f]{16}-([0-9a-f]{16})\.snap")
 class MemberFiles:
     """A database, and the files next to it if it is `in_directory`.
 
-    `applied` is the last raft index that the database has, and `raft_snapshot` that of the newest raft
-    snapshot. `replacement` names a database at that index, which a leader has sent. `error` says why the files
+    `applied_index` is the last raft index that the database has, and `raft_snapshot_index` that of the newest raft
+    snapshot. `received_snapshot_db` names a database at that index, which a leader has sent. `error` says why the files
     next to the database could not be read.
     """
 
     has_checksum: bool
     revision: int
     members: tuple[Member, ...] = ()
-    removed: frozenset[int] = frozenset()
-    applied: int = 0
+    removed_member_ids: frozenset[int] = frozenset()
+    applied_index: int = 0
     in_directory: bool = False
-    raft_snapshot: int = 0
-    replacement: str = ""
+    raft_snapshot_index: int = 0
+    received_snapshot_db: str = ""
     wal: WriteAheadLog | None = None
     error: str = ""
     release: str = ""
     """The minor release that the cluster runs, such as 3.6; "" if the database does not say."""
     wrong_owner: WrongOwner | None = None
-    is_roots_restore: bool = False
+    was_restored_by_root: bool = False
     """Whether etcd has not run on this directory since its restore, and the folder `member` belongs to root."""
 
     @property
     def is_removed(self) -> bool:
         """Whether the database lists the member of this directory as removed from its cluster."""
-        return self.wal is not None and self.wal.member_id in self.removed
+        return self.wal is not None and self.wal.member_id in self.removed_member_ids
 
     @property
-    def is_behind(self) -> bool:
+    def is_behind_raft_snapshot(self) -> bool:
         """Whether the database is older than the newest raft snapshot, so that the log may not fill the gap."""
-        return self.applied < self.raft_snapshot
+        return self.applied_index < self.raft_snapshot_index
 
 
 def read_member_files(file: DatabaseFile) -> MemberFiles:
     """Read the members and the raft state, after `file.revisions` has ended. Damaged entries are left out."""
-    bucket = file.small_bucket
+    bucket = file.read_small_bucket
     members = (_member(value) for value in bucket(b"members").values())
     removed = (re.fullmatch(rb"[0-9a-f]{1,16}", key) for key in bucket(b"members_removed"))
     index = bucket(b"meta").get(b"consistent_index")
     release = re.match(rb"\d+\.\d+", bucket(b"cluster").get(b"clusterVersion", b""))
     files = MemberFiles(
         has_checksum=file.is_snapshot,
-        revision=file.newest,
+        revision=file.newest_revision,
         members=tuple(sorted(filter(None, members), key=lambda member: member.name)),
-        removed=frozenset(int(key[0], 16) for key in removed if key),
-        applied=int.from_bytes(index or b""),
+        removed_member_ids=frozenset(int(key[0], 16) for key in removed if key),
+        applied_index=int.from_bytes(index or b""),
         release=release[0].decode() if release else "",
     )
     # Only a member's `snap/db` has raft files next to it. One from an archive has a name other than its path.
@@ -82,7 +82,7 @@ def read_member_files(file: DatabaseFile) -> MemberFiles:
     except OSError as error:
         return replace(files, error=f"{error.filename or path.parent}: {error.strerror}")
     # A running etcd can make the log look damaged, or the database look too old. Neither is a real fault then.
-    if is_torn or (with_raft.is_behind and _has_applied_more(file, files)):
+    if is_torn or (with_raft.is_behind_raft_snapshot and _has_applied_more(file, files)):
         return replace(files, error="etcd wrote to them while they were read")
     return with_raft
 
@@ -99,10 +99,10 @@ def _has_applied_more(file: DatabaseFile, files: MemberFiles) -> bool:
         return False
     try:
         with DatabaseFile.open(file.path, may_change=True) as now:
-            index = now.small_bucket(b"meta").get(b"consistent_index")
+            index = now.read_small_bucket(b"meta").get(b"consistent_index")
     except InvalidInput:
         return True
-    return int.from_bytes(index or b"") != files.applied
+    return int.from_bytes(index or b"") != files.applied_index
 
 
 def _with_raft_files(files: MemberFiles, snap: Path) -> MemberFiles:
@@ -115,7 +115,7 @@ def _with_raft_files(files: MemberFiles, snap: Path) -> MemberFiles:
     }
     if wal and not wal.fault:
         # etcd ignores a snapshot that its log does not confirm.
-        indexes = {index for index in indexes & wal.snapshots if index <= wal.commit}
+        indexes = {index for index in indexes & wal.snapshot_indexes if index <= wal.commit_index}
     newest = max(indexes, default=0)
     sent = snap / f"{newest:016x}.snap.db"
     wrong_owner = None
@@ -125,14 +125,14 @@ def _with_raft_files(files: MemberFiles, snap: Path) -> MemberFiles:
         # A member publishes its client URLs at its first start.
         has_started = any(member.client_urls for member in files.members)
         is_roots_restore = bool(files.members) and not has_started and snap.stat().st_uid == 0
-        wrong_owner = find_wrong_owner(snap.parent, is_roots_restore=is_roots_restore)
+        wrong_owner = find_wrong_owner(snap.parent, was_restored_by_root=is_roots_restore)
     return replace(
         files,
         wrong_owner=wrong_owner,
-        is_roots_restore=is_roots_restore,
+        was_restored_by_root=is_roots_restore,
         in_directory=True,
-        raft_snapshot=newest,
-        replacement=sent.name if sent.is_file() else "",
+        raft_snapshot_index=newest,
+        received_snapshot_db=sent.name if sent.is_file() else "",
         wal=wal,
     )
 

@@ -36,7 +36,7 @@ class WrongOwner:
     present_user: int
 
 
-def find_wrong_owner(member: Path, *, is_roots_restore: bool) -> WrongOwner | None:
+def find_wrong_owner(member: Path, *, was_restored_by_root: bool) -> WrongOwner | None:
     """Check the folder `member` of a data directory. Raises OSError.
 
     A restore creates that folder anew. Until etcd has run on it, only the data directory shows the account.
@@ -46,7 +46,7 @@ def find_wrong_owner(member: Path, *, is_roots_restore: bool) -> WrongOwner | No
         path: bits for pattern, bits in _NEEDED.items() for path in sorted(member.glob(pattern))
     }
     account = member.stat()
-    if is_roots_restore:
+    if was_restored_by_root:
         account = member.parent.stat()
         needed = {member: stat.S_IRWXO}
     if account.st_uid == 0:

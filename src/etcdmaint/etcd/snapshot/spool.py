@@ -13,7 +13,7 @@ from contextlib import ExitStack, contextmanager
 from typing import IO
 
 from etcdmaint.errors import InvalidInput
-from etcdmaint.etcd.snapshot.database_file import FIELD
+from etcdmaint.etcd.snapshot.database_file import FILE_FLAG
 from etcdmaint.quantities import format_size
 
 # Stays free, or a twentieth of a small disk: an etcd may write to the same one.
@@ -58,5 +58,5 @@ def _check_room(folder: str, written: int, needed: int) -> None:
 
 def _refusal(folder: str, reason: str) -> InvalidInput:
     return InvalidInput(
-        FIELD, f"cannot unpack into {folder}: {reason}; set TMPDIR to another directory"
+        FILE_FLAG, f"cannot unpack into {folder}: {reason}; set TMPDIR to another directory"
     )

@@ -30,12 +30,12 @@ _SECTOR = 512
 class WriteAheadLog:
     """What was read up to the first `fault`, which is "" for a log that etcd accepts.
 
-    `commit` is the last raft index that is known to be committed. `snapshots` has those of raft's snapshots.
+    `commit_index` is the last raft index that is known to be committed. `snapshot_indexes` has those of raft's snapshots.
     """
 
     member_id: int = 0
-    commit: int = 0
-    snapshots: set[int] = field(default_factory=set)
+    commit_index: int = 0
+    snapshot_indexes: set[int] = field(default_factory=set)
     fault: str = ""
 
 
@@ -59,7 +59,7 @@ def read_wal(folder: Path) -> WriteAheadLog | None:
         if log.fault:
             return log
     # etcd reads from its newest snapshot on, and needs the segment that has that index.
-    if int(segments[0][2], 16) > max(log.snapshots, default=0):
+    if int(segments[0][2], 16) > max(log.snapshot_indexes, default=0):
         log.fault = f"the segment before {segments[0][0]} is missing"
     elif not log.member_id:
         log.fault = f"{segments[0][0]} is empty"
@@ -136,8 +136,8 @@ def _read_segment(path: Path, log: WriteAheadLog, crc: int, *, last: bool) -> in
             elif kind == _METADATA:
                 log.member_id = _numbers(data).get(1, 0)
             elif kind == _SNAPSHOT:
-                log.snapshots.add(_numbers(data).get(1, 0))
-    log.commit = _numbers(state).get(3, log.commit)
+                log.snapshot_indexes.add(_numbers(data).get(1, 0))
+    log.commit_index = _numbers(state).get(3, log.commit_index)
     return crc
 
 

@@ -14,13 +14,17 @@ from typing import TYPE_CHECKING
 
 from etcdmaint.errors import EtcdError
 from etcdmaint.etcd.endpoint import Endpoint
-from etcdmaint.etcd.reachability import Unreachable, why_unreachable
+from etcdmaint.etcd.reachability import UnreachableReason, why_unreachable
 
 if TYPE_CHECKING:
     from etcdmaint.etcd.types import Member
 
 SLOW_FAILURES = frozenset(
-    {Unreachable.CONNECT_TIMEOUT, Unreachable.NO_ROUTE, Unreachable.NOT_RESPONDING}
+    {
+        UnreachableReason.CONNECT_TIMEOUT,
+        UnreachableReason.NO_ROUTE,
+        UnreachableReason.NOT_RESPONDING,
+    }
 )
 """The failures to connect that take long."""
 
@@ -31,7 +35,7 @@ _RECENT = 2
 
 
 @dataclass(frozen=True, slots=True)
-class Silence:
+class UnansweredDial:
     """An attempt to connect, with this `timeout`, that ended unanswered `at` a time of the event loop."""
 
     endpoints: Sequence[Endpoint]
@@ -43,19 +47,19 @@ class Silence:
 class AbsenceMonitor:
     """Checks for one connection whether absent members are back.
 
-    `accept_down` has the names or IDs that a person accepts as down. `silences` is `ClusterMemory.silences`,
+    `accept_down` has the names or IDs that a person accepts as down. `unanswered_dials` is `ClusterMemory.unanswered_dials`,
     which other connections update too. `dial` raises EtcdError unless it connects.
     """
 
     def __init__(
         self,
         accept_down: Collection[str],
-        silences: dict[int, Silence],
+        unanswered_dials: dict[int, UnansweredDial],
         timeout: float,
         dial: Callable[[Endpoint], Awaitable[None]],
     ) -> None:
         self._accept_down = accept_down
-        self._silences = silences
+        self._silences = unanswered_dials
         self._timeout = timeout
         self._dial = dial
         self._attempts: set[asyncio.Task[None]] = set()
@@ -65,16 +69,20 @@ class AbsenceMonitor:
         """The addresses of the accepted members that have just failed to answer."""
         return {url for each in self._recent().values() for url in each.endpoints}
 
-    def note(self, member: Member, endpoints: Sequence[Endpoint], fault: EtcdError) -> None:
+    def record_failure(
+        self, member: Member, endpoints: Sequence[Endpoint], fault: EtcdError
+    ) -> None:
         """Record that a member was not reached, if it is accepted as down and the failure was a slow one."""
-        if member.is_among(self._accept_down) and why_unreachable(fault) in SLOW_FAILURES:
-            self._silences[member.id] = Silence(endpoints, fault, self._timeout, _now())
+        if member.is_named_in(self._accept_down) and why_unreachable(fault) in SLOW_FAILURES:
+            self._silences[member.id] = UnansweredDial(endpoints, fault, self._timeout, _now())
 
     def forget(self, member_id: int) -> None:
         """Forget that this member did not answer, so that it is waited for again."""
         self._silences.pop(member_id, None)
 
-    async def still_silent(self, member_id: int, endpoints: Sequence[Endpoint]) -> EtcdError | None:
+    async def fault_if_still_down(
+        self, member_id: int, endpoints: Sequence[Endpoint]
+    ) -> EtcdError | None:
         """Dial a member that has just failed to answer, and return its fault if nothing answers at once.
 
         Returns None if the member must be waited for as usual. The attempts go on in the background.
@@ -94,7 +102,7 @@ class AbsenceMonitor:
         if self._attempts:
             await asyncio.wait(self._attempts)
 
-    def _recent(self) -> dict[int, Silence]:
+    def _recent(self) -> dict[int, UnansweredDial]:
         """Return the unanswered attempts that still count: recent ones, whose timeout was at least ours."""
         return {
             member_id: each

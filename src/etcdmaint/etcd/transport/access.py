@@ -26,7 +26,7 @@ if TYPE_CHECKING:
     from pathlib import Path
 
     from etcdmaint.errors import EtcdError
-    from etcdmaint.etcd.transport.handshakes import Handshakes
+    from etcdmaint.etcd.transport.handshakes import PendingHandshakes
     from etcdmaint.etcd.types import Member
 
 
@@ -179,7 +179,7 @@ class Access:
     """Seconds for a read of keys that is given none. Counting millions takes longer than connecting."""
     tunnels: Tunnels | None = field(default=None, repr=False)
     """If set, tunnels replace the advertised addresses and the address map."""
-    handshakes: Handshakes | None = field(default=None, compare=False, repr=False)
+    handshakes: PendingHandshakes | None = field(default=None, compare=False, repr=False)
     """Where a slow handshake goes on after its attempt. The operator has one for all its clusters."""
     memory: ClusterMemory = field(default_factory=ClusterMemory, compare=False, repr=False)
     """What the connections to this cluster remember together. A copy of these settings shares it."""

@@ -32,10 +32,10 @@ from etcdmaint.errors import (
 )
 from etcdmaint.etcd.endpoint import Endpoint
 from etcdmaint.etcd.proto import etcd_pb2 as pb
-from etcdmaint.etcd.reachability import Unreachable
+from etcdmaint.etcd.reachability import UnreachableReason
 from etcdmaint.etcd.transport.access import Access
 from etcdmaint.etcd.transport.channel import MemberConnection
-from etcdmaint.etcd.transport.faults import NOT_ETCD, fault
+from etcdmaint.etcd.transport.faults import NOT_ETCD, translate_rpc_error
 from etcdmaint.etcd.types import format_id
 
 
@@ -100,7 +100,7 @@ Accept = Callable[[Any], None]
 """Raises an EtcdError unless this answer is a good one."""
 
 
-class Session:
+class LoginSession:
     """The token of a login, asked for once by however many calls need one at the same time."""
 
     def __init__(self, authenticate: Callable[[float], Awaitable[str]]) -> None:
@@ -134,11 +134,11 @@ class Session:
             raise
 
 
-class Answers:
+class ResponseStream:
     """The messages that come back for one request. Every failure to read one is an EtcdError."""
 
     def __init__(
-        self, caller: Caller, rpc: Rpc, channel: aio.Channel, call: Any, accept: Accept
+        self, caller: RpcCaller, rpc: Rpc, channel: aio.Channel, call: Any, accept: Accept
     ) -> None:
         self._caller = caller
         self._rpc = rpc
@@ -158,7 +158,7 @@ class Answers:
         if self._call is None:
             return None
         try:
-            with self._caller.translated(self._rpc, limit or timeout):
+            with self._caller.translating_errors(self._rpc, limit or timeout):
                 async with asyncio.timeout(timeout):
                     data = await (self._call if self._rpc.unary else self._call.read())
                 if data is aio.EOF or data is None:
@@ -173,7 +173,7 @@ class Answers:
         return answer
 
 
-class Caller:
+class RpcCaller:
     """Makes calls to one address, as an async context manager; it connects at the first call.
 
     `timeout` (seconds) bounds each call that is not given its own, and every attempt to connect.
@@ -191,7 +191,7 @@ class Caller:
         timeout: float = 5.0,
         observer: RpcObserver | None = None,
         identity: MemberIdentity | None = None,
-        session: Session | None = None,
+        session: LoginSession | None = None,
         keepalive: float = 10.0,
     ) -> None:
         self.endpoint = endpoint
@@ -204,7 +204,7 @@ class Caller:
         self._unbounded = MemberConnection(endpoint, access, keepalive=keepalive, bounded=False)
         self._observer = observer
         self._login = access.login
-        self._session = (session or Session(self.authenticate)) if access.login else None
+        self._session = (session or LoginSession(self.authenticate)) if access.login else None
         # Whether this peer has ever answered as etcd, and the channel of its last verified answer.
         self._proven = False
         self._verified_on: Callable[[], aio.Channel | None] = lambda: None
@@ -262,7 +262,7 @@ class Caller:
         answers.cancel()
         return answer
 
-    async def send_prepared(self, rpc: Rpc, request: Any, timeout: float | None) -> None:
+    async def send_on_verified_channel(self, rpc: Rpc, request: Any, timeout: float | None) -> None:
         """Send a request that cannot be undone, over the very connection on which its member was verified.
 
         Its answer does not show who sent it. MemberUnreachable means that the request was not sent.
@@ -271,7 +271,7 @@ class Caller:
         verified = channel is not None and channel is self._verified_on()
         # Do not send the request over a new connection, or if it would need a new login first.
         if not verified or (self._session and not self._session.current):
-            raise self.not_sent(rpc, f"{self.endpoint}: the connection has just broken")
+            raise self.not_sent_error(rpc, f"{self.endpoint}: the connection has just broken")
         answers, _ = await self.open(rpc, request, timeout, lambda _: None, channel=channel)
         answers.cancel()
 
@@ -284,7 +284,7 @@ class Caller:
         *metadata: tuple[str, str],
         endless: bool = False,
         channel: aio.Channel | None = None,
-    ) -> tuple[Answers, Any]:
+    ) -> tuple[ResponseStream, Any]:
         """Send a request, and return the stream of its further answers, and its first answer.
 
         That takes at most `timeout` seconds (None: the default). To connect and to log in may take the default
@@ -326,20 +326,20 @@ class Caller:
                 seconds = max(end - _now(), 0.001)
                 answers = None
                 try:
-                    with self.translated(rpc, limit):
+                    with self.translating_errors(rpc, limit):
                         start = channel.unary_unary if rpc.unary else channel.unary_stream
                         call = start(rpc.path)(
                             request.SerializeToString(),
                             timeout=None if endless else seconds + _LONGER,
                             metadata=(*metadata, ("token", token)) if token else metadata,
                         )
-                    answers = Answers(self, rpc, channel, call, check)
+                    answers = ResponseStream(self, rpc, channel, call, check)
                     del call  # An error would keep this frame, and so the call's socket.
                     first = await answers.read(seconds, limit)
                     if first is None:
                         # etcd never ends a call well without a message, so a proxy has done that.
-                        raise self.fault(rpc, NOT_ETCD)
-                    # The usual check has verified the member on this channel. `send_prepared` relies on that.
+                        raise self.call_failed_error(rpc, NOT_ETCD)
+                    # The usual check has verified the member on this channel. `send_on_verified_channel` relies on that.
                     if accept is None:
                         self._verified_on = weakref.ref(channel)
                     return answers, first
@@ -375,41 +375,43 @@ class Caller:
         try:
             await self.unary(MEMBER_LIST, pb.MemberListRequest(), max(deadline - _now(), 0.001))
         except (RPCTimeout, ConnectionLost) as unknown:
-            raise self.not_sent(rpc, unknown) from unknown
+            raise self.not_sent_error(rpc, unknown) from unknown
         if (channel := self._verified_on()) is None:
-            raise self.not_sent(rpc, f"{self.endpoint}: the connection has just broken")
+            raise self.not_sent_error(rpc, f"{self.endpoint}: the connection has just broken")
         return channel
 
     @contextlib.contextmanager
-    def translated(self, rpc: Rpc, seconds: float | None) -> Iterator[None]:
+    def translating_errors(self, rpc: Rpc, seconds: float | None) -> Iterator[None]:
         """Turn whatever gRPC raises within the `with` into an EtcdError. `seconds` is the call's time limit."""
         try:
             yield
         except aio.AioRpcError as failure:
             code = failure.code().name
             details = failure.details() or ""
-            raise self.fault(rpc, code, details, seconds or 0.0) from None
+            raise self.call_failed_error(rpc, code, details, seconds or 0.0) from None
         except TimeoutError:
-            raise self.fault(rpc, "DEADLINE_EXCEEDED", seconds=seconds or 0.0) from None
+            raise self.call_failed_error(rpc, "DEADLINE_EXCEEDED", seconds=seconds or 0.0) from None
         except DecodeError:
-            raise self.fault(rpc, NOT_ETCD) from None
+            raise self.call_failed_error(rpc, NOT_ETCD) from None
         except aio.UsageError:
-            raise self.not_sent(rpc, f"{self.endpoint}: this client is closed") from None
+            raise self.not_sent_error(rpc, f"{self.endpoint}: this client is closed") from None
         except asyncio.CancelledError:
             # gRPC cancels what is open when a channel is closed; a cancelled caller is another thing.
             task = asyncio.current_task()
             if not self._connection.closed or task is None or task.cancelling():
                 raise
-            raise self.fault(rpc, "CANCELLED") from None
+            raise self.call_failed_error(rpc, "CANCELLED") from None
 
-    def fault(self, rpc: Rpc, code: str, details: str = "", seconds: float = 0.0) -> EtcdError:
+    def call_failed_error(
+        self, rpc: Rpc, code: str, details: str = "", seconds: float = 0.0
+    ) -> EtcdError:
         """Return the exception for a call that failed after it was sent. It was given so many `seconds`."""
         where = str(self.endpoint)
-        return fault(
+        return translate_rpc_error(
             code, details, method=rpc.method, endpoint=where, seconds=seconds, proven=self._proven
         )
 
-    def not_sent(self, rpc: Rpc, why: object) -> MemberUnreachable:
+    def not_sent_error(self, rpc: Rpc, why: object) -> MemberUnreachable:
         """Return the exception for a call that was not sent, because something before it has failed."""
         return MemberUnreachable(
             f"{rpc.method} was not sent: {why}", code="UNAVAILABLE", endpoint=str(self.endpoint)
@@ -425,13 +427,13 @@ class Caller:
                 code=NOT_ETCD,
                 endpoint=str(self.endpoint),
             )
-        self.verify(rpc, answer.header)
+        self.verify_sender(rpc, answer.header)
 
-    def verify(self, rpc: Rpc, header: Any) -> None:
+    def verify_sender(self, rpc: Rpc, header: Any) -> None:
         """Raise WrongMember, or NotEtcd, unless this ResponseHeader is from the expected member."""
         sender = MemberIdentity(header.cluster_id, header.member_id)
         if sender.cluster_id == 0 or sender.member_id == 0:
-            raise self.fault(rpc, NOT_ETCD)
+            raise self.call_failed_error(rpc, NOT_ETCD)
         self._proven = True
         # Without an `identity`, any member may answer.
         wanted = self.identity or sender
@@ -447,9 +449,9 @@ class Caller:
         raise WrongMember(
             f"{rpc.method} at {self.endpoint}: {what} {format_id(got)} answered, "
             f"not {format_id(expected)}",
-            unreachable_reason=Unreachable.OTHER_CLUSTER
+            unreachable_reason=UnreachableReason.OTHER_CLUSTER
             if what == "cluster"
-            else Unreachable.OTHER_MEMBER,
+            else UnreachableReason.OTHER_MEMBER,
             endpoint=str(self.endpoint),
         )
 

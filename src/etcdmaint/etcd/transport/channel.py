@@ -20,9 +20,9 @@ from grpc import aio
 
 from etcdmaint.errors import EtcdError, MemberUnreachable, TLSFailed
 from etcdmaint.etcd.endpoint import Endpoint
-from etcdmaint.etcd.reachability import Unreachable
+from etcdmaint.etcd.reachability import UnreachableReason
 from etcdmaint.etcd.transport.access import Access
-from etcdmaint.etcd.transport.connect_failure import accepts_connections, diagnose
+from etcdmaint.etcd.transport.connect_failure import accepts_connections, diagnose_connect_failure
 
 # More than etcd will hold, but a bound for a peer that is not etcd.
 _LARGEST_ANSWER = 512 * 1024 * 1024
@@ -70,7 +70,7 @@ class MemberConnection:
         # A channel that was replaced may still have a call on it, which keeps it alive until its end.
         self._channels: weakref.WeakSet[aio.Channel] = weakref.WeakSet()
         self._connecting = asyncio.Lock()
-        self._timeout_reason = Unreachable.CONNECT_TIMEOUT
+        self._timeout_reason = UnreachableReason.CONNECT_TIMEOUT
         self.closed = False
 
     @property
@@ -95,7 +95,7 @@ class MemberConnection:
                     await self._connect(deadline - begun)
                 return self._channel
         except TimeoutError:
-            hangs = self._timeout_reason is Unreachable.NOT_RESPONDING
+            hangs = self._timeout_reason is UnreachableReason.NOT_RESPONDING
             what = "it accepts a connection, but gives no answer" if hangs else "no connection"
             why: EtcdError = self._tunnel_fault or MemberUnreachable(
                 f"{what} within {round(limit or max(deadline - begun, 0), 2):g} s",
@@ -116,11 +116,12 @@ class MemberConnection:
         if self._tls is not None and not self._endpoint.secure:
             raise TLSFailed(
                 "http:// is not dialled where TLS is configured",
-                unreachable_reason=Unreachable.TLS_NOT_SERVED,
+                unreachable_reason=UnreachableReason.TLS_NOT_SERVED,
             )
         if self._tls is None and self._endpoint.secure:
             raise TLSFailed(
-                "https:// needs a CA to verify it with", unreachable_reason=Unreachable.TLS_REQUIRED
+                "https:// needs a CA to verify it with",
+                unreachable_reason=UnreachableReason.TLS_REQUIRED,
             )
         self._channel = self._tunnel_fault = None
         since = time.monotonic()
@@ -130,7 +131,7 @@ class MemberConnection:
         finished = self._handshakes.take(self._dial_key) if self._handshakes else None
         channel = finished or self._open()
         self._channels.add(channel)
-        self._timeout_reason = Unreachable.CONNECT_TIMEOUT
+        self._timeout_reason = UnreachableReason.CONNECT_TIMEOUT
         probe_after: float | None = seconds / 2
         try:
             while not self.closed:
@@ -148,10 +149,10 @@ class MemberConnection:
                     # Find that out once, when half of the time is over.
                     probe_after = None
                     if self._tunnels:
-                        self._timeout_reason = Unreachable.NOT_RESPONDING
+                        self._timeout_reason = UnreachableReason.NOT_RESPONDING
                         self._tunnel_fault = await self._tunnels.fault(self._endpoint, since)
                     elif await accepts_connections(self._dialled, seconds / 4):
-                        self._timeout_reason = Unreachable.NOT_RESPONDING
+                        self._timeout_reason = UnreachableReason.NOT_RESPONDING
             raise MemberUnreachable("this client is closed")
         finally:
             if self._channel is not channel and not self._hand_over(channel, since):
@@ -177,7 +178,7 @@ class MemberConnection:
         """
         if self._tunnels and (fault := await self._tunnels.fault(self._endpoint, since)):
             return fault
-        diagnosed = await diagnose(self._dialled, self._tls, self._server_name)
+        diagnosed = await diagnose_connect_failure(self._dialled, self._tls, self._server_name)
         return (
             await self._tunnels.fault(self._endpoint, since) if self._tunnels else None
         ) or diagnosed

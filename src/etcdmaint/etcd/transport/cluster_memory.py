@@ -10,8 +10,8 @@ from dataclasses import dataclass, field
 
 from etcdmaint.etcd.endpoint import Endpoint
 from etcdmaint.etcd.known_cluster import KnownCluster
-from etcdmaint.etcd.transport.absences import Silence
-from etcdmaint.etcd.transport.last_seen import LastSeen
+from etcdmaint.etcd.transport.absences import UnansweredDial
+from etcdmaint.etcd.transport.last_seen import LastSeenMembers
 
 
 class ReadableMetrics(dict[int, Endpoint]):
@@ -27,10 +27,10 @@ class ClusterMemory:
 
     known_cluster: KnownCluster | None = None
     """The etcd that is meant. A connection refuses another. Without it, any etcd at the seeds is taken."""
-    last_seen: LastSeen | None = None
+    last_seen: LastSeenMembers | None = None
     """The members that a connection asks in addition to its seeds. Only an EtcdConnection has it."""
     vacant_seeds: set[Endpoint] = field(default_factory=set)
     """The seeds at which no member was found. A connection does not wait for them."""
-    silences: dict[int, Silence] = field(default_factory=dict)
+    unanswered_dials: dict[int, UnansweredDial] = field(default_factory=dict)
     """The last unanswered attempt to reach each member that a person accepts as down, by member ID."""
-    readable_pages: ReadableMetrics = field(default_factory=ReadableMetrics)
+    metrics_endpoints: ReadableMetrics = field(default_factory=ReadableMetrics)

@@ -22,7 +22,7 @@ from pathlib import Path
 
 from etcdmaint.errors import EtcdError, InvalidInput, MemberUnreachable, NotEtcd, TLSFailed
 from etcdmaint.etcd.endpoint import Endpoint
-from etcdmaint.etcd.reachability import SET_SERVER_NAME, Unreachable
+from etcdmaint.etcd.reachability import SERVER_NAME_ADVICE, UnreachableReason
 from etcdmaint.etcd.transport.access import Tls
 
 # An HTTP/2 client's first words (RFC 9113, 3.4) with an empty SETTINGS frame, which is also the answer.
@@ -39,27 +39,29 @@ _CLOSED = (
 _RESOLVERS = ThreadPoolExecutor(8, "etcd-names")
 
 _BY_ERRNO = {
-    errno.ECONNREFUSED: Unreachable.REFUSED,
-    errno.ECONNRESET: Unreachable.CLOSED,
-    errno.EPIPE: Unreachable.CLOSED,
-    errno.EHOSTDOWN: Unreachable.NO_ROUTE,
-    errno.EHOSTUNREACH: Unreachable.NO_ROUTE,
-    errno.ENETUNREACH: Unreachable.NO_ROUTE,
-    errno.ETIMEDOUT: Unreachable.CONNECT_TIMEOUT,
+    errno.ECONNREFUSED: UnreachableReason.REFUSED,
+    errno.ECONNRESET: UnreachableReason.CLOSED,
+    errno.EPIPE: UnreachableReason.CLOSED,
+    errno.EHOSTDOWN: UnreachableReason.NO_ROUTE,
+    errno.EHOSTUNREACH: UnreachableReason.NO_ROUTE,
+    errno.ENETUNREACH: UnreachableReason.NO_ROUTE,
+    errno.ETIMEDOUT: UnreachableReason.CONNECT_TIMEOUT,
 }
 # OpenSSL's X509_V_ERR_* numbers.
 _BY_VERIFY_CODE = {
-    9: Unreachable.CERTIFICATE_NOT_YET_VALID,
-    10: Unreachable.CERTIFICATE_EXPIRED,
-    26: Unreachable.TLS_FAILED,  # trusted, but not issued for a server
-    62: Unreachable.CERTIFICATE_NAME,
-    64: Unreachable.CERTIFICATE_NAME,
+    9: UnreachableReason.CERTIFICATE_NOT_YET_VALID,
+    10: UnreachableReason.CERTIFICATE_EXPIRED,
+    26: UnreachableReason.TLS_FAILED,  # trusted, but not issued for a server
+    62: UnreachableReason.CERTIFICATE_NAME,
+    64: UnreachableReason.CERTIFICATE_NAME,
 }
 
 _Streams = tuple[asyncio.StreamReader, asyncio.StreamWriter]
 
 
-async def diagnose(dialled: Endpoint | Path, tls: Tls | None, server_name: str) -> EtcdError:
+async def diagnose_connect_failure(
+    dialled: Endpoint | Path, tls: Tls | None, server_name: str
+) -> EtcdError:
     """Return the reason as an exception, without raising it. Its text has no address and no peer's bytes.
 
     `server_name` is the name that TLS verifies. The caller bounds the time.
@@ -76,7 +78,7 @@ async def diagnose(dialled: Endpoint | Path, tls: Tls | None, server_name: str) 
     except (OSError, InvalidInput) as fault:
         # A reset of a plain connection may mean that the port speaks TLS, which is tested below.
         if tls is not None or not isinstance(fault, ConnectionResetError):
-            return refusal(fault, secure=tls is not None)
+            return translate_connect_error(fault, secure=tls is not None)
         answer = b""
     # The server speaks HTTP/2 with us, although gRPC has failed.
     if _SETTINGS.fullmatch(answer):
@@ -102,9 +104,11 @@ async def diagnose(dialled: Endpoint | Path, tls: Tls | None, server_name: str) 
         async with connection(dialled, unverified, host):
             return TLSFailed(
                 "this port speaks TLS: use https:// and give the CA",
-                unreachable_reason=Unreachable.TLS_REQUIRED,
+                unreachable_reason=UnreachableReason.TLS_REQUIRED,
             )
-    return MemberUnreachable("it closes connections at once", unreachable_reason=Unreachable.CLOSED)
+    return MemberUnreachable(
+        "it closes connections at once", unreachable_reason=UnreachableReason.CLOSED
+    )
 
 
 def _unusable_key(certificate: bytes) -> str:
@@ -148,7 +152,7 @@ async def _first_words(
         return fault.partial
 
 
-def refusal(fault: Exception, *, secure: bool) -> EtcdError:
+def translate_connect_error(fault: Exception, *, secure: bool) -> EtcdError:
     """Translate a failure to connect into an EtcdError, and return that without raising it."""
     match fault:
         case InvalidInput():
@@ -158,13 +162,13 @@ def refusal(fault: Exception, *, secure: bool) -> EtcdError:
             return TLSFailed(text, unreachable_reason=observed)
         case socket.gaierror():
             return MemberUnreachable(
-                "the name does not resolve", unreachable_reason=Unreachable.NAME_NOT_RESOLVED
+                "the name does not resolve", unreachable_reason=UnreachableReason.NAME_NOT_RESOLVED
             )
         case ConnectionResetError() if secure:
             return TLSFailed(_CLOSED)
         case OSError(errno=None):
             return MemberUnreachable(
-                "it does not answer", unreachable_reason=Unreachable.CONNECT_TIMEOUT
+                "it does not answer", unreachable_reason=UnreachableReason.CONNECT_TIMEOUT
             )
         case OSError():
             # asyncio puts the address into strerror.
@@ -176,27 +180,27 @@ def refusal(fault: Exception, *, secure: bool) -> EtcdError:
             return NotEtcd("what answers there is not etcd")
 
 
-def _handshake_fault(fault: ssl.SSLError) -> tuple[Unreachable, str]:
+def _handshake_fault(fault: ssl.SSLError) -> tuple[UnreachableReason, str]:
     """Return the reason and the message for a failed TLS handshake."""
     if isinstance(fault, ssl.SSLCertVerificationError):
         # Python's text names the name that *we* asked for, and nothing that the peer has sent.
-        observed = _BY_VERIFY_CODE.get(fault.verify_code, Unreachable.CERTIFICATE_UNTRUSTED)
-        remedy = SET_SERVER_NAME if observed is Unreachable.CERTIFICATE_NAME else ""
+        observed = _BY_VERIFY_CODE.get(fault.verify_code, UnreachableReason.CERTIFICATE_UNTRUSTED)
+        remedy = SERVER_NAME_ADVICE if observed is UnreachableReason.CERTIFICATE_NAME else ""
         return observed, f"its certificate is refused: {fault.verify_message.rstrip('.')}{remedy}"
     reason = (fault.reason or "").upper()
     if alert := re.search(r"ALERT_(\w*(?:CERTIFICATE|UNKNOWN_CA)\w*)", reason):
         # A fixed vocabulary (RFC 8446, 6.2), not the peer's own words.
         what = alert[1].replace("_", " ").lower()
         return (
-            Unreachable.CLIENT_CERTIFICATE,
+            UnreachableReason.CLIENT_CERTIFICATE,
             f"it refuses our client certificate, or the lack of one: {what}",
         )
     if reason in {"WRONG_VERSION_NUMBER", "RECORD_LAYER_FAILURE", "PACKET_LENGTH_TOO_LONG"}:
-        return Unreachable.TLS_NOT_SERVED, "this port does not speak TLS: use http://"
+        return UnreachableReason.TLS_NOT_SERVED, "this port does not speak TLS: use http://"
     if isinstance(fault, ssl.SSLEOFError):
-        return Unreachable.TLS_FAILED, _CLOSED
+        return UnreachableReason.TLS_FAILED, _CLOSED
     return (
-        Unreachable.TLS_FAILED,
+        UnreachableReason.TLS_FAILED,
         f"the TLS handshake failed: {reason.replace('_', ' ').lower() or 'no reason given'}",
     )
 

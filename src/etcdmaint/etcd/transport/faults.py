@@ -63,7 +63,7 @@ NOT_ETCD = "UNIMPLEMENTED"
 _ETCD_TEXT = re.compile(r"(etcdserver|auth|raft proposal)\b[ -~]{0,200}")
 
 
-def fault(
+def translate_rpc_error(
     code: str, details: str, *, method: str, endpoint: str, seconds: float, proven: bool
 ) -> EtcdError:
     """Return the exception for a call that was sent and failed.

@@ -29,8 +29,8 @@ class _Unused:
     task: asyncio.Task[None]
 
 
-class Handshakes:
-    """Keeps at most one unused channel for each `way`: a key made of everything that it was dialled with."""
+class PendingHandshakes:
+    """Keeps at most one unused channel for each `dial_key`: a key made of everything that it was dialled with."""
 
     def __init__(self, limit: float = _LIMIT, kept: float = _KEPT) -> None:
         self._limit = limit
@@ -38,20 +38,20 @@ class Handshakes:
         self._unused: dict[Hashable, _Unused] = {}
         self._closed = False
 
-    def keep(self, way: Hashable, channel: aio.Channel, spent: float) -> bool:
+    def keep(self, dial_key: Hashable, channel: aio.Channel, spent: float) -> bool:
         """Take over a channel that was dialled `spent` seconds ago. If False, the caller closes it."""
-        if self._closed or way in self._unused:
+        if self._closed or dial_key in self._unused:
             return False
-        task = asyncio.create_task(self._close_when_stale(way, channel, self._limit - spent))
-        self._unused[way] = _Unused(channel, task)
+        task = asyncio.create_task(self._close_when_stale(dial_key, channel, self._limit - spent))
+        self._unused[dial_key] = _Unused(channel, task)
         return True
 
-    def take(self, way: Hashable) -> aio.Channel | None:
-        """Return the channel for this `way` if it is connected, else None. It is the caller's from then on."""
-        unused = self._unused.get(way)
+    def take(self, dial_key: Hashable) -> aio.Channel | None:
+        """Return the channel for this `dial_key` if it is connected, else None. It is the caller's from then on."""
+        unused = self._unused.get(dial_key)
         if unused is None or unused.channel.get_state() is not ChannelConnectivity.READY:
             return None
-        del self._unused[way]
+        del self._unused[dial_key]
         unused.task.cancel()
         return unused.channel
 
@@ -63,12 +63,14 @@ class Handshakes:
             unused.task.cancel()
             await unused.channel.close()
 
-    async def _close_when_stale(self, way: Hashable, channel: aio.Channel, seconds: float) -> None:
+    async def _close_when_stale(
+        self, dial_key: Hashable, channel: aio.Channel, seconds: float
+    ) -> None:
         """Wait up to `seconds` for the handshake, then for somebody to take the channel, and else close it."""
         with contextlib.suppress(TimeoutError):
             async with asyncio.timeout(seconds):
                 await channel.wait_for_state_change(ChannelConnectivity.CONNECTING)
             async with asyncio.timeout(self._kept):
                 await channel.wait_for_state_change(ChannelConnectivity.READY)
-        del self._unused[way]
+        del self._unused[dial_key]
         await channel.close()

@@ -17,11 +17,11 @@ from etcdmaint.etcd.endpoint import Endpoint
 from etcdmaint.etcd.known_cluster import KnownCluster
 from etcdmaint.etcd.types import Member, MemberList, format_id
 
-Addresses = frozenset[tuple[int, Endpoint]]
+MemberAddresses = frozenset[tuple[int, Endpoint]]
 """Member IDs, each with a client URL."""
 
 
-def addresses_of(members: Iterable[Member]) -> Addresses:
+def addresses_of(members: Iterable[Member]) -> MemberAddresses:
     """Return the valid URLs that the members advertise."""
     addresses = set()
     for member in members:
@@ -32,18 +32,18 @@ def addresses_of(members: Iterable[Member]) -> Addresses:
 
 
 @dataclass(slots=True, eq=False)
-class LastSeen:
+class LastSeenMembers:
     """The cluster to which `seeds` have led. All connections through these seeds share it, and update it.
 
-    `outdated` are the seeds that lead to no member any more. `conflict` is whether a seed led to another
+    `outdated_seeds` are the seeds that lead to no member any more. `has_conflict` is whether a seed led to another
     cluster at the last check.
     """
 
     seeds: tuple[Endpoint, ...]
     cluster_id: int = 0
-    members: Addresses = frozenset()
-    outdated: frozenset[Endpoint] = frozenset()
-    conflict: bool = False
+    members: MemberAddresses = frozenset()
+    outdated_seeds: frozenset[Endpoint] = frozenset()
+    has_conflict: bool = False
     _stored: object = None
 
     @property
@@ -51,23 +51,23 @@ class LastSeen:
         """The addresses of the members."""
         return {url for _, url in self.members}
 
-    def load(self, cluster_id: int, members: Addresses, *, outdated: bool) -> None:
+    def load(self, cluster_id: int, members: MemberAddresses, *, outdated: bool) -> None:
         """Take over a stored record if it has changed. Otherwise this process knows as much, or more.
 
-        The record says only whether any seed is `outdated`. Unless this process knows which, all seeds that no
+        The record says only whether any seed is `outdated_seeds`. Unless this process knows which, all seeds that no
         member advertises count as that.
         """
         if (stored := (cluster_id, members, outdated)) != self._stored:
             self._stored = stored
             self.cluster_id = cluster_id
             self.members = members
-            unlisted = self.outdated or frozenset(self.seeds) - self.urls
-            self.outdated = unlisted if outdated else frozenset()
+            unlisted = self.outdated_seeds or frozenset(self.seeds) - self.urls
+            self.outdated_seeds = unlisted if outdated else frozenset()
 
-    def note(self, cluster_id: int, members: Collection[Member]) -> None:
+    def remember_members(self, cluster_id: int, members: Collection[Member]) -> None:
         """Remember a member list."""
         if cluster_id != self.cluster_id:
-            self.outdated = frozenset()
+            self.outdated_seeds = frozenset()
         self.cluster_id = cluster_id
         self.members = addresses_of(members)
 
@@ -78,7 +78,7 @@ class LastSeen:
             for each, _ in self.members
         )
 
-    def judge(
+    def check_same_cluster(
         self,
         answers: Mapping[Any, object],
         known: KnownCluster | None = None,
@@ -87,7 +87,7 @@ class LastSeen:
         """Raise ClusterNotHealthy (`MixedClusters`) if the seeds and the memory lead to different clusters.
 
         `answers` are `discovery.MemberLists`. `known` and `vacant_seeds` are from the `ClusterMemory`. It also
-        sets `conflict`, and may add to `outdated`.
+        sets `has_conflict`, and may add to `outdated_seeds`.
 
         If only another cluster answers, this one may have been restored, which `known.admit` decides. With
         outdated seeds, the other cluster also needs a remembered member's address, or a person's consent.
@@ -111,22 +111,22 @@ class LastSeen:
         is_accepted = known is not None and other_ids == {known.accepted_id}
         # A stranger is neither remembered nor listed by a remembered member. It is a conflict if our cluster
         # answers too, or if seeds are outdated and the stranger's cluster has none of our addresses.
-        is_elsewhere = self.outdated and not stranger_urls & self.urls
-        self.conflict = bool(strangers and (remembered or (is_elsewhere and not is_accepted)))
-        if self.conflict:
+        is_elsewhere = self.outdated_seeds and not stranger_urls & self.urls
+        self.has_conflict = bool(strangers and (remembered or (is_elsewhere and not is_accepted)))
+        if self.has_conflict:
             our_urls = self.urls | {
                 url for each in remembered for _, url in addresses_of(each.members)
             }
             # A seed is outdated if it is a stranger's own address or was vacant, and no member of ours has it.
-            self.outdated |= (strangers.keys() & stranger_urls.union(vacant_seeds)) - our_urls
+            self.outdated_seeds |= (strangers.keys() & stranger_urls.union(vacant_seeds)) - our_urls
             advice = "Set spec.endpoints to the members of the one that is meant"
             if not remembered:
                 addresses = ", ".join(map(str, sorted(stranger_urls))) or "no known URL"
                 accept = "If it has replaced yours, change spec.endpoints in any way"
                 if known is not None and other_ids:
-                    accept = known.advice(min(other_ids))
+                    accept = known.acceptance_advice(min(other_ids))
                 advice = f"Only the new one answers, with members at {addresses}. {accept}"
-            elif not self.outdated:
+            elif not self.outdated_seeds:
                 advice += ". If the new one replaces the old one, stop the old one first"
             url, answer = next(iter(strangers.items()))
             raise ClusterNotHealthy(

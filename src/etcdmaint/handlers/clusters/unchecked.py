@@ -21,7 +21,7 @@ def describe_unchecked(target: Target, observation: Observation, *, probes_unkno
     blind = [
         member.id
         for member in observation.members
-        if observation.status(member.id) and member.id not in target.access.memory.readable_pages
+        if observation.status(member.id) and member.id not in target.access.memory.metrics_endpoints
     ]
     lacks_limit = probes_unknown and target.max_turn is None
     found = unchecked(target, observation, blind, lacks_limit=lacks_limit)

@@ -25,7 +25,7 @@ from etcdmaint.api.vocabulary import EventSeverity
 from etcdmaint.compaction.compactor import Compactor, Compactors, Participant
 from etcdmaint.compaction.progress import Progress, longest_gap
 from etcdmaint.errors import EtcdError, EtcdmaintError, NoDiskSpace, PermissionDenied, SpaceExceeded
-from etcdmaint.etcd.cluster import ask_any
+from etcdmaint.etcd.cluster import ask_any_voter
 from etcdmaint.etcd.types import format_id
 from etcdmaint.handlers.compaction.interval import wanted_interval
 from etcdmaint.handlers.compaction.restarts import CompactionWait
@@ -260,7 +260,7 @@ async def _stores_kubernetes(etcd: EtcdMonitor) -> bool:
         return False  # not connected
     key = f"{etcd.target.kubernetes_prefix}/namespaces/kube-system".encode()
     try:
-        _, result = await ask_any(etcd.client, lambda member: member.range(key))
+        _, result = await ask_any_voter(etcd.client, lambda member: member.range(key))
     except PermissionDenied:
         return False  # only root may compact, and root may read everything
     return bool(result.kvs)

@@ -11,7 +11,7 @@ from etcdmaint.api.conditions import find_condition
 from etcdmaint.api.connection import AwaitedCompaction, ConnectionCondition, EtcdConnectionStatus
 from etcdmaint.compaction.manual import read_history
 from etcdmaint.compaction.progress import Progress, longest_gap
-from etcdmaint.etcd.cluster import ClusterClient, ask_any
+from etcdmaint.etcd.cluster import ClusterClient, ask_any_voter
 from etcdmaint.kube.client import Json
 
 
@@ -44,7 +44,7 @@ class CompactionWait:
             self.awaited = None
         elif self._must_begin or self.is_overdue:
             # Ask etcd. Without /metrics, the progress has only a lower bound, which differs between processes.
-            _, history = await ask_any(cluster, read_history)
+            _, history = await ask_any_voter(cluster, read_history)
             compacted = history.compacted_revision
             head = history.revision
             revision = max(revision, compacted, history.key_revision or 0)

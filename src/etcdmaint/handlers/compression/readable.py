@@ -14,7 +14,7 @@ from typing import Final
 from etcdmaint.api.conditions import Condition
 from etcdmaint.compression.resources import Keyspace
 from etcdmaint.errors import EtcdmaintError, InvalidInput
-from etcdmaint.etcd.cluster import ClusterClient, ask_any
+from etcdmaint.etcd.cluster import ClusterClient, ask_any_voter
 from etcdmaint.etcd.types import KeyValue
 from etcdmaint.handlers.runtime.dependencies import Dependencies
 from etcdmaint.kube.api_servers.gateway_routes import Routes
@@ -119,7 +119,7 @@ class ReadableCheck:
         except InvalidInput:
             return False  # A selector need not name a resource.
         search = self._searches.setdefault(key, ValueSearch(start, matches))
-        _, found = await ask_any(cluster, search.finds)
+        _, found = await ask_any_voter(cluster, search.finds)
         if not found:
             self._next_search_at[key] = now + _CHECKS_PER_SEARCH * self._every
         return found

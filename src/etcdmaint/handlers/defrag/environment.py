@@ -97,8 +97,10 @@ class DefragEnvironment:
                 raise
             message = f"this operator lacks a right: {error}"
             raise ClusterNotReady("Forbidden", message) from None
-        paused = paused_by("this EtcdDefrag", obj) or target.paused
-        return replace(target, paused=paused, fields=fields_of_run(obj, target.fields))
+        paused = paused_by("this EtcdDefrag", obj) or target.pause_message
+        return replace(
+            target, pause_message=paused, setting_names=fields_of_run(obj, target.setting_names)
+        )
 
     async def probes(self, target: Target, cluster: ClusterClient, member: Member) -> Probes:
         """Return the probes of the member's Pod. They are unknown if the Pod cannot be found or read."""

@@ -11,13 +11,13 @@ from dataclasses import replace
 
 from etcdmaint.api.defrag_policy import DEFRAG_POLICIES
 from etcdmaint.api.objects import nested_mapping
-from etcdmaint.etcd.target import Fields
+from etcdmaint.etcd.target import SettingNames
 from etcdmaint.kube.client import Json
 
 IMMUTABLE = "The spec of a run is immutable"
 
 
-def fields_of_run(run: Json, of_cluster: Fields) -> Fields:
+def fields_of_run(run: Json, of_cluster: SettingNames) -> SettingNames:
     """Return how messages name each setting: as in `of_cluster`, but with those of this EtcdDefrag added."""
     source = _policy_of(run) or "a new EtcdDefrag"
     fields = replace(

@@ -17,7 +17,7 @@ from etcdmaint.api.fields import format_time
 from etcdmaint.api.vocabulary import EventSeverity
 from etcdmaint.errors import ConnectionLost, EtcdError, MemberUnreachable, RPCTimeout, TLSFailed
 from etcdmaint.etcd.discovery import endpoint_faults
-from etcdmaint.etcd.reachability import Unreachable, why_unreachable
+from etcdmaint.etcd.reachability import UnreachableReason, why_unreachable
 from etcdmaint.etcd.types import format_id
 from etcdmaint.health.defragmenting import may_be_blocked
 from etcdmaint.health.measurement import Measurement
@@ -33,7 +33,7 @@ def _is_silence(error: EtcdError) -> bool:
     A refused login or certificate is an answer. A handshake that just ends is none: a proxy may have ended it.
     """
     if isinstance(error, TLSFailed):
-        return why_unreachable(error) is Unreachable.TLS_FAILED
+        return why_unreachable(error) is UnreachableReason.TLS_FAILED
     return isinstance(error, MemberUnreachable | ConnectionLost | RPCTimeout)
 
 

@@ -23,7 +23,7 @@ from functools import partial
 from etcdmaint.api.defrag import ClusterRef
 from etcdmaint.api.vocabulary import ClusterKind
 from etcdmaint.errors import ClusterNotReady, EtcdError, EtcdmaintError, KubeError
-from etcdmaint.etcd.cluster import ClusterClient, voters_of
+from etcdmaint.etcd.cluster import ClusterClient, voter_clients
 from etcdmaint.etcd.target import Target
 from etcdmaint.handlers.monitor.surveyor import ShiftedPeriods, Surveyor
 from etcdmaint.handlers.runtime.connection_pool import SharedConnection
@@ -106,7 +106,7 @@ class EtcdMonitor:
         if (
             self.target
             and (last_seen := self.target.access.memory.last_seen)
-            and last_seen.conflict
+            and last_seen.has_conflict
         ):
             urgent = False
             check_seeds = True
@@ -223,7 +223,9 @@ class EtcdMonitor:
             if measurement.answered:
                 with suppress(EtcdError):
                     now = self._deps.clock.monotonic()
-                    await known.note_kube_system(client.cluster_id, voters_of(client).values(), now)
+                    await known.refresh_kube_system_digest(
+                        client.cluster_id, voter_clients(client).values(), now
+                    )
             if known.fingerprint.cluster_id == measurement.cluster_id:
                 measurement.fingerprint = known.fingerprint
         return measurement

@@ -17,7 +17,7 @@ from dataclasses import replace
 
 from etcdmaint.clock import Clock
 from etcdmaint.errors import EtcdError, PermissionDenied
-from etcdmaint.etcd.cluster import ClusterClient, ask_any, voters_of
+from etcdmaint.etcd.cluster import ClusterClient, ask_any_voter, voter_clients
 from etcdmaint.etcd.target import Target
 from etcdmaint.handlers.monitor.scrape_history import ScrapeHistory
 from etcdmaint.health.check_result import Check
@@ -203,7 +203,7 @@ class Surveyor:
             self._witness.record(compacted, head, survey.latest.at)
         elif survey.read_error is None:
             try:
-                voters = voters_of(client)
+                voters = voter_clients(client)
                 if answering := [
                     voters[member_id] for member_id in revisions if member_id in voters
                 ]:
@@ -245,12 +245,12 @@ async def probe(client: ClusterClient, prefix: str) -> EtcdError | None:
     key = _health_key(prefix)
     # Try one voter first: it nearly always answers at once, and each RPC costs an idle operator CPU time.
     with contextlib.suppress(EtcdError):
-        first, *others = voters_of(client).values()
+        first, *others = voter_clients(client).values()
         if others:
             await first.range(key, timeout=PROBE_TIMEOUT / 8)
             return None
     try:
-        await ask_any(client, lambda member: member.range(key, timeout=PROBE_TIMEOUT))
+        await ask_any_voter(client, lambda member: member.range(key, timeout=PROBE_TIMEOUT))
     except PermissionDenied:
         return None
     except EtcdError as error:

@@ -288,7 +288,7 @@ class ProtectionController(Controller[ProtectedCluster]):
             tracked.protector.unreachable(Condition(False, etcd.error.reason, str(etcd.error)))
             return self._intervals.retry, tracked.protector.condition
         # The target is read again for a new generation, but a pause annotation makes none. So add it here.
-        etcd.target = replace(etcd.target, paused=paused_by(self.resource.kind, tracked.obj))
+        etcd.target = replace(etcd.target, pause_message=paused_by(self.resource.kind, tracked.obj))
         pause = await tracked.protector.step(cluster, etcd.target, allowed)
         answering = len(tracked.protector.sampler.sizes)
         # Reading the object again can take long. So wait for a long pause, which means that the quota is far.

@@ -54,10 +54,11 @@ class RescueEnvironment:
     async def look(self) -> Target:
         """Return how to reach etcd, marked as paused if the object no longer asks for a rescue."""
         target = await self._find_target()
-        if target.paused or await self._is_wanted():
+        if target.pause_message or await self._is_wanted():
             return target
         return replace(
-            target, paused=f"{self._cluster.kind} {self._cluster.name} no longer asks for a rescue"
+            target,
+            pause_message=f"{self._cluster.kind} {self._cluster.name} no longer asks for a rescue",
         )
 
     async def _find_target(self) -> Target:

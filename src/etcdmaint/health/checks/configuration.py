@@ -79,7 +79,7 @@ def compaction(survey: Survey) -> Check:
         return judge_by_reads(survey.compacted, revision)
     if compacted is None or revision is None:
         return CheckName.COMPACTION.not_checked("no member told how far history is compacted")
-    compacted_at = max((each.last_compaction or 0 for each in metrics), default=0)
+    compacted_at = max((each.last_compaction_unix_time or 0 for each in metrics), default=0)
     compacted_at = compacted_at or _compacted_after(survey, compacted)
     idle_since = compacted_at or _uncompacted_since(survey, compacted)
     keys = max((each.keys or 0 for each in metrics), default=0)
@@ -115,7 +115,12 @@ def _uncompacted_since(survey: Survey, compacted: int) -> float:
         if compacted <= 0 or (parse_version(status.version) or ()) >= (3, 5)
     )
     return min(
-        (each.process_start for each in usable_metrics if each and each.process_start), default=0
+        (
+            each.process_start_unix_time
+            for each in usable_metrics
+            if each and each.process_start_unix_time
+        ),
+        default=0,
     )
 
 

@@ -13,7 +13,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from dataclasses import dataclass, replace
 
-from etcdmaint.etcd.metrics import Durations, MemberMetrics
+from etcdmaint.etcd.metrics import DurationHistogram, MemberMetrics
 from etcdmaint.health.check_result import Check, CheckName
 from etcdmaint.health.checks.readings import Readings, of_each, readings
 from etcdmaint.health.survey import Survey
@@ -50,7 +50,7 @@ class Latency:
     """One kind of operation, and its limits in seconds. `what` names the operations in messages."""
 
     name: CheckName
-    histogram: Callable[[MemberMetrics], Durations | None]
+    histogram: Callable[[MemberMetrics], DurationHistogram | None]
     what: str
     limit: float
     urgent_limit: float
@@ -74,7 +74,7 @@ class Latency:
             # It is over if at most 1 % of the recent ones were slow. If they are few, their mean must be low
             # too.
             is_quick = recent.count >= _ENOUGH or recent.seconds <= self.limit * recent.count
-            is_over = is_quick and 100 * recent.slower_than(self.limit) <= recent.count
+            is_over = is_quick and 100 * recent.count_slower_than(self.limit) <= recent.count
         else:
             # An idle disk, or peers between two probes, show only what is usual for them.
             is_over = bool(member.seconds) and not _is_mostly_slow(total, self.limit)
@@ -84,12 +84,14 @@ class Latency:
             else slowness_since_start
         )
 
-    def _slow(self, member: Readings, durations: Durations, when: str) -> Slowness:
+    def _slow(self, member: Readings, durations: DurationHistogram, when: str) -> Slowness:
         urgent = _is_mostly_slow(durations, self.limit) or _exceeds(durations, self.urgent_limit)
         excess = durations.seconds / durations.count / self.limit
         return Slowness(member.name, self._describe(durations, when), excess, urgent)
 
-    def _measured(self, member: Readings) -> tuple[Durations | None, Durations | None]:
+    def _measured(
+        self, member: Readings
+    ) -> tuple[DurationHistogram | None, DurationHistogram | None]:
         """Return the histograms of all operations and of the recent ones; None for an empty one."""
         total = self.histogram(member.now)
         before = self.histogram(member.before)
@@ -97,9 +99,9 @@ class Latency:
             return None, None
         return total, total.since(before) if before and total.count > before.count else None
 
-    def _describe(self, durations: Durations, when: str) -> str:
+    def _describe(self, durations: DurationHistogram, when: str) -> str:
         mean = 1000 * durations.seconds / durations.count
-        slow = durations.slower_than(self.limit)
+        slow = durations.count_slower_than(self.limit)
         text = f"{when}, {durations.count} {self.what} took {mean:.1f} ms on average"
         return f"{text}, at least {slow} of them over {1000 * self.limit:g} ms" if slow else text
 
@@ -134,15 +136,15 @@ def slowest_disk(survey: Survey) -> Slowness | None:
     return replace(worst, others=tuple(sorted(others)))
 
 
-def _exceeds(durations: Durations, limit: float) -> bool:
+def _exceeds(durations: DurationHistogram, limit: float) -> bool:
     """Return whether the 99th percentile is above the limit. Buckets are coarse, so the mean counts too."""
-    slow = durations.slower_than(limit)
+    slow = durations.count_slower_than(limit)
     return (slow >= _ENOUGH and 100 * slow > durations.count) or _is_mostly_slow(durations, limit)
 
 
-def _is_mostly_slow(durations: Durations, limit: float) -> bool:
+def _is_mostly_slow(durations: DurationHistogram, limit: float) -> bool:
     """Return whether the mean is above the limit, and most operations took over half of the limit."""
-    slow = durations.slower_than(limit / 2)
+    slow = durations.count_slower_than(limit / 2)
     return (
         slow >= _ENOUGH
         and 2 * slow > durations.count

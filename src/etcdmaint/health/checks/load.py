@@ -121,7 +121,7 @@ def traffic_of(member: Readings) -> Traffic:
     def added(latest: int | None, earlier: int | None) -> int:
         return max((latest or 0) - (earlier or 0), 0)
 
-    requests = Counter(now.requests) - Counter(before.requests)
+    requests = Counter(now.requests_by_method) - Counter(before.requests_by_method)
     # The applied index goes on across restarts, unlike the counters. So with only one reading, it would count
     # too much, and the counters of `writes` replace it.
     writes = (member.now.puts, now.deletions, now.leases_granted, now.leases_revoked)
@@ -130,7 +130,10 @@ def traffic_of(member: Readings) -> Traffic:
         when=member.recently if member.seconds else member.since_start,
         seconds=max(member.seconds or member.uptime or 0, 1),
         requests=requests,
-        applying={op: took - before.applying.get(op, 0) for op, took in now.applying.items()},
+        applying={
+            op: took - before.apply_seconds_by_operation.get(op, 0)
+            for op, took in now.apply_seconds_by_operation.items()
+        },
         sent_bytes=added(now.sent_bytes, before.sent_bytes),
         events=added(now.events, before.events),
         # A snapshot that was under way at the earlier reading may have sent bytes since, too.
@@ -141,7 +144,7 @@ def traffic_of(member: Readings) -> Traffic:
         applied=applied if member.seconds else sum(filter(None, writes)),
         cpu_seconds=(now.cpu_seconds or 0) - (before.cpu_seconds or 0),
         ranges=added(now.ranges, before.ranges),
-        misses_calls=member.now.misses_calls,
+        misses_calls=member.now.undercounts_grpc_calls,
     )
 
 
@@ -198,7 +201,7 @@ def _traffic_loads(traffic: Traffic, member: Readings) -> Iterator[Load]:
     # etcd counts all bytes together. Each event is taken to be as large as the average write, and each
     # snapshot as the file.
     event_bytes = traffic.events * (member.now.put_bytes or 0) // (member.now.puts or 1)
-    read_bytes = max(sent - event_bytes - traffic.snapshots * (member.now.file_bytes or 0), 0)
+    read_bytes = max(sent - event_bytes - traffic.snapshots * (member.now.db_size or 0), 0)
     bytes_per_read = read_bytes // traffic.reads if traffic.reads else 0
     is_sustained = read_bytes >= _MUCH_SENT * seconds and 10 * bytes_per_read >= _LARGE_ANSWER
     # Either 10 MiB each second in answers of about 100 KiB or more, or 10 MiB in all in answers of 1 MiB or

@@ -83,7 +83,7 @@ def leader_changes(survey: Survey) -> Check:
         if planned := min(planned, total):
             text += f", {planned} of them by a transfer for a defragmentation"
             total -= planned
-        if total and any(each.now.misses_calls for each in readings(survey)):
+        if total and any(each.now.undercounts_grpc_calls for each in readings(survey)):
             text += (
                 " (etcd 3.6.0 to 3.6.5 may not count transfers, so they can look like elections)"
             )

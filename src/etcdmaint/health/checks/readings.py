@@ -43,10 +43,12 @@ def readings(survey: Survey) -> Iterator[Readings]:
         now = survey.latest.members.get(member.id) or MemberMetrics()
         before = survey.earlier.members.get(member.id)
         seconds = survey.latest.at - survey.earlier.at
-        if before is None or before.process_start != now.process_start:
+        if before is None or before.process_start_unix_time != now.process_start_unix_time:
             before = MemberMetrics()
             seconds = 0.0
-        uptime = now.process_start and max(survey.latest.at - now.process_start, 1.0)
+        uptime = now.process_start_unix_time and max(
+            survey.latest.at - now.process_start_unix_time, 1.0
+        )
         status = survey.observation.status(member.id)
         version = status.version if status else ""
         yield Readings(member.id, str(member), now, before, seconds, uptime, version)

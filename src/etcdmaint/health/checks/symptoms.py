@@ -111,7 +111,7 @@ def slow_requests(survey: Survey) -> Check:
 def _excess(member: Readings) -> int:
     """Return the memory beyond what the member's file, its index and an ordinary raft log need."""
     now = member.now
-    needed = _BASE_BYTES + _FILES * (now.file_bytes or 0) + _KEY_BYTES * (now.keys or 0)
+    needed = _BASE_BYTES + _FILES * (now.db_size or 0) + _KEY_BYTES * (now.keys or 0)
     return (now.load.resident_bytes or 0) - needed - raft_log_bytes(member, usual=True)
 
 
@@ -147,7 +147,7 @@ def memory(survey: Survey) -> Check:
 
     def judge(member: Readings) -> Check | None:
         resident = member.now.load.resident_bytes
-        file = member.now.file_bytes
+        file = member.now.db_size
         if resident is None or file is None:
             return None
         text = f"{member.name} uses {format_size(resident)} of memory for a database of {format_size(file)}"

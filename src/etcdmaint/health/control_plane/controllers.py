@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING
 
 from etcdmaint.errors import InvalidInput
 from etcdmaint.etcd.endpoint import hosts_of
-from etcdmaint.etcd.target import RENEW_DEADLINE
+from etcdmaint.etcd.target import RENEW_DEADLINE_SECONDS
 from etcdmaint.etcd.types import Member, prefix_end
 from etcdmaint.quantities import parse_duration
 
@@ -30,8 +30,8 @@ def renew_deadline_of(flags: Mapping[str, str]) -> float:
     try:
         seconds = parse_duration(flags.get("--leader-elect-renew-deadline", ""), "")
     except InvalidInput:
-        return RENEW_DEADLINE
-    return seconds if seconds > 0 else RENEW_DEADLINE
+        return RENEW_DEADLINE_SECONDS
+    return seconds if seconds > 0 else RENEW_DEADLINE_SECONDS
 
 
 async def is_stacked(client: MemberClient, member: Member, prefix: str, *, timeout: float) -> bool:

@@ -11,7 +11,7 @@ from dataclasses import dataclass
 from itertools import pairwise
 from typing import Final
 
-from etcdmaint.etcd.metrics import Durations, MemberMetrics
+from etcdmaint.etcd.metrics import DurationHistogram, MemberMetrics
 from etcdmaint.health.timed_reads import TimedReads
 
 # Seconds by which a member must be slower to be passed over as the next leader, and to be reported.
@@ -98,7 +98,7 @@ def _is_longer(seconds: float, other: float, margin: float) -> bool:
 
 def _round_trip(metrics: MemberMetrics | None, peer: int) -> float:
     """Return the usual seconds to a peer; 0 if they were not measured."""
-    durations = metrics.round_trips.get(peer) if metrics else None
+    durations = metrics.round_trips_by_peer.get(peer) if metrics else None
     if not (durations and durations.count > 0 and durations.buckets):
         return 0.0
     # etcd records zeros until a peer first answers (rafthttp/probing_status.go).
@@ -113,14 +113,18 @@ def _fsync(metrics: MemberMetrics | None, earlier: MemberMetrics | None) -> tupl
     if not (metrics and (total := metrics.wal_fsync) and total.count > 0):
         return 0.0, 0.0
     recent = total
-    if earlier and earlier.wal_fsync and earlier.process_start == metrics.process_start:
+    if (
+        earlier
+        and earlier.wal_fsync
+        and earlier.process_start_unix_time == metrics.process_start_unix_time
+    ):
         recent = total.since(earlier.wal_fsync)
     return _usual_seconds(
         recent if recent.count >= _ENOUGH_FSYNCS else total
     ), total.seconds / total.count
 
 
-def _usual_seconds(durations: Durations, zeros: int = 0) -> float:
+def _usual_seconds(durations: DurationHistogram, zeros: int = 0) -> float:
     """Return the mean, limited to the bucket of the median so that a past stall does not count.
 
     `zeros` is the number of samples in the first bucket that are no measurements.

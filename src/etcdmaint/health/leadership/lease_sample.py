@@ -106,12 +106,14 @@ class LeaseSampler:
         async def read(lease_id: int) -> None:
             unlisted = False
             try:
-                ttl, seconds_left, keys = await leader.lease_time(
+                ttl, seconds_left, keys = await leader.lease_time_to_live(
                     lease_id, keys=True, timeout=self._timeout, bounded=True
                 )
             except MessageTooLarge:
                 unlisted = True
-                ttl, seconds_left, keys = await leader.lease_time(lease_id, timeout=self._timeout)
+                ttl, seconds_left, keys = await leader.lease_time_to_live(
+                    lease_id, timeout=self._timeout
+                )
             end = self._clock.monotonic() + seconds_left
             if keys == [TRANSFER_KEY]:
                 self._moved_at = end - ttl
@@ -158,7 +160,7 @@ class LeaseSampler:
 
         async def read(lease_id: int) -> None:
             asked_at = self._clock.monotonic()
-            ttl, seconds_left, _ = await leader.lease_time(lease_id, timeout=self._timeout)
+            ttl, seconds_left, _ = await leader.lease_time_to_live(lease_id, timeout=self._timeout)
             if (
                 ttl
                 and (extended_by := asked_at + seconds_left - self._sampled[lease_id].end)

@@ -16,10 +16,10 @@ from dataclasses import dataclass
 from typing import Protocol
 
 from etcdmaint.api.vocabulary import SizeSource
-from etcdmaint.etcd.host import Host, Size, smallest
+from etcdmaint.etcd.host import Host, HostCapacity, smallest_capacity
 from etcdmaint.etcd.local.disk import MeasuredDisk
 from etcdmaint.etcd.metrics import MemberMetrics
-from etcdmaint.etcd.raft_log import SEGMENT, STEADY_SEGMENTS
+from etcdmaint.etcd.raft_log import STEADY_SEGMENTS, WAL_SEGMENT_BYTES
 from etcdmaint.etcd.types import MemberStatus
 from etcdmaint.health.room.fit import disk_need, disk_when_full, wal_size
 from etcdmaint.health.room.quota import NEARLY_FULL
@@ -37,7 +37,7 @@ class Volumes(Protocol):
         """The size of each member's volume, if the user has stated it."""
 
     @property
-    def overrides(self) -> frozenset[str]:
+    def fields_set_by_flags(self) -> frozenset[str]:
         """Has "volume_size" if that comes from a command's flag."""
 
     @property
@@ -45,7 +45,7 @@ class Volumes(Protocol):
         """What is recorded of the members' hosts, by member ID."""
 
     @property
-    def other_volume(self) -> Size | None:
+    def fallback_volume(self) -> HostCapacity | None:
         """The size that counts for a member without a measurement of its own."""
 
     @property
@@ -72,7 +72,7 @@ class Disk:
     wal: int
     measured: bool = False
     leftovers: tuple[tuple[str, int], ...] = ()
-    volume: Size | None = None
+    volume: HostCapacity | None = None
 
     @property
     def size(self) -> int:
@@ -88,9 +88,11 @@ class Disk:
     def piles_up(self) -> bool:
         """Whether the log is known to be longer than etcd keeps it anyway, so that each write enlarges it."""
         # etcd allocates a segment before it removes an old one.
-        if self.measured and (not self.wal or self.wal // SEGMENT > STEADY_SEGMENTS + 1):
+        if self.measured and (not self.wal or self.wal // WAL_SEGMENT_BYTES > STEADY_SEGMENTS + 1):
             return bool(self.wal)
-        return bool(self.metrics and self.metrics.log and self.metrics.log.piled_up)
+        return bool(
+            self.metrics and self.metrics.raft_log and self.metrics.raft_log.excess_wal_bytes
+        )
 
     def free_after(self, growth: int, writes: int) -> int:
         """Return the free bytes after the file has grown by `growth`, and `writes` more bytes were logged."""
@@ -120,7 +122,7 @@ class Disk:
 
         A log on this volume takes each write too, and may need its next segment at any moment.
         """
-        return max(0, self.free - SEGMENT) // 2 if self.wal else self.free
+        return max(0, self.free - WAL_SEGMENT_BYTES) // 2 if self.wal else self.free
 
     def ends_before(self, quota: int | None) -> bool:
         """Return whether the volume fills before NOSPACE stops the writes. True for an unknown or no quota."""
@@ -137,8 +139,8 @@ class Disk:
     def lacks_segment(self) -> bool:
         """Whether the log is seen to have no room for another segment, without which etcd exits."""
         # A steady log's spare segment is about to be removed, and its room then serves the next.
-        has_spare = self.wal // SEGMENT > STEADY_SEGMENTS and not self.piles_up
-        return self.measured and self.wal > 0 and self.free < SEGMENT and not has_spare
+        has_spare = self.wal // WAL_SEGMENT_BYTES > STEADY_SEGMENTS and not self.piles_up
+        return self.measured and self.wal > 0 and self.free < WAL_SEGMENT_BYTES and not has_spare
 
     def is_nearly_full(self, quota: int | None) -> bool:
         """Return whether a person should free space on the volume, or enlarge it."""
@@ -156,7 +158,7 @@ class Disk:
     @property
     def shortage(self) -> str:
         """A phrase that gives the free space, and the size of a segment if the log has no room for one."""
-        segment = f", and a new segment of its log needs {format_size(SEGMENT)}"
+        segment = f", and a new segment of its log needs {format_size(WAL_SEGMENT_BYTES)}"
         return f"{self}{segment if self.lacks_segment else ''}"
 
     def __str__(self) -> str:
@@ -182,23 +184,23 @@ def disk_of(
     if not (here := measure and measure(status)):
         volume = volume_of(volumes, status.header.member_id, status.db_size)
         return estimated_disk(volume, status, metrics) if volume else None
-    disk = Disk(status, metrics, here.free, here.wal, True, here.leftovers)
+    disk = Disk(status, metrics, here.free_bytes, here.wal_bytes, True, here.failed_defrag_copies)
     if (size := volumes.volume_size) and status.db_size <= size < disk.size:
-        stated = estimated_disk(Size(size, SizeSource.STATED), status, metrics)
+        stated = estimated_disk(HostCapacity(size, SizeSource.STATED), status, metrics)
         # The measured log can be longer than the estimate.
         return min(disk, stated, key=lambda each: each.free)
     return disk
 
 
-def volume_of(volumes: Volumes, member_id: int, file: int = 0) -> Size | None:
+def volume_of(volumes: Volumes, member_id: int, file: int = 0) -> HostCapacity | None:
     """Return the smaller of a member's stated and recorded size, or None.
 
     A size that is given for the whole volume must be wrong if the member's `file` is larger, and is left out.
     A measurement stays in force then. It shows that other files had left little room, and none shows more.
     """
-    stated = Size(volumes.volume_size, SizeSource.STATED) if volumes.volume_size else None
-    recorded = volumes.hosts.get(member_id, Host()).volume or volumes.other_volume
-    return smallest(
+    stated = HostCapacity(volumes.volume_size, SizeSource.STATED) if volumes.volume_size else None
+    recorded = volumes.hosts.get(member_id, Host()).volume or volumes.fallback_volume
+    return smallest_capacity(
         size
         for size in (stated, None if _is_overridden(volumes, file) else recorded)
         if size and (size.bytes >= file or size.source not in (SizeSource.STATED, SizeSource.POD))
@@ -207,10 +209,12 @@ def volume_of(volumes: Volumes, member_id: int, file: int = 0) -> Size | None:
 
 def _is_overridden(volumes: Volumes, file: int) -> bool:
     """Whether a flag gives the size. One that the `file` exceeds must not hide a measurement."""
-    return "volume_size" in volumes.overrides and (volumes.volume_size or -1) >= file
+    return "volume_size" in volumes.fields_set_by_flags and (volumes.volume_size or -1) >= file
 
 
-def estimated_disk(volume: Size, status: MemberStatus, metrics: MemberMetrics | None) -> Disk:
+def estimated_disk(
+    volume: HostCapacity, status: MemberStatus, metrics: MemberMetrics | None
+) -> Disk:
     """Return the disk of a member on a volume of this size."""
     wal = disk_need(status.db_size, 0, volume.bytes, wal_size(status, metrics)).wal
     return Disk(status, metrics, max(0, volume.bytes - status.db_size - wal), wal, volume=volume)

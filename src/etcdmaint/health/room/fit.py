@@ -27,11 +27,11 @@ from typing import Final
 
 from etcdmaint.etcd.metrics import MemberMetrics
 from etcdmaint.etcd.raft_log import (
-    FULL_SEGMENT,
+    FULL_WAL_SEGMENT_BYTES,
     OPEN_SEGMENTS,
-    SEGMENT,
-    STEADY_LOG,
     STEADY_SEGMENTS,
+    STEADY_WAL_BYTES,
+    WAL_SEGMENT_BYTES,
     RaftLog,
 )
 from etcdmaint.etcd.types import MemberStatus
@@ -317,17 +317,19 @@ def wal_size(status: MemberStatus, metrics: MemberMetrics | None, more: int = 0)
     comes is not known, so a longer log is expected to grow by as much again, at most.
     """
     if metrics is None:
-        return _with_open_segments(min(more, STEADY_LOG))
-    log = metrics.log or RaftLog(metrics.wal_bytes or 0)
+        return _with_open_segments(min(more, STEADY_WAL_BYTES))
+    log = metrics.raft_log or RaftLog(metrics.wal_bytes or 0)
     revision = status.header.revision
     # The counters begin when the process starts. The revisions from before that were logged too, unless they
     # were restored from a backup: then the raft index is lower than their number.
     earlier_revisions = (
         0 if metrics.puts is None else min(max(0, revision - 1 - metrics.puts), status.raft_index)
     )
-    ever_logged = status.db_size * earlier_revisions / max(revision, 1) + log.logged + more
-    since_snapshot = log.length + min(more, log.piled_up)
-    return _with_open_segments(max(since_snapshot, min(ever_logged, STEADY_LOG)))
+    ever_logged = (
+        status.db_size * earlier_revisions / max(revision, 1) + log.bytes_since_start + more
+    )
+    since_snapshot = log.bytes_since_snapshot + min(more, log.excess_wal_bytes)
+    return _with_open_segments(max(since_snapshot, min(ever_logged, STEADY_WAL_BYTES)))
 
 
 def disk_when_full(
@@ -344,7 +346,7 @@ def wal_of_history(file: int) -> int:
 
 def _with_open_segments(logged: float) -> int:
     """Return the disk space of a WAL with so many logged bytes, including the segments allocated in advance."""
-    return (int(logged / FULL_SEGMENT) + OPEN_SEGMENTS) * SEGMENT
+    return (int(logged / FULL_WAL_SEGMENT_BYTES) + OPEN_SEGMENTS) * WAL_SEGMENT_BYTES
 
 
 def largest_copy(in_use: int) -> int:
@@ -386,7 +388,7 @@ def disk_need(
     if urgent:
         reserve = min(reserve, in_use)
     # The member runs, so a WAL that the volume cannot be holding is smaller than estimated, or elsewhere.
-    usual = (segments * SEGMENT for segments in (STEADY_SEGMENTS, OPEN_SEGMENTS))
+    usual = (segments * WAL_SEGMENT_BYTES for segments in (STEADY_SEGMENTS, OPEN_SEGMENTS))
     # So take the first that fits: the estimate, the segments that etcd always keeps, the open ones, or none.
     wal = next((size for size in (wal, *usual, 0) if size <= wal and file + size <= volume), 0)
     return DiskNeed(file, in_use * 11 // 10, wal, reserve)

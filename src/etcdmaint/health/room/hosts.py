@@ -15,7 +15,7 @@ from collections.abc import Collection, Iterable
 from dataclasses import replace
 
 from etcdmaint.api.vocabulary import SizeSource
-from etcdmaint.etcd.host import Host, Size, smallest
+from etcdmaint.etcd.host import Host, HostCapacity, smallest_capacity
 from etcdmaint.etcd.target import Target
 from etcdmaint.health.observation import Observation
 from etcdmaint.health.room.disk import disk_of, volume_of
@@ -40,17 +40,17 @@ def hosts_of(target: Target, observation: Observation) -> dict[int, Host]:
 
 def with_other_volume(target: Target, observation: Observation) -> Target:
     """Return the target in which the smallest measured volume stands in for those that are not measured."""
-    measured = replace(target, volume_size=None, other_volume=None)
+    measured = replace(target, volume_size=None, fallback_volume=None)
     volumes = (_volume(measured, observation, each.id) for each in observation.members)
     former = (each.volume for each in target.hosts.values())
-    return replace(target, other_volume=_standing_in(volumes) or _standing_in(former))
+    return replace(target, fallback_volume=_standing_in(volumes) or _standing_in(former))
 
 
-def _volume(target: Target, observation: Observation, member_id: int) -> Size | None:
+def _volume(target: Target, observation: Observation, member_id: int) -> HostCapacity | None:
     if (status := observation.status(member_id)) is None:
         return volume_of(target, member_id)
     disk = disk_of(target, status, observation.metrics.get(member_id))
-    return (disk.volume or Size(disk.size, SizeSource.MEASURED)) if disk else None
+    return (disk.volume or HostCapacity(disk.size, SizeSource.MEASURED)) if disk else None
 
 
 def _measured(target: Target, observation: Observation, member_id: int) -> Host | None:
@@ -80,25 +80,25 @@ def _completed(host: Host | None, other: Host) -> Host:
 def _with_stated(target: Target, host: Host) -> Host:
     # The larger count makes the longer log.
     count = max(filter(None, (target.snapshot_count, host.snapshot_count)), default=None)
-    if "snapshot_count" in target.overrides:
+    if "snapshot_count" in target.fields_set_by_flags:
         count = target.snapshot_count
     if not target.memory_size:
         return replace(host, snapshot_count=count)
-    stated = Size(target.memory_size, SizeSource.STATED)
+    stated = HostCapacity(target.memory_size, SizeSource.STATED)
     shared = host.memory_with_api_server
     # Without a measurement, the controllers on the members' hosts show that an API server is there too.
     is_shared = bool(shared or (target.controllers and not host.memory))
-    if "memory_size" in target.overrides:
+    if "memory_size" in target.fields_set_by_flags:
         host = replace(host, memory=None)
         shared = None
     return replace(
         host,
-        memory=smallest((stated, host.memory)),
+        memory=smallest_capacity((stated, host.memory)),
         snapshot_count=count,
         memory_with_api_server=min(stated.bytes, shared or stated.bytes) if is_shared else None,
     )
 
 
-def _standing_in(sizes: Iterable[Size | None]) -> Size | None:
-    size = smallest(sizes)
+def _standing_in(sizes: Iterable[HostCapacity | None]) -> HostCapacity | None:
+    size = smallest_capacity(sizes)
     return size and replace(size, source=SizeSource.OTHER_MEMBER)

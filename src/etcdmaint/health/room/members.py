@@ -24,14 +24,14 @@ class StatedQuotas(Protocol):
         """The quota that is stated for all members."""
 
     @property
-    def desired(self) -> tuple[DesiredMember, ...] | None:
+    def desired_members(self) -> tuple[DesiredMember, ...] | None:
         """The expected members, each of which may have a stated quota of its own."""
 
 
 def stated_quota(stated: StatedQuotas, member_id: int, name: str) -> int | None:
     """Return the quota that is stated for this member, or else for all."""
     member_quotas = (
-        each.quota_bytes for each in stated.desired or () if each.means(member_id, name)
+        each.quota_bytes for each in stated.desired_members or () if each.matches(member_id, name)
     )
     return next(member_quotas, None) or stated.quota_bytes
 

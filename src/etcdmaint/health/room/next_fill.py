@@ -22,15 +22,15 @@ from dataclasses import dataclass, replace
 from etcdmaint.etcd.host import Host
 from etcdmaint.etcd.metrics import MemberMetrics
 from etcdmaint.etcd.raft_log import (
+    BASE_MEMORY_BYTES,
     ENTRIES_FOR_FOLLOWERS,
-    KEY_MEMORY,
+    INDEX_BYTES_PER_KEY,
     OPEN_SEGMENTS,
-    PROCESS_MEMORY,
-    SEGMENT,
-    STEADY_LOG,
     STEADY_SEGMENTS,
+    STEADY_WAL_BYTES,
+    WAL_SEGMENT_BYTES,
 )
-from etcdmaint.etcd.target import Fields, Target
+from etcdmaint.etcd.target import SettingNames, Target
 from etcdmaint.etcd.types import MemberStatus
 from etcdmaint.health.observation import Observation
 from etcdmaint.health.room.disk import Disk, Volumes, disk_of, estimated_disk
@@ -44,7 +44,7 @@ _DEFAULT_COUNT = 10_000
 # The default of --max-request-bytes.
 _LARGEST_ENTRY = 3 << 19
 # What etcd allocates of the disk in advance.
-_OPEN = OPEN_SEGMENTS * SEGMENT
+_OPEN = OPEN_SEGMENTS * WAL_SEGMENT_BYTES
 # etcd removes the segments before a snapshot within so many seconds.
 _PURGE_SECONDS = 30
 # Go rounds an allocation up by as much as a quarter, and lets the heap grow to twice the live data.
@@ -155,8 +155,8 @@ def overload_to_warn_of(
     """
     if not (entry or shows_log(target, observation)):
         return None
-    logs = (each.log for each in observation.metrics.values() if each and each.log)
-    is_long = any(each.piled_up > quota for each in logs)
+    logs = (each.raft_log for each in observation.metrics.values() if each and each.raft_log)
+    is_long = any(each.excess_wal_bytes > quota for each in logs)
     found = overloads(target, observation, quota, NextFill(quota), Writer(entry))
     return next((each for each in found if is_long or not each.lacks_size), None)
 
@@ -164,15 +164,16 @@ def overload_to_warn_of(
 def shows_log(target: Target, observation: Observation) -> bool:
     """Return whether the present log of any member is measured, or bounded by its /metrics."""
     is_measured = any(each.measured for each in disks_of(target, observation).values())
-    return is_measured or any(each and each.log for each in observation.metrics.values())
+    return is_measured or any(each and each.raft_log for each in observation.metrics.values())
 
 
 def describe_overload(
-    overload: Overload, fields: Fields, writer: str = ANY_WRITER, *, is_full: bool = True
+    overload: Overload, fields: SettingNames, writer: str = ANY_WRITER, *, is_full: bool = True
 ) -> str:
     """Say why the writer may not go on, and what a person does. It continues a sentence."""
     field, flag = (
-        each.memory_size if overload.of_memory else each.volume_size for each in (fields, Fields())
+        each.memory_size if overload.of_memory else each.volume_size
+        for each in (fields, SettingNames())
     )
     why = f"with further writes, {overload.member} {overload.why}"
     # Nothing can be edited in a full cluster, so each message names a command's flag too.
@@ -237,7 +238,7 @@ class _Case:
 
     @property
     def heap_goal(self) -> float:
-        return (self.metrics and self.metrics.heap_goal) or math.inf
+        return (self.metrics and self.metrics.heap_goal_bytes) or math.inf
 
     @property
     def entry(self) -> float:
@@ -270,10 +271,10 @@ class _Case:
 def _costs_no_more_than_nospace(case: _Case, longest: float) -> bool:
     """Rule 1: return whether `longest`, the most that this writer piles up, is within what NOSPACE lets in.
 
-    Without protection, NOSPACE lets the writer log the quota less the live data. etcd also keeps `STEADY_LOG`
+    Without protection, NOSPACE lets the writer log the quota less the live data. etcd also keeps `STEADY_WAL_BYTES`
     of any writer. A host that survives without protection has room for the larger of the two.
     """
-    return longest <= max(case.quota - case.fill.live, STEADY_LOG)
+    return longest <= max(case.quota - case.fill.live, STEADY_WAL_BYTES)
 
 
 # The disk
@@ -289,20 +290,20 @@ def _disk_overloads(case: _Case, disk: Disk | None) -> Iterator[Overload]:
         fits = not _lacks_steady_log(case, disk)
     else:
         # A log that is longer than without protection must not make the kubelet evict Pods.
-        room = disk.size - (disk.volume.kept_free if disk.volume else 0)
+        room = disk.size - (disk.volume.kubelet_reserve_bytes if disk.volume else 0)
         fits = min(_disk_for_good(case, disk), _disk_after_fill(case, disk)) <= room
     # A volume without the log takes nothing more from a fill.
     if disk.wal and not (fits or _ends_before_nospace(case, disk)):
         size = case.host.volume or format_size(disk.size)
         why = f"could fill its volume of {size} with its write-ahead log"
-        if disk.volume and (kept := disk.volume.kept_free):
+        if disk.volume and (kept := disk.volume.kubelet_reserve_bytes):
             why += f", or leave less than the {format_size(kept)} that the kubelet wants free"
         yield Overload(why)
 
 
 def _disk_for_good(case: _Case, disk: Disk) -> float:
     """Rule 2: return the volume that bears this writer for good, because it holds the writer's longest log."""
-    return _beside_the_log(case, disk) + _OPEN + max(STEADY_LOG, case.longest_on_disk)
+    return _beside_the_log(case, disk) + _OPEN + max(STEADY_WAL_BYTES, case.longest_on_disk)
 
 
 def _disk_after_fill(case: _Case, disk: Disk) -> float:
@@ -311,11 +312,12 @@ def _disk_after_fill(case: _Case, disk: Disk) -> float:
     The next action asks again. Until then, NOSPACE stops the writer.
     """
     log = _present_log(case, disk) + case.logged_by_fill
-    if log > STEADY_LOG:
+    if log > STEADY_WAL_BYTES:
         return _beside_the_log(case, disk) + _OPEN + log
     # A short log takes whole segments, among which those from before the last snapshot stay.
     kept = min(
-        wal_size(case.status, case.metrics, int(case.logged_by_fill)), STEADY_SEGMENTS * SEGMENT
+        wal_size(case.status, case.metrics, int(case.logged_by_fill)),
+        STEADY_SEGMENTS * WAL_SEGMENT_BYTES,
     )
     return _beside_the_log(case, disk) + max(kept, wal_of_history(int(log)))
 
@@ -335,25 +337,28 @@ def _present_log(case: _Case, disk: Disk) -> float:
     """Return the most that the log has now: as measured, or as the heap bounds it; else infinity."""
     if disk.measured:
         return max(0, disk.wal - _OPEN)
-    if not (case.metrics and (log := case.metrics.log)):
+    if not (case.metrics and (log := case.metrics.raft_log)):
         return math.inf
     if case.is_old:
-        return log.at_most
+        return log.max_bytes_since_snapshot
     # The heap has the same 5,000 entries, of a log that is so much longer.
     longer = max(1, case.snapshot_count / _DEFAULT_COUNT)
-    reading = case.metrics.log_reading
+    reading = case.metrics.raft_log_counters
     # The last snapshot came before a restart, so the counters have missed a part of the log.
     if reading and not reading.snapshots and case.status.raft_index > case.snapshot_count:
-        return max(log.at_most, case.heap_goal * longer)
-    return max(log.at_most, min(log.logged, log.at_most * longer))
+        return max(log.max_bytes_since_snapshot, case.heap_goal * longer)
+    return max(
+        log.max_bytes_since_snapshot,
+        min(log.bytes_since_start, log.max_bytes_since_snapshot * longer),
+    )
 
 
 def _lacks_steady_log(case: _Case, disk: Disk) -> bool:
-    """Return whether a young member's log outgrows a volume that has no room even for `STEADY_LOG`.
+    """Return whether a young member's log outgrows a volume that has no room even for `STEADY_WAL_BYTES`.
 
     Rule 1 takes that room for granted. If the member seems not to fit as it is, the size is wrong.
     """
-    if case.quota + STEADY_SEGMENTS * SEGMENT <= disk.size:
+    if case.quota + STEADY_SEGMENTS * WAL_SEGMENT_BYTES <= disk.size:
         return False
     now, then = (disk.taken_when_full(case.quota, writes) for writes in (0, case.fill.writes))
     return now <= disk.size < then
@@ -366,12 +371,15 @@ def _ends_before_nospace(case: _Case, disk: Disk) -> bool:
     """
     if case.fill.anyway is None:
         return False
-    wal = min(disk.wal, STEADY_SEGMENTS * SEGMENT)
-    reading = case.metrics.log_reading if case.metrics else None
+    wal = min(disk.wal, STEADY_SEGMENTS * WAL_SEGMENT_BYTES)
+    reading = case.metrics.raft_log_counters if case.metrics else None
     # Only the raft index of a member without any snapshot shows that none comes before NOSPACE.
     if reading and not reading.snapshots:
         entries_left = max(0, case.snapshot_count - case.status.raft_index)
-        wal = max(wal, disk.wal - SEGMENT + int(min(case.fill.anyway, entries_left * case.entry)))
+        wal = max(
+            wal,
+            disk.wal - WAL_SEGMENT_BYTES + int(min(case.fill.anyway, entries_left * case.entry)),
+        )
     return case.quota + wal > disk.size
 
 
@@ -419,11 +427,11 @@ def _memory_after_fill(case: _Case) -> float:
     measure = case.host.measure_log
     if case.heap_goal < math.inf or not (log := measure and measure()):
         return case.heap_goal + _HEAP_FOR_A_BYTE * case.logged_by_fill
-    kept: float = log.since_snapshot
+    kept: float = log.bytes_since_snapshot
     # Before 3.6, only the count causes a snapshot. One with a lower index is not this process's own, and the
     # process has no entry from before it.
     if case.status.raft_index > case.snapshot_count or not case.is_old:
-        kept += log.for_followers + log.purged_entries * case.entry
+        kept += log.bytes_for_followers + log.purged_entries * case.entry
     return _memory_for(case, kept + case.logged_by_fill)
 
 
@@ -431,8 +439,8 @@ def _memory_for(case: _Case, kept: float) -> float:
     """Return the memory of a member that keeps so many bytes of entries."""
     keys = case.metrics.keys if case.metrics else None
     # Without the number of keys, the live data bounds their index.
-    index = case.fill.live if keys is None else KEY_MEMORY * keys
-    return PROCESS_MEMORY + index + _HEAP_FOR_A_BYTE * kept
+    index = case.fill.live if keys is None else INDEX_BYTES_PER_KEY * keys
+    return BASE_MEMORY_BYTES + index + _HEAP_FOR_A_BYTE * kept
 
 
 def _cached_by_api_server(case: _Case) -> float:

@@ -14,7 +14,7 @@ from etcdmaint.compression.resources import Keyspace, Location
 from etcdmaint.compression.stored_value import ENCRYPTED_MAGIC
 from etcdmaint.errors import EtcdError, FutureRevision, MemberUnreachable, RevisionCompacted
 from etcdmaint.etcd.client import MemberClient
-from etcdmaint.etcd.cluster import ClusterClient, ask_any
+from etcdmaint.etcd.cluster import ClusterClient, ask_any_voter
 from etcdmaint.health.identity import ANOTHER_UID
 from etcdmaint.kube.api_servers.known_servers import identity_leases
 from etcdmaint.kube.client import Forbidden, KubeApi, NotFound
@@ -75,7 +75,9 @@ async def _has_identity_lease(
         # meanwhile, read it at that revision.
         for read_revision in (0, revision):
             read = partial(MemberClient.range, key=key, revision=read_revision, timeout=timeout)
-            if any(kv.mod_revision == revision for kv in (await ask_any(cluster, read))[1].kvs):
+            if any(
+                kv.mod_revision == revision for kv in (await ask_any_voter(cluster, read))[1].kvs
+            ):
                 return True
     except (Forbidden, FutureRevision, RevisionCompacted):
         pass

@@ -16,7 +16,7 @@ from etcdmaint.api.names import Resource
 from etcdmaint.compression.resources import Keyspace, Location
 from etcdmaint.errors import FutureRevision, RevisionCompacted
 from etcdmaint.etcd.client import MemberClient
-from etcdmaint.etcd.cluster import ClusterClient, ask_any
+from etcdmaint.etcd.cluster import ClusterClient, ask_any_voter
 from etcdmaint.etcd.types import KeyValue, RangeResult, prefix_end
 from etcdmaint.health.consistency import Comparison, Difference
 from etcdmaint.health.identity import ClusterIdentity, identity_of
@@ -70,7 +70,9 @@ async def _compare_all(
 
 
 async def _read(cluster: ClusterClient, key: bytes, **how: Any) -> RangeResult:
-    return (await ask_any(cluster, partial(MemberClient.range, key=key, keys_only=True, **how)))[1]
+    return (
+        await ask_any_voter(cluster, partial(MemberClient.range, key=key, keys_only=True, **how))
+    )[1]
 
 
 async def _is_stored_here(

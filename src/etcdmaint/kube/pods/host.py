@@ -7,7 +7,7 @@ from datetime import datetime
 
 from etcdmaint.api.objects import nested_mapping
 from etcdmaint.api.vocabulary import SizeSource
-from etcdmaint.etcd.host import Host, Size, parse_snapshot_count, smallest
+from etcdmaint.etcd.host import Host, HostCapacity, parse_snapshot_count, smallest_capacity
 from etcdmaint.kube.pods.pod import EtcdPod, etcd_container
 from etcdmaint.kube.pods.volume import is_in_memory
 from etcdmaint.quantities import size_or_none
@@ -25,8 +25,8 @@ class HostsOfMembers(Mapping[int, Host]):
     def __getitem__(self, member_id: int) -> Host:
         hosts = [self._by_pod[name] for name in self._pods[member_id]]
         return Host(
-            memory=smallest(each.memory for each in hosts),
-            volume=smallest(each.volume for each in hosts),
+            memory=smallest_capacity(each.memory for each in hosts),
+            volume=smallest_capacity(each.volume for each in hosts),
             snapshot_count=max(filter(None, (h.snapshot_count for h in hosts)), default=None),
         )
 
@@ -43,8 +43,8 @@ def host_of(pod: EtcdPod, volume: int | None, now: datetime) -> Host:
     if memory and is_in_memory(pod):
         memory = memory_beside(memory, volume)
     return Host(
-        memory=Size(memory, SizeSource.POD, now) if memory else None,
-        volume=Size(volume, SizeSource.POD, now) if volume else None,
+        memory=HostCapacity(memory, SizeSource.POD, now) if memory else None,
+        volume=HostCapacity(volume, SizeSource.POD, now) if volume else None,
         snapshot_count=parse_snapshot_count(pod.settings.get("snapshot-count", "")),
     )
 

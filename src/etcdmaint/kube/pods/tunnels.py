@@ -18,7 +18,7 @@ from typing import Any, TypeVar
 
 from etcdmaint.errors import EtcdError, InvalidInput, KubeError, MemberUnreachable
 from etcdmaint.etcd.endpoint import Endpoint
-from etcdmaint.etcd.reachability import Unreachable
+from etcdmaint.etcd.reachability import UnreachableReason
 from etcdmaint.etcd.types import Member
 from etcdmaint.kube.auth.access import ApiAccess
 from etcdmaint.kube.client import Forbidden, Json, KubeApi
@@ -117,7 +117,7 @@ class PodTunnels:
         """Return the socket of the tunnel to a port of a Pod, and the name to verify."""
         if endpoint.host not in self.endpoints:
             fault = f"it is no Pod of StatefulSet {self._statefulset}"
-            raise MemberUnreachable(fault, unreachable_reason=Unreachable.NOT_FORWARDED)
+            raise MemberUnreachable(fault, unreachable_reason=UnreachableReason.NOT_FORWARDED)
 
         async def listen() -> Path:
             return await self._forward(endpoint).listen()
@@ -126,7 +126,9 @@ class PodTunnels:
             path = await self._in_thread(listen())
         except OSError as error:
             fault = f"no socket can be created in {self._folder.name}: {error.strerror}"
-            raise MemberUnreachable(fault, unreachable_reason=Unreachable.NOT_FORWARDED) from None
+            raise MemberUnreachable(
+                fault, unreachable_reason=UnreachableReason.NOT_FORWARDED
+            ) from None
         return path, self._names[self.endpoints[endpoint.host]]
 
     async def fault(self, endpoint: Endpoint, since: float) -> EtcdError | None:
@@ -148,9 +150,9 @@ class PodTunnels:
         # concerns the Pod itself (`of_pod`), and not the path to the node.
         if (of_pod and state.stopped) or (refused and not state.ready):
             fault = f"etcd {'is stopped' if state.stopped else 'does not listen'}: {pod}"
-            return MemberUnreachable(fault, unreachable_reason=Unreachable.POD_NOT_RUNNING)
+            return MemberUnreachable(fault, unreachable_reason=UnreachableReason.POD_NOT_RUNNING)
         fault = f"{pod}, and forwarding fails: {why}"
-        return MemberUnreachable(fault, unreachable_reason=Unreachable.NOT_FORWARDED)
+        return MemberUnreachable(fault, unreachable_reason=UnreachableReason.NOT_FORWARDED)
 
     async def pod(self, name: str) -> Json:
         """Read a Pod as it is now; empty if it does not exist. Raises KubeError."""

@@ -55,7 +55,7 @@ def to_status(fingerprint: Fingerprint, endpoints: Iterable[str]) -> Fingerprint
         cluster_id=fingerprint.cluster_id,
         endpoints=tuple(endpoints),
         peers=tuple(Peer(name=name, url=url) for name, url in sorted(fingerprint.peers)),
-        kube_system_digest=fingerprint.kube_system or None,
+        kube_system_digest=fingerprint.kube_system_digest or None,
     )
 
 

@@ -14,7 +14,7 @@ from pydantic import AwareDatetime, ConfigDict, Field, ValidationError
 from etcdmaint.api.objects import nested_mapping
 from etcdmaint.api.schema import Model
 from etcdmaint.api.vocabulary import SizeSource
-from etcdmaint.etcd.host import Host, Size
+from etcdmaint.etcd.host import Host, HostCapacity
 from etcdmaint.kube.client import Forbidden, Json, KubeApi, NotFound
 from etcdmaint.kube.resources import SECRETS
 from etcdmaint.kube.targets.credentials import SecretData
@@ -44,9 +44,9 @@ class VolumeRecord(_Part):
     kept_free: Annotated[int, Field(ge=0, le=1 << 60)] = 0
 
     @property
-    def size(self) -> Size:
+    def size(self) -> HostCapacity:
         """The volume, as a `Host` has it."""
-        return Size(self.bytes, SizeSource.MEASURED, self.at, self.kept_free)
+        return HostCapacity(self.bytes, SizeSource.MEASURED, self.at, self.kept_free)
 
 
 class MemberRecord(_Part):
@@ -63,7 +63,7 @@ class MemberRecord(_Part):
     def host(self) -> Host:
         """The sizes, as a `Target` has them."""
         return Host(
-            memory=Size(self.memory, SizeSource.MEASURED, self.at),
+            memory=HostCapacity(self.memory, SizeSource.MEASURED, self.at),
             volume=self.volume.size if self.volume else None,
             snapshot_count=self.snapshot_count,
             memory_with_api_server=self.memory_with_api_server,

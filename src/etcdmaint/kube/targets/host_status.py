@@ -7,7 +7,7 @@ from datetime import datetime
 
 from etcdmaint.api.connection import ConnectionHost, ConnectionMember
 from etcdmaint.api.vocabulary import SizeSource
-from etcdmaint.etcd.host import Host, Size
+from etcdmaint.etcd.host import Host, HostCapacity
 from etcdmaint.quantities import format_size
 
 _UNKNOWN = "unknown"
@@ -58,7 +58,7 @@ def of_pods(entries: Iterable[ConnectionHost]) -> dict[int, Host]:
     hosts = {}
     for each in entries:
         memory, volume = (
-            Size(size, SizeSource.POD, each.measured_at)
+            HostCapacity(size, SizeSource.POD, each.measured_at)
             if size and source is SizeSource.POD
             else None
             for size, source in (

@@ -104,10 +104,14 @@ def disarm_limit(
     The other writes are the member's average since it started, without the flood's. `now` is Unix time.
     """
     other_bytes = _ASSUMED_ROOM * quota
-    if metrics and metrics.process_start and (puts := (metrics.puts or 0) - flood.objects) > 0:
+    if (
+        metrics
+        and metrics.process_start_unix_time
+        and (puts := (metrics.puts or 0) - flood.objects) > 0
+    ):
         size = ((metrics.put_bytes or 0) - flood.objects * flood.size) / puts
         bytes_per_put = file_bytes(round(min(max(size, _SMALLEST_WRITE), _LARGEST_WRITE)))
-        uptime = max(now - metrics.process_start, 1.0)
+        uptime = max(now - metrics.process_start_unix_time, 1.0)
         average = puts * bytes_per_put * _OTHER_WRITES_SECONDS / uptime
         # The average of a young member is mostly the burst with which its clients start.
         other_bytes = max(_MIN_ROOM * quota, min(average, max(other_bytes, puts * bytes_per_put)))

@@ -145,7 +145,7 @@ class Backends:
             self._readings[member_id] = now, metrics
             self._ever_read.add(member_id)
             # A restart has reset the counters.
-            if before.process_start != metrics.process_start:
+            if before.process_start_unix_time != metrics.process_start_unix_time:
                 previous_at = -math.inf
                 before = MemberMetrics()
             self._compare(before, metrics, now - previous_at)

@@ -13,7 +13,7 @@ from typing import Any
 from etcdmaint.defrag.cluster.view import Connect
 from etcdmaint.errors import RPCTimeout, UnknownCluster, WrongMember
 from etcdmaint.etcd.cluster import ClusterClient
-from etcdmaint.etcd.discovery import LOST
+from etcdmaint.etcd.discovery import ADDRESS_LOST_ERRORS
 from etcdmaint.etcd.endpoint import Endpoint
 from etcdmaint.etcd.target import Target
 from etcdmaint.etcd.types import format_id
@@ -43,7 +43,7 @@ class RescueDialler:
             return await self._connect_same(replace(target, seeds=self._members), options)
         try:
             return await self._connect_same(target, options)
-        except (*LOST, RPCTimeout, UnknownCluster):
+        except (*ADDRESS_LOST_ERRORS, RPCTimeout, UnknownCluster):
             if not may_dial_members or set(self._members) <= set(target.seeds):
                 raise
             return await self._connect_same(replace(target, seeds=self._members), options)

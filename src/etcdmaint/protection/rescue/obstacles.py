@@ -217,7 +217,7 @@ class Obstacles:
                 why = f"the container of member {member} has restarted {desired.restarts} times"
                 return Condition(False, NotProtected.RESTARTS, why)
         try:
-            judge(replace(observation, metrics={}), desired=target.desired)
+            judge(replace(observation, metrics={}), desired=target.desired_members)
         except ClusterNotHealthy as refused:
             if refused.reason in _LASTING_REASONS:
                 return Condition(False, refused.reason, str(refused))
@@ -270,7 +270,7 @@ class Obstacles:
         full = MemberSizes(max(sizes.db_size, quota), in_use, quota)
         if lacking := why_copy_does_not_fit(target, status, limits.metrics, full, urgent=True):
             return Condition(False, NoDiskSpace.reason, f"member {member}: {lacking}")
-        field = target.fields.max_turn
+        field = target.setting_names.max_turn
         probes = limits.probes
         # Under NOSPACE, only the earlier restarts count that a liveness probe or a stated limit explains.
         turns = [

@@ -269,7 +269,7 @@ class Rescue:
         if planned.ending is not Ending.DONE:
             raise planned.as_error()
         if not all(row.quota_bytes or row.role is MemberRole.LEARNER for row in planned.state.rows):
-            field = (await self.deps.environment.look()).fields.quota
+            field = (await self.deps.environment.look()).setting_names.quota
             message = f"the quota is not known, so NOSPACE might not be disarmed. Give {field}"
             raise RunOver(Ending.FAILED, "QuotaUnknown", message)
         for reason, why in planned.state.obstacles.items():
@@ -396,7 +396,7 @@ class Rescue:
         seen = self._presence.seen
         voters = [member for member in members if not member.is_learner]
         accepted = self.deps.request.accept_down
-        absent = [str(m) for m in members if m.id not in seen and not m.is_among(accepted)]
+        absent = [str(m) for m in members if m.id not in seen and not m.is_named_in(accepted)]
         if absent and 2 * sum(member.id in seen for member in voters) > len(voters):
             flags = " ".join(f"--accept-down {shlex.quote(name)}" for name in sorted(absent))
             self.reporter.say(
@@ -629,7 +629,7 @@ class Rescue:
         statuses = await connection.cluster.statuses(self.deps.timing.rpc_timeout)
         self._presence.note(statuses)
         accepted = self.deps.request.accept_down | self._presence.left_out(statuses)
-        named = (member.id for member in connection.cluster.members if member.is_among(accepted))
+        named = (member.id for member in connection.cluster.members if member.is_named_in(accepted))
         silent = {i: answer for i, answer in statuses.items() if isinstance(answer, EtcdError)}
         connection.down = frozenset(silent.keys() & named)
         return silent

@@ -15,7 +15,7 @@ from typing import Final
 
 from etcdmaint.compaction.steps.stepped import needs_no_steps
 from etcdmaint.errors import ClusterNotHealthy
-from etcdmaint.etcd.cluster import ask_any
+from etcdmaint.etcd.cluster import ask_any_voter
 from etcdmaint.health.room.fit import tombstones_need_portions
 from etcdmaint.purge.count import UNKNOWN, ObjectRow, row_of
 from etcdmaint.purge.deletion.api_deleter import Deleter
@@ -142,7 +142,7 @@ class PurgeByApi(PurgeWithinQuota):
 
     async def is_removed(self, deleted: PendingDeletion) -> bool:
         """Return whether etcd no longer has this object. If so, also count it as removed."""
-        _, response = await ask_any(
+        _, response = await ask_any_voter(
             self.etcd.cluster,
             lambda member: member.range(deleted.key, keys_only=True, timeout=self.etcd.timeout),
         )

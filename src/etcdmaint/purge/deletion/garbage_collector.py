@@ -11,7 +11,7 @@ from collections import deque
 from collections.abc import Iterable
 from typing import Final
 
-from etcdmaint.etcd.cluster import ask_any
+from etcdmaint.etcd.cluster import ask_any_voter
 from etcdmaint.purge.deletion.purged_etcd import PurgedEtcd
 from etcdmaint.purge.safety.dependents import Dependent
 
@@ -37,7 +37,7 @@ class UncollectedDependents:
     async def add(self, dependents: Iterable[Dependent]) -> None:
         """Remember these dependents. Call it before their owners are deleted."""
         # Only a write after this revision can be the garbage collector's.
-        _, now = await ask_any(self._etcd.cluster, lambda member: member.range(b"\0"))
+        _, now = await ask_any_voter(self._etcd.cluster, lambda member: member.range(b"\0"))
         self._dependents += (each._replace(revision=now.header.revision) for each in dependents)
 
     async def forget_collected(self) -> bool:
@@ -64,7 +64,7 @@ class UncollectedDependents:
 
     async def _is_collected(self, dependent: Dependent) -> bool:
         """Return whether the dependent was written or removed since its owner's deletion was sent."""
-        _, response = await ask_any(
+        _, response = await ask_any_voter(
             self._etcd.cluster,
             lambda member: member.range(dependent.key, keys_only=True, timeout=self._etcd.timeout),
         )

@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 
 from etcdmaint.compression.resources import Keyspace
-from etcdmaint.etcd.cluster import ClusterClient, ask_any
+from etcdmaint.etcd.cluster import ClusterClient, ask_any_voter
 from etcdmaint.etcd.target import Target
 from etcdmaint.etcd.types import AlarmKind
 from etcdmaint.storage.object_reader import ObjectReader
@@ -33,5 +33,5 @@ class PurgedEtcd:
 
 async def has_nospace(cluster: ClusterClient, timeout: float | None = None) -> bool:
     """Whether NOSPACE is armed. Raises EtcdError."""
-    _, alarms = await ask_any(cluster, lambda member: member.alarms(timeout=timeout))
+    _, alarms = await ask_any_voter(cluster, lambda member: member.alarms(timeout=timeout))
     return any(alarm.kind is AlarmKind.NOSPACE for alarm in alarms)

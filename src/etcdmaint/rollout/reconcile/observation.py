@@ -192,7 +192,7 @@ def pause_of(obj: Json, target: Target | None) -> str | None:
     """Return why the migration is paused, by the object or by its cluster, or None."""
     if is_paused(obj["metadata"].get("annotations")):
         return "the object has the annotation etcdmaint.io/paused"
-    return target.paused if target else None
+    return target.pause_message if target else None
 
 
 def child_name(obj: Json, status: MigrationStatus, resource: str = "") -> str:

@@ -36,7 +36,7 @@ from etcdmaint.errors import (
     UnsupportedAlgorithm,
 )
 from etcdmaint.etcd.client import MemberClient
-from etcdmaint.etcd.cluster import ClusterClient, voters_of
+from etcdmaint.etcd.cluster import ClusterClient, voter_clients
 from etcdmaint.etcd.types import Compare, KeyValue, PutOp, RangeOp, RangeResult
 from etcdmaint.health.room.disk import Volumes
 from etcdmaint.health.room.fit import QuotaUsage
@@ -226,7 +226,7 @@ class Rewriter:
             try:
                 if failures:
                     await self._cluster.refresh()
-                voters = list(voters_of(self._cluster).values())
+                voters = list(voter_clients(self._cluster).values())
                 return await self._read_and_write(
                     voters[self._failures % len(voters)], found, values
                 )

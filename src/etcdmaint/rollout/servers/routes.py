@@ -20,7 +20,7 @@ from etcdmaint.compression.gateway_policy import GatewayRecord, records_prefix
 from etcdmaint.compression.kubectl_names import why_unmatched
 from etcdmaint.compression.resources import Keyspace
 from etcdmaint.errors import InvalidInput
-from etcdmaint.etcd.cluster import ClusterClient, ask_any
+from etcdmaint.etcd.cluster import ClusterClient, ask_any_voter
 from etcdmaint.etcd.types import prefix_end
 from etcdmaint.kube.api_servers.gateway_routes import Routes, check_routes
 from etcdmaint.kube.api_servers.known_servers import KnownServers, known_servers
@@ -127,14 +127,14 @@ class RouteChecker:
 
 async def reporting_fault(cluster: ClusterClient) -> str:
     """Return why gateways cannot write their records, or "". An uncounted probe then proves nothing."""
-    _, alarms = await ask_any(cluster, lambda member: member.alarms())
+    _, alarms = await ask_any_voter(cluster, lambda member: member.alarms())
     return f"gateways cannot report while etcd has the alarm {alarms[0].kind}" if alarms else ""
 
 
 async def read_records(cluster: ClusterClient, prefix: str) -> list[GatewayRecord]:
     """Read the records of the gateways that run for this storage prefix."""
     start = records_prefix(prefix)
-    _, answer = await ask_any(cluster, lambda member: member.range(start, prefix_end(start)))
+    _, answer = await ask_any_voter(cluster, lambda member: member.range(start, prefix_end(start)))
     return [record for kv in answer.kvs if (record := GatewayRecord.parse(kv.value))]
 
 

@@ -24,7 +24,7 @@ from etcdmaint.compression.gateway_policy import (
 from etcdmaint.compression.resources import Keyspace, named, shown, stored_as
 from etcdmaint.errors import EtcdError, InvalidInput, PermissionDenied
 from etcdmaint.etcd.client import MemberClient
-from etcdmaint.etcd.cluster import ClusterClient, ask_any
+from etcdmaint.etcd.cluster import ClusterClient, ask_any_voter
 from etcdmaint.etcd.types import Compare, DeleteOp, KeyValue, PutOp, prefix_end
 
 POLICY_SECONDS: Final = 9_000_000_000
@@ -105,21 +105,21 @@ async def read_from(member: MemberClient, prefix: str, *, serializable: bool) ->
 
 async def read_keys(cluster: ClusterClient, prefix: str) -> GatewayKeys:
     """Read the keys from any member, linearizably."""
-    return (await ask_any(cluster, partial(read_from, prefix=prefix, serializable=False)))[1]
+    return (await ask_any_voter(cluster, partial(read_from, prefix=prefix, serializable=False)))[1]
 
 
 async def mark(cluster: ClusterClient, keys: GatewayKeys, names: Iterable[str]) -> None:
     """Write the markers that are missing."""
     for name in set(names) - keys.marked:
         key = markers_prefix(keys.prefix) + name.encode()
-        await ask_any(cluster, partial(MemberClient.put, key=key, value=b""))
+        await ask_any_voter(cluster, partial(MemberClient.put, key=key, value=b""))
 
 
 async def unmark(cluster: ClusterClient, keys: GatewayKeys, name: str) -> None:
     """Remove a marker, unless the policy compresses the resource. Read `keys` before the scan."""
     if name in keys.marked and name not in keys.policy.compress:
         delete = DeleteOp(markers_prefix(keys.prefix) + name.encode())
-        await ask_any(cluster, lambda member: member.txn([keys.unchanged], [delete]))
+        await ask_any_voter(cluster, lambda member: member.txn([keys.unchanged], [delete]))
 
 
 async def note_rewrite(cluster: ClusterClient, prefix: str) -> None:
@@ -127,7 +127,7 @@ async def note_rewrite(cluster: ClusterClient, prefix: str) -> None:
 
     It is in etcd, because a command that rewrites values may have no access to Kubernetes.
     """
-    await ask_any(cluster, partial(MemberClient.put, key=_rewritten_key(prefix), value=b""))
+    await ask_any_voter(cluster, partial(MemberClient.put, key=_rewritten_key(prefix), value=b""))
 
 
 def _rewritten_key(prefix: str) -> bytes:
@@ -140,7 +140,7 @@ async def replace_policy(
     """Write or remove the policy. Return the revision, or None if another client was first."""
     key = policy_key(keys.prefix)
     await mark(cluster, keys, (*keys.policy.compress, *(policy.compress if policy else ())))
-    member, _ = await ask_any(cluster, lambda member: member.range(key, keys_only=True))
+    member, _ = await ask_any_voter(cluster, lambda member: member.range(key, keys_only=True))
     lease = (await member.lease_grant(POLICY_SECONDS))[0] if policy else 0
     change = PutOp(key, policy.render(), lease=lease) if policy else DeleteOp(key)
     try:

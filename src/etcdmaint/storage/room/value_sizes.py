@@ -10,7 +10,7 @@ from dataclasses import replace
 
 from etcdmaint.clock import Clock
 from etcdmaint.compression.resources import Keyspace
-from etcdmaint.etcd.cluster import ClusterClient, ask_any
+from etcdmaint.etcd.cluster import ClusterClient, ask_any_voter
 from etcdmaint.health.room.disk import Volumes
 from etcdmaint.health.room.fit import QuotaUsage, ValueSizes
 from etcdmaint.storage.room.quota_usage import measured_usage
@@ -36,7 +36,7 @@ class ValueSizeSampler:
         """Return a sample of the last ten minutes, and not from before `since`. Raises EtcdError."""
         now = self._clock.monotonic()
         if self.taken_at < max(since, now - _VALID_SECONDS):
-            member, _ = await ask_any(cluster, lambda voter: voter.range(b"\0"))
+            member, _ = await ask_any_voter(cluster, lambda voter: voter.range(b"\0"))
             self.use(await sample_live(member, keyspace), now)
         return self.latest
 

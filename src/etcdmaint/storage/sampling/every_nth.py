@@ -60,7 +60,7 @@ async def every_nth(
         parts[1:2],
         *(parts[n : n + _CONCURRENT_PARTS] for n in range(2, len(parts), _CONCURRENT_PARTS)),
     ):
-        await reader.link.each(replace, group)
+        await reader.link.map_concurrently(replace, group)
     return new_parts
 
 
@@ -124,7 +124,9 @@ class _Lister:
         )
         reader = self._reader
         drawn = map(self._random.choice, slices)
-        for part in await reader.link.each(lambda key: reader.part(key, key + b"\0", 1), drawn):
+        for part in await reader.link.map_concurrently(
+            lambda key: reader.part(key, key + b"\0", 1), drawn
+        ):
             if part:
                 self._drawn.read += part.read
                 self._drawn.sizes += part.sizes

@@ -96,7 +96,7 @@ async def split_at_folders(
     while spans:
         # Split the results again until none is left, the spans with the most keys first.
         spans = sorted(spans, key=lambda span: -found[span][0].count)
-        spans = [span for some in await reader.link.each(split, spans) for span in some]
+        spans = [span for some in await reader.link.map_concurrently(split, spans) for span in some]
 
 
 async def split_at_heaviest(

@@ -18,7 +18,7 @@ from typing import Final
 
 from etcdmaint.compression.resources import Keyspace
 from etcdmaint.etcd.client import MemberClient
-from etcdmaint.etcd.link import Link
+from etcdmaint.etcd.link import RequestPipeline
 from etcdmaint.etcd.types import prefix_end
 from etcdmaint.storage.footprint import ByteRange, Footprint
 from etcdmaint.storage.groups import HELM_KEY
@@ -113,10 +113,10 @@ async def sample_live(
     prefix: bytes = b"",
     *,
     keep_values: bool = False,
-    link: Link | None = None,
+    link: RequestPipeline | None = None,
 ) -> LiveSample:
     """Sample every resource, or only the keys below a prefix. Raises EtcdError."""
-    sampling = Sampling(RangeSampler(member, keep_values, link or Link()))
+    sampling = Sampling(RangeSampler(member, keep_values, link or RequestPipeline()))
     await sampling.count(keyspace, prefix)
     await sampling.refine()
     return LiveSample(sampling.resources)
@@ -184,7 +184,7 @@ class Sampling:
         async def read_more(span: Span) -> None:
             parts = parts_by_span[span]
             if span not in large:
-                await reader.link.each(reader.whole, parts)
+                await reader.link.map_concurrently(reader.whole, parts)
                 return
             resources = sum(shares.get(each, 1) for each in large)
             # With 4 large resources, one that has half of their bytes gets 7 * 4 / 2 + 7 = 21 parts.
@@ -212,14 +212,14 @@ class Sampling:
             if largest_first
             else [*parts_by_span]
         )
-        await reader.link.each(read_more, order)
+        await reader.link.map_concurrently(read_more, order)
         total = sum(part.size for parts in parts_by_span.values() for part in parts)
         spans_to_check = [
             span
             for span, parts in parts_by_span.items()
             if sum(p.count for p in parts) > VALUES_PER_RESOURCE
         ]
-        await reader.link.each(correct, spans_to_check)
+        await reader.link.map_concurrently(correct, spans_to_check)
 
     def _shares(self, counts: Mapping[Span, int], sizes: Mapping[Span, float]) -> dict[Span, float]:
         """Return each foreign folder's share of the values that are read of one application, by its bytes.

@@ -17,7 +17,7 @@ from statistics import fmean, median_high, median_low
 from typing import Any, Final
 
 from etcdmaint.etcd.client import MemberClient
-from etcdmaint.etcd.link import Link
+from etcdmaint.etcd.link import RequestPipeline
 from etcdmaint.etcd.types import KeyValue, RangeResult, common_prefix, prefix_end
 from etcdmaint.storage.footprint import Footprint, packed_sizes
 
@@ -124,7 +124,7 @@ class RangeSampler:
 
     member: MemberClient
     keep_values: bool
-    link: Link = field(default_factory=Link)
+    link: RequestPipeline = field(default_factory=RequestPipeline)
 
     async def range(self, start: bytes, end: bytes, **options: Any) -> RangeResult:
         """Send one Range request, when the link has a free slot."""

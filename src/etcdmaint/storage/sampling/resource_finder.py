@@ -59,7 +59,7 @@ class ResourceFinder:
             await (self._up_to_built_in if key_range[1] in built_in else self._between)(*key_range)
 
         # The first range has the APIServices, so a cluster's keys are not counted once more.
-        await reader.link.each(search, sorted([first, *outside]))
+        await reader.link.map_concurrently(search, sorted([first, *outside]))
         has_application = (
             sum(self._found[span][0].count for span in self.foreign) > VALUES_PER_RESOURCE
         )
@@ -68,7 +68,7 @@ class ResourceFinder:
         # resource.
         if may_be_alone and not (await reader.range(root, end, count_only=True)).count:
             return
-        await reader.link.each(search, inside)
+        await reader.link.map_concurrently(search, inside)
 
     async def _up_to_built_in(self, position: bytes, prefix: bytes) -> None:
         """Add what lies from `position` up to the built-in resource at `prefix`, and that resource."""

@@ -176,7 +176,7 @@ def test_a_disk_is_not_trusted_to_a_sample_that_has_missed_the_large_values(monk
 
 def test_a_compaction_that_leaves_a_file_at_its_quota_is_no_success(monkeypatch):
     stage = Stage(monkeypatch, STATES["room"])
-    stage.before("election", lambda: stage.shown.update(quota=QUOTA, file_bytes=QUOTA))
+    stage.before("election", lambda: stage.shown.update(quota=QUOTA, db_size=QUOTA))
     result = compact(stage)
     assert (result.exit_code, result.reason, result.revision) == (1, "QuotaReached", stage.goal)
     assert "`etcdmaint defrag --all --profile=k3s`" in result.message

@@ -64,7 +64,7 @@ def test_a_full_file_is_defragmented_only_with_consent(
     assert ("`etcdmaint defrag --all`" in said.err) is not defragments
 
 
-@pytest.mark.parametrize("disk", [MeasuredDisk(1000), MeasuredDisk(60_000_000, wal=1)])
+@pytest.mark.parametrize("disk", [MeasuredDisk(1000), MeasuredDisk(60_000_000, wal_bytes=1)])
 def test_a_rewrite_does_not_fill_a_disk_that_ends_before_the_quota(operator, monkeypatch, disk):
     store(operator.etcd, FRAME, 0.5)
     monkeypatch.setattr(LocalDisks, "measure", lambda *_: disk)

@@ -21,7 +21,7 @@ from etcdmaint.defrag.copy_room import why_copy_does_not_fit
 from etcdmaint.defrag.rule import MemberSizes
 from etcdmaint.errors import RPCTimeout
 from etcdmaint.etcd.endpoint import AddressMap, Endpoint
-from etcdmaint.etcd.host import Host, Size
+from etcdmaint.etcd.host import Host, HostCapacity
 from etcdmaint.etcd.target import Target
 from etcdmaint.etcd.types import Member
 from etcdmaint.health.room.next_fill import NextFill, Writer, overloads
@@ -124,7 +124,7 @@ class Pod:
         cluster = SimpleNamespace(
             members=self.members,
             client=lambda _: SimpleNamespace(status=self.status),
-            metrics=AsyncMock(return_value=SimpleNamespace(heap_goal=400 * MIB)),
+            metrics=AsyncMock(return_value=SimpleNamespace(heap_goal_bytes=400 * MIB)),
         )
         target = Target(seeds=(Endpoint.parse(URL),), measure_host=self.measure_host)
         options = ConnectionOptions(target, place=known_place(self.profile, self.root))
@@ -192,7 +192,7 @@ async def test_kubespray_limits_its_container_on_a_small_host(pod, name, total, 
 
 
 async def test_a_command_on_the_host_records_the_limit_of_the_members_process(pod):
-    pod.measure_host = lambda _: Host(memory=Size(GIB, "Measured"))
+    pod.measure_host = lambda _: Host(memory=HostCapacity(GIB, "Measured"))
     assert (await pod.install("kubespray").record()).memory == GIB
 
 
@@ -267,7 +267,7 @@ def test_the_init_container_reports_and_goes_on_also_if_that_fails(pod, monkeypa
 async def test_the_kubelets_eviction_threshold_is_recorded(pod, name, free, kept):
     pod.free, pod.kubelets_blocks = free * GIB, 100 * GIB // 4096
     size = (await pod.install(name).record()).host.volume
-    assert (size.bytes, size.kept_free) == (VOLUME + (free - 40) * GIB, kept * GIB)
+    assert (size.bytes, size.kubelet_reserve_bytes) == (VOLUME + (free - 40) * GIB, kept * GIB)
 
 
 async def test_a_disk_near_that_threshold_has_room_for_a_copy_but_not_for_a_long_log(pod):
@@ -431,7 +431,7 @@ async def read(text, connection="kube-etcd", authority="kube-etcd-ca", namespace
 
 @pytest.mark.parametrize("authority", ["kube-etcd-ca", "own"])
 async def test_version_1_is_read_also_beside_a_users_own_secret(authority):
-    memory, disk = Size(1, "Measured", NOW), Size(5, "Measured", NOW)
+    memory, disk = HostCapacity(1, "Measured", NOW), HostCapacity(5, "Measured", NOW)
     host = Host(memory=memory, volume=disk, snapshot_count=4, memory_with_api_server=2)
     assert await read(text_of(VERSION_1 | {"later": 1}), authority=authority) == {255: host}
 

@@ -25,7 +25,7 @@ from etcdmaint.cli.source_flag_advice import remember_source_flags
 from etcdmaint.defrag.duration.turn_limit import Turn
 from etcdmaint.defrag.record import MemberRow
 from etcdmaint.errors import InvalidInput
-from etcdmaint.etcd.host import Host, Size
+from etcdmaint.etcd.host import Host, HostCapacity
 from etcdmaint.etcd.metrics import read_metrics
 from etcdmaint.etcd.transport.access import Login
 from etcdmaint.etcd.transport.channel import MemberConnection
@@ -634,6 +634,8 @@ def test_grpc_and_metrics_verify_the_pods_certificate_through_a_socket(
     ],
 )
 def test_connect_names_each_size_that_the_operator_lacks(memory, volume, spec, words):
-    memory, volume = (Size(n << 30, SizeSource.POD) if n else None for n in (memory, volume))
+    memory, volume = (
+        HostCapacity(n << 30, SizeSource.POD) if n else None for n in (memory, volume)
+    )
     notes = _size_notes([Host(memory=memory, volume=volume)], spec)
     assert all(word in note for word, note in zip(words, notes, strict=True))

@@ -15,7 +15,7 @@ from etcdmaint.cli.defrag.outcome import CODES, DefragResult, advise
 from etcdmaint.defrag.notes import NoteReason, RunNote
 from etcdmaint.defrag.record import Ending, MemberRow, RunResult, RunState
 from etcdmaint.defrag.rule import Rule
-from etcdmaint.etcd.reachability import SET_SERVER_NAME
+from etcdmaint.etcd.reachability import SERVER_NAME_ADVICE
 
 NOON = datetime(2026, 5, 4, 12, 0, tzinfo=UTC)
 DONE = MemberRow(
@@ -220,7 +220,7 @@ def test_a_run_in_which_nothing_was_due_says_what_it_would_take(
 
 
 def test_a_name_that_the_certificate_lacks_is_mended_in_the_endpoints(capsys):
-    message = f"its certificate is refused{SET_SERVER_NAME}"
+    message = f"its certificate is refused{SERVER_NAME_ADVICE}"
     advise(
         result(Ending.DEFERRED, reason="TLSFailed", message=message),
         Rule(),

@@ -239,7 +239,7 @@ def test_who_holds_the_lock_is_told(
 )
 def test_how_history_stands_is_told(history: History | EtcdError, words: str) -> None:
     """The key says what a compactor meant to do, and etcd what it did."""
-    metrics = {1: MemberMetrics(last_compaction=time.time() - 60)}
+    metrics = {1: MemberMetrics(last_compaction_unix_time=time.time() - 60)}
     assert words in report({1: said(1)}, metrics=metrics, history=history).compaction
 
 
@@ -267,7 +267,7 @@ class Voters:
     async def __aexit__(self, *_: object) -> None:
         pass
 
-    def other_endpoints(self, skip: object) -> list[object]:
+    def clients_of_unmatched_seeds(self, skip: object) -> list[object]:
         return []
 
     def client(self, member_id: int) -> Self:

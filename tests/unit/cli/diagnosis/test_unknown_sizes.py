@@ -6,11 +6,11 @@ from etcdmaint.api.vocabulary import SizeSource
 from etcdmaint.cli.commands.diagnose import _unknown_sizes
 from etcdmaint.cli.options import ObjectName
 from etcdmaint.cli.source.connection import ConnectionOptions
-from etcdmaint.etcd.host import Host, Size
+from etcdmaint.etcd.host import Host, HostCapacity
 from etcdmaint.etcd.target import Target
 from tests.unit.health.observations import observation
 
-HERE = Host(memory=Size(1 << 30, SizeSource.MEASURED))
+HERE = Host(memory=HostCapacity(1 << 30, SizeSource.MEASURED))
 
 
 @pytest.mark.parametrize(

@@ -22,7 +22,7 @@ from etcdmaint.defrag.notes import NoteReason, RunNote
 from etcdmaint.defrag.record import Ending, MemberRow, RunOver, RunResult, RunState
 from etcdmaint.errors import ConnectionLost
 from etcdmaint.etcd.endpoint import Endpoint
-from etcdmaint.etcd.link import Link
+from etcdmaint.etcd.link import RequestPipeline
 from etcdmaint.health.room.quota import HEADROOM_LIMIT
 from etcdmaint.protection.rescue import rescue
 from etcdmaint.protection.rescue.rescue import Findings, Rescued
@@ -166,11 +166,11 @@ class Counted:
         monkeypatch.setattr(rescue, "Rescue", lambda *_, **__: self)
         monkeypatch.setattr(storage_prefix, "detected", lambda expected, *_: expected)
         monkeypatch.setattr(scanning, "reading_cluster", self._reading)
-        monkeypatch.setattr(Link, "measured", self._link)
+        monkeypatch.setattr(RequestPipeline, "measured", self._link)
         monkeypatch.setattr("etcdmaint.cli.commands.rescue._many_leases", self._many_leases)
 
-    async def _link(self, _member: object) -> Link:
-        return Link(self.etcd.round_trip)
+    async def _link(self, _member: object) -> RequestPipeline:
+        return RequestPipeline(self.etcd.round_trip)
 
     async def _many_leases(self, _connection: object) -> str:
         return self.leases

@@ -53,7 +53,7 @@ def test_copies_that_may_not_fit_are_refused_before_the_question(model, free, fl
 
 def test_the_refusal_names_the_copy_that_a_failed_defragmentation_has_left(model, free):
     model.fill(1.01)
-    free(0, leftovers=(("/etcd/member/snap/db.tmp.1", 900 * MIB),))
+    free(0, failed_defrag_copies=(("/etcd/member/snap/db.tmp.1", 900 * MIB),))
     assert "Delete /etcd/member/snap/db.tmp.1" in " ".join(model.run("rescue").err.split())
 
 

@@ -30,7 +30,9 @@ def show_log(model, monkeypatch):
     def show(log):
         async def read_with_log(*arguments, **options):
             page = await read(*arguments, **options)
-            return replace(page, log=log if page.server_id == model.members[1].id else RaftLog())
+            return replace(
+                page, raft_log=log if page.server_id == model.members[1].id else RaftLog()
+            )
 
         monkeypatch.setattr(metrics_finder, "read_metrics", read_with_log)
 

@@ -417,10 +417,10 @@ def measured(monkeypatch, **disk):
 @pytest.mark.parametrize(
     ("disk", "gone", "told"),
     [
-        ({"free": 1000}, 0, "a full disk stops it"),
-        ({"free": 20_000, "wal": 1}, 0, "a full disk stops it"),
-        ({"free": 20_000}, 100, "the rescue's copy need up to"),
-        ({"free": 6 * PERCENT + QUOTA // 10, "wal": 1}, 100, ""),
+        ({"free_bytes": 1000}, 0, "a full disk stops it"),
+        ({"free_bytes": 20_000, "wal_bytes": 1}, 0, "a full disk stops it"),
+        ({"free_bytes": 20_000}, 100, "the rescue's copy need up to"),
+        ({"free_bytes": 6 * PERCENT + QUOTA // 10, "wal_bytes": 1}, 100, ""),
     ],
 )
 def test_under_nospace_a_known_volume_must_hold_the_records_and_the_log(
@@ -438,7 +438,7 @@ def test_under_nospace_a_known_volume_must_hold_the_records_and_the_log(
 
 def test_a_known_volume_must_hold_the_records_also_while_etcd_takes_writes(plane, monkeypatch):
     many(plane, 100)
-    measured(monkeypatch, free=1000)
+    measured(monkeypatch, free_bytes=1000)
     assert "a full disk stops it" in purge(plane).err
     assert not deleted(plane)
 

@@ -67,7 +67,7 @@ def test_history_that_is_not_counted_is_not_divided():
     [
         (MemberMetrics(), True),
         (MemberMetrics(snapshot_streams=1), False),
-        (MemberMetrics(misses_calls=True), False),
+        (MemberMetrics(undercounts_grpc_calls=True), False),
         (None, False),
     ],
 )

@@ -99,7 +99,7 @@ def test_without_metrics_the_steps_leave_room_for_a_snapshot_that_is_not_seen(sc
 def test_metrics_that_could_miss_a_snapshot_give_the_same_steps_as_none_and_no_wait(scene):
     blind, values = HistoryScene(compacted=10), ValueSizes.of([(MIB // 16, 27_000)])
     blind.world.tells, blind.world.revision = False, scene.world.revision
-    scene.shown, scene.shown_by = {"misses_calls": True}, (3,)
+    scene.shown, scene.shown_by = {"undercounts_grpc_calls": True}, (3,)
     for each in scene, blind:
         compact(each, values=values, goal=2000)
     assert (scene.compactions, scene.compacted) == (blind.compactions, 2000)

@@ -105,7 +105,7 @@ async def test_a_store_is_read_again_only_if_that_is_quick(monkeypatch, quota, r
     usage = QuotaUsage(values.bytes, quota, quota - values.bytes, values)
     history = SimpleNamespace(revision=1701, compacted_revision=1, kept=1700)
     store = AsyncMock(**{"usage.return_value": usage, "read_beside.return_value": values})
-    monkeypatch.setattr(_steps, "ask_any", AsyncMock(return_value=(None, [])))
+    monkeypatch.setattr(_steps, "ask_any_voter", AsyncMock(return_value=(None, [])))
     monkeypatch.setattr(_steps, "read_voter_history", AsyncMock(return_value=history))
     monkeypatch.setattr(_steps, "wait_for_compaction", AsyncMock())
     member = AsyncMock(**{"range.return_value.count": 1700})

@@ -10,7 +10,7 @@ from tests.unit.defrag.pretended import MIB, Fault, World
 from tests.unit.defrag.steps import member, target
 
 OBSTACLES = {
-    "Paused": target(paused="by an annotation"),
+    "Paused": target(pause_message="by an annotation"),
     "SnapshotInProgress": Scene.turn_unhealthy,
     "MembersDiffer": member(lost_writes=3),
     "UnsafeEtcdVersion": member(version="3.5.2"),

@@ -66,7 +66,7 @@ def test_a_dry_run_only_reads(metrics, full):
 
 def test_a_pause_holds_from_the_next_member_on():
     scene = Scene()
-    paused = replace(scene.target, paused="by an annotation")
+    paused = replace(scene.target, pause_message="by an annotation")
     scene.before("defragmented", lambda: setattr(scene, "target", paused))
     assert scene.run().state.reason == "Paused"
     assert "defragment" not in scene.writes
@@ -162,7 +162,7 @@ def test_a_run_does_not_begin_if_the_cluster_has_turned_unhealthy_as_it_took_the
 def test_nothing_is_written_while_a_desired_member_is_missing():
     scene = Scene()
     scene.target = replace(
-        scene.target, desired=tuple(DesiredMember(name=f"m{i}") for i in range(1, 5))
+        scene.target, desired_members=tuple(DesiredMember(name=f"m{i}") for i in range(1, 5))
     )
     assert scene.run().state.reason == "MembersDisagree"
     assert scene.writes == []

@@ -10,14 +10,14 @@ from etcdmaint.defrag.cluster.replacement import is_gone, is_replaced
 from etcdmaint.defrag.cluster.view import ClusterConnection
 from etcdmaint.errors import MemberUnreachable
 from etcdmaint.etcd.endpoint import Endpoint
-from etcdmaint.etcd.reachability import Unreachable
+from etcdmaint.etcd.reachability import UnreachableReason
 from etcdmaint.etcd.target import Target
 from etcdmaint.etcd.types import Member
 
 ANSWERS = None
-OTHER = Unreachable.OTHER_CLUSTER
-STOPPED = Unreachable.REFUSED
-SILENT = Unreachable.CONNECT_TIMEOUT
+OTHER = UnreachableReason.OTHER_CLUSTER
+STOPPED = UnreachableReason.REFUSED
+SILENT = UnreachableReason.CONNECT_TIMEOUT
 
 
 @pytest.mark.parametrize(
@@ -30,7 +30,7 @@ SILENT = Unreachable.CONNECT_TIMEOUT
         ([OTHER, OTHER, SILENT], True, True),
         ([OTHER, STOPPED, STOPPED], True, True),
         ([OTHER, STOPPED, SILENT], False, True),
-        ([OTHER, STOPPED, Unreachable.CERTIFICATE_EXPIRED], False, True),
+        ([OTHER, STOPPED, UnreachableReason.CERTIFICATE_EXPIRED], False, True),
         ([OTHER, SILENT, SILENT], False, True),
         ([OTHER, OTHER, ANSWERS], False, False),
     ],

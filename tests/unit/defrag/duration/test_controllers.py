@@ -10,14 +10,14 @@ import pytest
 from etcdmaint.api.vocabulary import LeaderTransfer
 from etcdmaint.defrag.duration.turn_limit import Turn
 from etcdmaint.defrag.member.turns import TURNS_KEY, encode
-from etcdmaint.etcd.target import Controllers
+from etcdmaint.etcd.target import ControllerDeadline
 from etcdmaint.etcd.types import KeyValue
 from etcdmaint.health.control_plane.probes import Probes
 from tests.unit.compression import objects
 from tests.unit.defrag.pretended import BEGINNING, Process, World, timeless
 
 STACKED = Probes(found=(), api_server=True)
-K3S = Controllers(enforce=True)
+K3S = ControllerDeadline(enforce=True)
 
 
 def run(seconds, probes=STACKED, controllers=None, *, nospace=False, kept=(), keys=(), **request):
@@ -37,8 +37,8 @@ def run(seconds, probes=STACKED, controllers=None, *, nospace=False, kept=(), ke
         (9, STACKED, None, False),
         (10, STACKED, None, True),
         (10, Probes(), None, False),
-        (10, Probes(), Controllers(), True),
-        (20, STACKED, Controllers(30), False),
+        (10, Probes(), ControllerDeadline(), True),
+        (20, STACKED, ControllerDeadline(30), False),
         (20, replace(STACKED, renew_deadline=math.inf), None, False),
     ],
 )

@@ -23,7 +23,7 @@ from etcdmaint.defrag.duration.turn_limit import (
     still_valid,
 )
 from etcdmaint.defrag.member.turns import decode, encode, with_turn
-from etcdmaint.etcd.target import Controllers
+from etcdmaint.etcd.target import ControllerDeadline
 from etcdmaint.health.control_plane.probes import Probe, Probes
 
 MB = 10**6
@@ -227,7 +227,7 @@ RKE2 = Probes(found=(Probe(owner="Pod etcd", period=10, failures=8),), api_serve
         (False, Probes(), None, True),
         (True, Probes(), None, False),
         # k3s
-        (False, Probes(), Controllers(), False),
+        (False, Probes(), ControllerDeadline(), False),
     ],
 )
 def test_only_a_restart_that_a_probe_has_caused_keeps_a_full_etcd_read_only(

@@ -56,11 +56,11 @@ class Pages(PretendedCluster):
 
     async def metrics(self, member_id, timeout):
         page, scene = await super().metrics(member_id, timeout), self._process
-        page = replace(page, open_reads=1 + scene.has_read(member_id))
+        page = replace(page, open_read_transactions=1 + scene.has_read(member_id))
         if not scene.misses:
             return page
-        hashes = page.hashes if member_id in scene.counts_hash else 0
-        return replace(page, misses_calls=True, hashes=hashes or None)
+        hashes = page.hash_calls_in_flight if member_id in scene.counts_hash else 0
+        return replace(page, undercounts_grpc_calls=True, hash_calls_in_flight=hashes or None)
 
 
 @pytest.mark.parametrize("dry_run", [False, True])
@@ -161,7 +161,7 @@ def test_a_pause_does_not_count_as_waiting():
     running = scene.target
 
     async def look():
-        return replace(running, paused="by an annotation" if 10 < now() < 500 else "")
+        return replace(running, pause_message="by an annotation" if 10 < now() < 500 else "")
 
     scene.look = look
     scene.run(patience=None)

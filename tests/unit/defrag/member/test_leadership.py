@@ -8,7 +8,7 @@ from etcdmaint.api.vocabulary import LeaderTransfer
 from etcdmaint.defrag.cluster.write_load import WriteLoad
 from etcdmaint.defrag.record import Ending
 from etcdmaint.errors import ConnectionLost, RPCTimeout
-from etcdmaint.etcd.metrics import Durations
+from etcdmaint.etcd.metrics import DurationHistogram
 from etcdmaint.health.leadership.lease_sample import LeaseSampler
 from etcdmaint.health.leadership.leases import Lease, LeaseSample
 from tests.unit.defrag.pretended import (
@@ -147,7 +147,7 @@ def test_a_disk_that_is_slow_only_of_late_gets_no_leadership(scene, monkeypatch)
         old, new = 10**7, int(5 * now())
         slow = new * (member_id == 2)
         buckets = ((0.001, old + new - slow), (0.128, old + new - slow), (0.256, old + new))
-        fsyncs = Durations(old + new, (old + new) / 2000 + slow / 5, buckets)
+        fsyncs = DurationHistogram(old + new, (old + new) / 2000 + slow / 5, buckets)
         return replace(await metrics(cluster, member_id, timeout), wal_fsync=fsyncs)
 
     monkeypatch.setattr(PretendedCluster, "metrics", with_fsyncs)

@@ -27,7 +27,7 @@ SHRUNK = MemberSizes(101 * MIB, 100 * MIB, None)
 
 
 def counting(count: int, *, restarted: bool = False) -> MemberMetrics:
-    return MemberMetrics(defrag_count=count, process_start=STARTED + 1060 * restarted)
+    return MemberMetrics(defrag_count=count, process_start_unix_time=STARTED + 1060 * restarted)
 
 
 @pytest.mark.parametrize(

@@ -13,7 +13,7 @@ from etcdmaint.defrag.member.turns import TURNS_KEY, decode
 from etcdmaint.defrag.record import RunState
 from etcdmaint.defrag.rule import Rule
 from etcdmaint.errors import ConnectionLost
-from etcdmaint.etcd.host import Host, Size
+from etcdmaint.etcd.host import Host, HostCapacity
 from etcdmaint.etcd.types import KeyValue
 from etcdmaint.health.control_plane.probes import Probe, Probes
 from tests.unit.defrag.pretended import (
@@ -212,7 +212,7 @@ def test_only_a_later_measurement_has_seen_that_copy(source, hours, first):
     async def main():
         world = cluster()
         await cut_short(world, KUBEADM, 1, 60)
-        volume = Size(1100 * MIB, source, BEGINNING + timedelta(hours=hours))
+        volume = HostCapacity(1100 * MIB, source, BEGINNING + timedelta(hours=hours))
         assert (await run(world, KUBEADM, hosts={1: Host(volume=volume)}))[0] == first
 
     timeless(main())

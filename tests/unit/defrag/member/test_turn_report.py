@@ -7,7 +7,7 @@ import pytest
 
 from etcdmaint.defrag.member.control_plane import ControlPlaneFinder
 from etcdmaint.errors import ConnectionLost
-from etcdmaint.etcd.target import Controllers
+from etcdmaint.etcd.target import ControllerDeadline
 from etcdmaint.etcd.types import KeyValue
 from etcdmaint.handlers.runtime.run_status import read_state, write_state
 from etcdmaint.health.control_plane.probes import Probe, Probes
@@ -42,8 +42,8 @@ def test_a_turn_that_was_quicker_than_expected_leaves_only_its_time():
         ({}, True),
         ({"probes": Probes(), "key": b"/registry/namespaces/default"}, True),
         ({"probes": Probes(), "key": b"/service/pg/leader"}, False),
-        ({"controllers": Controllers(enforce=True)}, True),
-        ({"controllers": Controllers(30)}, False),
+        ({"controllers": ControllerDeadline(enforce=True)}, True),
+        ({"controllers": ControllerDeadline(30)}, False),
         ({"nospace": True}, False),
     ],
 )
@@ -56,7 +56,7 @@ def test_a_slow_turn_warns_where_its_forecast_would_have(scene, warned):
 
 
 def test_each_slow_turn_is_told_and_the_result_names_the_longest():
-    state, events = run(11, 12, 25, controllers=Controllers(), probes=Probes(found=()))
+    state, events = run(11, 12, 25, controllers=ControllerDeadline(), probes=Probes(found=()))
     (note,) = state.note_texts
     assert note.startswith(f"{EXITED}: m3 did not answer for 25s")
     assert events.count("ControllersMayRestart") == 1 + 3  # The first turn leads to a forecast.

@@ -7,7 +7,7 @@ import pytest
 
 from etcdmaint.api.brake import INSTALL_POLICY_COMMAND
 from etcdmaint.diagnosis.facts import Evidence, Facts, Role, State
-from etcdmaint.etcd.reachability import Unreachable
+from etcdmaint.etcd.reachability import UnreachableReason
 from etcdmaint.etcd.types import AlarmKind
 from etcdmaint.storage.footprint import ByteRange
 from tests.unit.diagnosis.diagnosing import (
@@ -203,7 +203,7 @@ def test_helms_history_is_purged_only_if_it_fills_etcd_and_the_step_says_where(
 def test_a_full_member_is_defragmented_while_another_is_down(voters):
     """A blocked member still votes, as tests/etcd/test_cli_defrag.py shows, so not all writes stop."""
     lean = (replace(member(f"m{n}", 5, 5, quota=100), lag=0) for n in range(2, voters))
-    gone = replace(down("m1"), unreachable=Unreachable.REFUSED)
+    gone = replace(down("m1"), unreachable=UnreachableReason.REFUSED)
     diagnosis = diagnosed(member("m0", 90, 88, quota=100), gone, *lean, live=5 * MIB)
     assert f"etcdmaint defrag --all --accept-down=m1 {FLAGS}" in commands(diagnosis)
     assert "and blocks one member at a time:" in texts(diagnosis)

@@ -103,7 +103,7 @@ def test_history_is_dropped_at_once_only_if_the_copies_surely_fit(
     alarms, free, most, sampled, backups, waits
 ):
     tight = on(volume(free=free), 52, 51, 52 if alarms else 64)
-    page = MemberMetrics(snapshot_streams=backups, misses_calls=backups is None)
+    page = MemberMetrics(snapshot_streams=backups, undercounts_grpc_calls=backups is None)
     disk = replace(tight.disk, metrics=page, wal=122 * MIB)
     live = ByteRange(MIB, MIB, most * MIB)
     found = diagnosed(
@@ -159,7 +159,7 @@ def test_a_data_directory_is_measured_if_its_file_system_tells_sizes(tmp_path, m
     told = SimpleNamespace(f_blocks=9, f_frsize=512, f_bfree=2, f_bavail=2)
     monkeypatch.setattr(os, "statvfs", lambda _: told)
     found = measure_directory(tmp_path / "snap")
-    assert (found.free, found.wal) == (1024, 100)
-    assert [path for path, _ in found.leftovers] == [str(tmp_path / "snap/db.tmp.7")]
+    assert (found.free_bytes, found.wal_bytes) == (1024, 100)
+    assert [path for path, _ in found.failed_defrag_copies] == [str(tmp_path / "snap/db.tmp.7")]
     told.f_blocks = 0
     assert measure_directory(tmp_path / "snap") is None

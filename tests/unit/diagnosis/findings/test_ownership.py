@@ -32,7 +32,7 @@ def closed(tmp_path, monkeypatch):
         (tmp_path / name).touch()
     real_stat = Path.stat
 
-    def closed(owners, usual=ETCD, mode=0o600, is_roots_restore=False):
+    def closed(owners, usual=ETCD, mode=0o600, was_restored_by_root=False):
         def stat(path, **how):
             kind, *rest = real_stat(path, **how)
             user = owners.get(os.path.relpath(path, tmp_path), usual)
@@ -41,7 +41,7 @@ def closed(tmp_path, monkeypatch):
         with monkeypatch.context() as patch:
             patch.setattr(Path, "stat", stat)
             patch.setattr(Path, "lstat", stat)
-            wrong = find_wrong_owner(tmp_path / "member", is_roots_restore=is_roots_restore)
+            wrong = find_wrong_owner(tmp_path / "member", was_restored_by_root=was_restored_by_root)
         return [os.path.relpath(path, tmp_path) for path in wrong.paths] if wrong else []
 
     return closed
@@ -55,7 +55,7 @@ def test_what_root_has_written_is_found_also_below_a_mount_point_of_root(closed,
 
 
 def test_a_restore_by_root_into_etcds_directory_is_found(closed):
-    assert closed({".": ETCD}, usual=0, is_roots_restore=True) == ["member"]
+    assert closed({".": ETCD}, usual=0, was_restored_by_root=True) == ["member"]
 
 
 @pytest.mark.parametrize(
@@ -66,7 +66,7 @@ def test_a_restore_by_root_into_etcds_directory_is_found(closed):
         pytest.param({"owners": {"member/snap/db": ETCD}, "usual": 0}, id="etcd runs as root"),
         pytest.param({"owners": {"member/snap/db": 0}, "mode": 0o660}, id="fsGroup"),
         pytest.param({"owners": {"member/snap/db.tmp.1": 0}}, id="a leftover"),
-        pytest.param({"owners": {}, "usual": 0, "is_roots_restore": True}, id="root's restore"),
+        pytest.param({"owners": {}, "usual": 0, "was_restored_by_root": True}, id="root's restore"),
     ],
 )
 def test_a_directory_that_etcd_can_open_is_not_reported(closed, scene):
@@ -91,7 +91,7 @@ def test_the_files_are_given_back_however_the_advised_etcd_is_ended(tmp_path, en
     for name, script in scripts.items():
         (tmp_path / name).write_text(f"#!/bin/sh\n{script}\n")
         (tmp_path / name).chmod(0o755)
-    command = offline_commands.start("FLAGS", has_wal_dir=True)
+    command = offline_commands.start_command("FLAGS", has_wal_dir=True)
     with subprocess.Popen(
         ["sh", "-c", f"PATH={shlex.quote(str(tmp_path))}:$PATH; {command}"],
         stdout=subprocess.PIPE,
@@ -115,7 +115,9 @@ def test_a_database_that_the_caller_cannot_read_is_named_with_its_owner(tmp_path
 
 
 def test_roots_restore_is_mentioned_where_no_account_is_known():
-    files = MemberFiles(has_checksum=False, revision=9, in_directory=True, is_roots_restore=True)
+    files = MemberFiles(
+        has_checksum=False, revision=9, in_directory=True, was_restored_by_root=True
+    )
     assert any("chown -R USER:GROUP" in each.summary for each in diagnosed(file=files).findings)
 
 

@@ -33,9 +33,9 @@ def facts(check=PASSED, **changes):
         (facts(never_compacted=140, live=400 * MIB), {}, False),
         (facts(live=None), {"compacted_revision": -1}, True),
         (facts(only_announced=True), {}, True),
-        (facts(kubernetes=True), {"last_compaction": NOW - 400}, False),
-        (facts(kubernetes=True), {"last_compaction": NOW - 1000}, True),
-        (facts(), {"last_compaction": NOW - 1000}, False),
+        (facts(kubernetes=True), {"last_compaction_unix_time": NOW - 400}, False),
+        (facts(kubernetes=True), {"last_compaction_unix_time": NOW - 1000}, True),
+        (facts(), {"last_compaction_unix_time": NOW - 1000}, False),
     ],
 )
 def test_history_stays_if_much_of_it_should_be_gone(known, pages, stays):

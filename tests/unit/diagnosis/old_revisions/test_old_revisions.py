@@ -21,7 +21,7 @@ from etcdmaint.diagnosis.old_revisions.draws import KeptHistory, WeightedRows
 from etcdmaint.diagnosis.old_revisions.past_reader import PastReader
 from etcdmaint.diagnosis.old_revisions.rounds import Rounds
 from etcdmaint.diagnosis.remedies.writers import stop_writer_step
-from etcdmaint.etcd.link import Link
+from etcdmaint.etcd.link import RequestPipeline
 from etcdmaint.etcd.types import KeyValue
 from etcdmaint.health.compacted import judge_history
 from etcdmaint.storage.groups import By, Grouper
@@ -55,9 +55,11 @@ def examine(member, *, seconds=0.004, round_trip=0.001, hidden_bytes=0, known=NO
     in_use = member.in_use + hidden_bytes
 
     async def read():
-        link = Link(round_trip)
+        link = RequestPipeline(round_trip)
         began = now()
-        reader = ContentsReader(member, in_use, ObjectReader(Keyspace()), link.allow(10), [], link)
+        reader = ContentsReader(
+            member, in_use, ObjectReader(Keyspace()), link.time_limit_for(10), [], link
+        )
         facts = await reader.add_to(known, history, None)
         return SimpleNamespace(
             facts=facts,
@@ -377,8 +379,8 @@ def test_counts_that_hold_up_writes_do_not_overlap(count_seconds, most_at_once):
         return SimpleNamespace(count=0, kvs=())
 
     async def count_often():
-        reader = PastReader(SimpleNamespace(range=answer), Link(0.001), 6)
-        await reader.link.each(partial(reader.count, (b"a", b"b")), range(1, 20))
+        reader = PastReader(SimpleNamespace(range=answer), RequestPipeline(0.001), 6)
+        await reader.link.map_concurrently(partial(reader.count, (b"a", b"b")), range(1, 20))
 
     timeless(count_often())
     assert max(open_counts) == most_at_once
@@ -582,7 +584,9 @@ def test_a_recount_that_is_cut_short_gives_no_namespace_the_keys_of_others(
 def test_a_second_recount_keeps_what_the_first_has_read():
     member = replaced(12_000, 0)
     member.apply((b"/registry/secrets/web/%d" % n, bytes(100_000)) for n in range(50))
-    inventory = Inventory(member, member.in_use, ObjectReader(Keyspace()), link=Link(), compacted=0)
+    inventory = Inventory(
+        member, member.in_use, ObjectReader(Keyspace()), link=RequestPipeline(), compacted=0
+    )
 
     async def count_often():
         await inventory.count_live()

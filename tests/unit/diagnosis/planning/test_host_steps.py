@@ -14,7 +14,7 @@ from etcdmaint.diagnosis.facts import Evidence, Facts, State
 from etcdmaint.diagnosis.model.effects import Effect
 from etcdmaint.errors import MemberUnreachable
 from etcdmaint.etcd.local.disk import MeasuredDisk
-from etcdmaint.etcd.reachability import Unreachable
+from etcdmaint.etcd.reachability import UnreachableReason
 from etcdmaint.etcd.snapshot.data_directory import MemberFiles
 from etcdmaint.etcd.snapshot.ownership import WrongOwner
 from etcdmaint.etcd.snapshot.wal import WriteAheadLog
@@ -42,7 +42,7 @@ def file_of(profile="k3s", contents="events", servers=1, free=100 * GIB, size=20
         members=(member("db", size, size - 8),),
         alarms=FULL,
         file=MemberFiles(has_checksum=False, revision=9, members=members, release="3.6"),
-        directory_disk=MeasuredDisk(free, wal=400 * MIB),
+        directory_disk=MeasuredDisk(free, wal_bytes=400 * MIB),
         flags=f"--profile={profile}",
         profile=profile,
         installer=INSTALLER_BY_PROFILE.get(profile),
@@ -160,7 +160,7 @@ def test_a_running_etcd_gets_its_installers_words_too(profile):
 
 
 def without_majority(profile):
-    gone = (replace(down(name), unreachable=Unreachable.REFUSED) for name in ("m1", "m2"))
+    gone = (replace(down(name), unreachable=UnreachableReason.REFUSED) for name in ("m1", "m2"))
     return Facts(
         members=(member(), *gone),
         majority=False,
@@ -247,7 +247,9 @@ def test_a_file_that_explains_no_outage_adds_no_step():
 
 def test_the_file_of_a_removed_member_says_nothing_of_the_clusters_space():
     full = file_of(servers=3)
-    gone = replace(full.file, removed=frozenset({9}), wal=WriteAheadLog(9), in_directory=True)
+    gone = replace(
+        full.file, removed_member_ids=frozenset({9}), wal=WriteAheadLog(9), in_directory=True
+    )
     facts = replace(full, file=gone)
     for found in (conclude(facts, 1.0), beside_silence(facts)):
         assert "was removed" in str(found.findings)

@@ -24,7 +24,7 @@ from etcdmaint.diagnosis.planning.plan import plan_of
 from etcdmaint.diagnosis.remedies.writers import next_fill_warning
 from etcdmaint.etcd import offline_commands
 from etcdmaint.etcd.raft_log import RaftLog
-from etcdmaint.etcd.reachability import Unreachable
+from etcdmaint.etcd.reachability import UnreachableReason
 from etcdmaint.etcd.snapshot.data_directory import MemberFiles
 from etcdmaint.etcd.target import Target
 from etcdmaint.etcd.types import AlarmKind, KeyValue, Member
@@ -59,7 +59,7 @@ def three(size, in_use):
 
 def stopped(name):
     error = f"{name} gives no status: member {name} cannot be reached: https://{name}:2379: connection refused"
-    return replace(down(name), member_id=3, error=error, unreachable=Unreachable.REFUSED)
+    return replace(down(name), member_id=3, error=error, unreachable=UnreachableReason.REFUSED)
 
 
 def kubeadm(members, live, old=0, **facts):
@@ -223,7 +223,7 @@ FIRST = {
     "full-of-live-data": ("raise --quota-backend-bytes", "etcdmaint rescue"),
     "full-and-stopped": (
         "to 4294967296",
-        offline_commands.start("--quota-backend-bytes=4294967296"),
+        offline_commands.start_command("--quota-backend-bytes=4294967296"),
     ),
     "full-of-live-data-and-a-member-is-down": ("Start the member", "etcdmaint storage purge"),
     "full-of-events": ("Delete the events", "etcdmaint storage purge events"),
@@ -488,7 +488,7 @@ def test_a_writer_is_stopped_before_the_rescue_only_if_its_log_may_not_fit(
     length, memory, history, first
 ):
     log = RaftLog(9 << 30, length << 30, length << 30)
-    surveyed = survey({"version": "3.5.21"}, log=log, quota=2 << 30)
+    surveyed = survey({"version": "3.5.21"}, raft_log=log, quota=2 << 30)
     target = Target(seeds=(), memory_size=memory)
     facts = replace(HISTORY, next_fill=next_fill_warning(surveyed, target, history))
     step = conclude(facts, 1.0).plan.steps[0]

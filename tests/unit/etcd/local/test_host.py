@@ -11,7 +11,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from etcdmaint.etcd.host import KeptLog
+from etcdmaint.etcd.host import MeasuredRaftLog
 from etcdmaint.etcd.local.disk import LocalMember
 from etcdmaint.etcd.local.host import LocalHosts
 from tests.unit.health.observations import MIB, status
@@ -242,8 +242,10 @@ def test_the_snapshot_count(host, words, variables, count):
 @pytest.mark.parametrize(
     ("snapshot", "log"),
     [
-        (20_000, KeptLog(300 + 40, for_followers=200)),
-        pytest.param(12_000, KeptLog(540, purged_entries=3099), id="the disk lacks entries"),
+        (20_000, MeasuredRaftLog(300 + 40, bytes_for_followers=200)),
+        pytest.param(
+            12_000, MeasuredRaftLog(540, purged_entries=3099), id="the disk lacks entries"
+        ),
     ],
 )
 def test_the_log_leaves_out_older_segments_and_what_is_only_allocated(host, snapshot, log):

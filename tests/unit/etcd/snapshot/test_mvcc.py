@@ -9,7 +9,7 @@ import pytest
 
 from etcdmaint.etcd.proto import etcd_pb2 as pb
 from etcdmaint.etcd.snapshot import mvcc
-from etcdmaint.etcd.snapshot.bolt import LEAF, LEAF_ELEMENT, PAGE
+from etcdmaint.etcd.snapshot.bolt import LEAF, LEAF_ELEMENT, PAGE_HEADER
 from etcdmaint.etcd.snapshot.bolt_tree import Leaf
 from etcdmaint.etcd.types import KeyValue
 
@@ -45,7 +45,9 @@ def leaves_of(entries: list[KeyValue]) -> list[Leaf]:
             position = LEAF_ELEMENT.size * (len(part) - number) + len(body)
             table += LEAF_ELEMENT.pack(0, position, len(place), record.ByteSize())
             body += place + record.SerializeToString()
-        leaves.append((first, len(part), PAGE.pack(first, LEAF, len(part), 0) + table + body))
+        leaves.append(
+            (first, len(part), PAGE_HEADER.pack(first, LEAF, len(part), 0) + table + body)
+        )
     return leaves[::-1]
 
 
@@ -75,7 +77,7 @@ def test_the_result_is_that_of_decoding_one_by_one(monkeypatch) -> None:
         for _ in range(50):
             leaves = intact.copy()
             offset, count, page = leaves[number := chance.randrange(len(leaves))]
-            at = chance.randrange(PAGE.size, len(page))
+            at = chance.randrange(PAGE_HEADER.size, len(page))
             byte = chance.choice((page[at] ^ 1 << chance.randrange(8), chance.randrange(256), 0))
             count += chance.choice((0,) * 20 + (1, -1, -count))
             leaves[number] = offset, count, page[:at] + bytes([byte]) + page[at + 1 :]

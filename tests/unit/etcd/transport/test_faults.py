@@ -7,7 +7,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from etcdmaint import errors
-from etcdmaint.etcd.transport.faults import classify, fault, quotable
+from etcdmaint.etcd.transport.faults import classify, quotable, translate_rpc_error
 
 # Code and text as etcd 3.5, 3.6 and 3.7 send them, and gRPC's own.
 KNOWN = [
@@ -115,7 +115,7 @@ def test_no_answer_to_a_call_that_was_sent_is_ever_read_as_nothing_was_carried_o
 
 def test_the_words_of_a_peer_that_is_not_known_to_be_etcd_are_not_repeated() -> None:
     """Whoever points us at a web server does not get to read its pages in a condition."""
-    told = fault(
+    told = translate_rpc_error(
         "INTERNAL",
         "secret page",
         method="Status",
@@ -135,7 +135,7 @@ def test_the_words_of_a_known_member_are_made_safe_to_print_and_short() -> None:
 
 
 def test_a_timeout_says_how_long_it_was_waited() -> None:
-    told = fault(
+    told = translate_rpc_error(
         "DEADLINE_EXCEEDED",
         "Deadline Exceeded",
         method="Status",

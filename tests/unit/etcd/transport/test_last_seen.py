@@ -10,7 +10,7 @@ from etcdmaint.api.vocabulary import ClusterKind
 from etcdmaint.errors import ClusterNotHealthy, MemberUnreachable
 from etcdmaint.etcd.endpoint import AddressMap, Endpoint
 from etcdmaint.etcd.known_cluster import KnownCluster
-from etcdmaint.etcd.transport.last_seen import LastSeen, addresses_of
+from etcdmaint.etcd.transport.last_seen import LastSeenMembers, addresses_of
 from etcdmaint.etcd.types import Member, MemberList
 from etcdmaint.handlers.clusters.connection import wanted_status
 from etcdmaint.health.measurement import unreachable
@@ -51,17 +51,17 @@ OURS = answer(7, 2, b=2, c=3)
     ],
 )
 def test_another_etcd_is_accepted_only_in_place_of_the_one_last_seen(at, outdated, accepted):
-    seen = LastSeen((Endpoint("a"),))
+    seen = LastSeenMembers((Endpoint("a"),))
     seen.load(7, addresses_of(OURS.members), outdated=outdated)
     answers = {Mock(endpoint=Endpoint(host)): each for host, each in at.items()}
     if accepted:
-        seen.judge(answers)
+        seen.check_same_cluster(answers)
     else:
         with pytest.raises(
             ClusterNotHealthy, match=r"http://a:2379 leads to .* Neither is changed"
         ):
-            seen.judge(answers)
-    assert seen.conflict is not accepted
+            seen.check_same_cluster(answers)
+    assert seen.has_conflict is not accepted
 
 
 @pytest.mark.parametrize(
@@ -73,29 +73,29 @@ def test_another_etcd_is_accepted_only_in_place_of_the_one_last_seen(at, outdate
     ],
 )
 def test_after_both_have_run_only_a_name_that_has_moved_is_followed(new, vacant, followed):
-    seen = LastSeen((Endpoint("a"),), 7, addresses_of(OURS.members))
+    seen = LastSeenMembers((Endpoint("a"),), 7, addresses_of(OURS.members))
     alone = {Mock(endpoint=Endpoint("a")): new}
     with pytest.raises(ClusterNotHealthy):
-        seen.judge(alone | {Mock(endpoint=Endpoint("b")): OURS}, vacant_seeds=vacant)
+        seen.check_same_cluster(alone | {Mock(endpoint=Endpoint("b")): OURS}, vacant_seeds=vacant)
     if followed:
-        seen.judge(alone, vacant_seeds=vacant)
+        seen.check_same_cluster(alone, vacant_seeds=vacant)
     else:
         with pytest.raises(ClusterNotHealthy, match=r"Only the new one .* at .*http://z:2379\. "):
-            seen.judge(alone, vacant_seeds=vacant)
-    assert seen.conflict is not followed
+            seen.check_same_cluster(alone, vacant_seeds=vacant)
+    assert seen.has_conflict is not followed
 
 
 def test_a_person_can_accept_the_etcd_at_an_outdated_address_once_it_answers_alone():
-    seen = LastSeen((Endpoint("a"),))
+    seen = LastSeenMembers((Endpoint("a"),))
     seen.load(7, addresses_of(OURS.members), outdated=True)
     alone = {Mock(endpoint=Endpoint("a")): answer(8, 9, a=9)}
     known = KnownCluster(Mock(), "accept {id}")
     with pytest.raises(ClusterNotHealthy, match=f"accept {8:016x}$"):
-        seen.judge(alone, known)
+        seen.check_same_cluster(alone, known)
     known.accepted_id = 8
-    seen.judge(alone, known)
+    seen.check_same_cluster(alone, known)
     with pytest.raises(ClusterNotHealthy):
-        seen.judge(alone | {Mock(endpoint=Endpoint("b")): OURS}, known)
+        seen.check_same_cluster(alone | {Mock(endpoint=Endpoint("b")): OURS}, known)
 
 
 def connection(generation=1, endpoints=("a",), healthy="Healthy", **status):
@@ -135,7 +135,7 @@ async def last_seen(clusters, obj):
 )
 async def test_a_new_process_remembers_the_members_until_the_endpoints_change(obj, remembered):
     seen = await last_seen(Clusters(FakeApi(), AddressMap()), obj)
-    assert (seen.members, seen.outdated) == (
+    assert (seen.members, seen.outdated_seeds) == (
         ({(2, Endpoint("b"))}, {Endpoint("a")}) if remembered else (set(), set())
     )
     status = wanted_status(obj, unreachable(MemberUnreachable("away")), START, force=False)
@@ -160,6 +160,6 @@ def test_an_address_that_another_etcd_has_taken_is_not_remembered_as_a_members()
 async def test_what_this_process_has_seen_goes_before_a_status_that_cannot_be_written():
     clusters = Clusters(FakeApi(), AddressMap())
     first = await memory_of(clusters, connection(observedEndpoints=["a"]))
-    first.last_seen.note(7, members(c=3))
+    first.last_seen.remember_members(7, members(c=3))
     assert (await last_seen(clusters, connection(observedEndpoints=["a"]))).urls == {Endpoint("c")}
     assert not (await last_seen(clusters, connection(2, ["z"], observedEndpoints=["a"]))).urls

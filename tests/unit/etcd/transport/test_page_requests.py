@@ -170,7 +170,7 @@ async def pages():
 
 async def counts(at, pages, times, timeout=60):
     return [
-        (await read_metrics(at, Access(), timeout=timeout, kept_pages=pages)).defrag_count
+        (await read_metrics(at, Access(), timeout=timeout, kept_connections=pages)).defrag_count
         for _ in range(times)
     ]
 
@@ -185,7 +185,7 @@ async def test_a_client_keeps_the_second_connection_until_it_is_closed(server):
     assert server.asked == [0, 1, 1, 1]
     assert server.heads[0].startswith(b"GET /metrics HTTP/1.1\r\n")
     assert b"\r\nAccept-Encoding: gzip\r\n" in server.heads[0]
-    assert shared.memory.readable_pages == {1: server.at}
+    assert shared.memory.metrics_endpoints == {1: server.at}
 
 
 async def test_without_a_client_no_connection_is_kept(server):
@@ -323,7 +323,7 @@ def test_a_member_that_hangs_is_a_timeout_and_its_page_stays_readable(network):
         network.dead, began = {1, 2, 3}, now()
         assert await finder.read(1, [AT], 2) is None
         assert now() - began == pytest.approx(2.5)
-        assert 1 in access.memory.readable_pages
+        assert 1 in access.memory.metrics_endpoints
         with pytest.raises(RPCTimeout, match="within 2 s"):
             await counts(AT, pages, 1, timeout=2)
         assert now() - began == pytest.approx(4.5)

@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 
 from etcdmaint.errors import AuthenticationFailed, MemberUnreachable, RPCTimeout
-from etcdmaint.etcd.transport.calls import Session
+from etcdmaint.etcd.transport.calls import LoginSession
 
 
 class Etcd:
@@ -33,7 +33,7 @@ def soon() -> float:
 async def test_fifty_calls_at_once_log_in_once_and_once_more_when_the_token_expires() -> None:
     """Single flight, also of the refresh."""
     etcd = Etcd()
-    session = Session(etcd)
+    session = LoginSession(etcd)
     first = await asyncio.gather(*(session.token(soon()) for _ in range(50)))
     session.current = ""
     second = await asyncio.gather(*(session.token(soon()) for _ in range(50)))
@@ -45,7 +45,7 @@ async def test_fifty_calls_at_once_log_in_once_and_once_more_when_the_token_expi
 async def test_a_wrong_password_is_tried_once_for_all_who_wait_and_again_by_the_next() -> None:
     etcd = Etcd()
     etcd.failures = [AuthenticationFailed("no")]
-    session = Session(etcd)
+    session = LoginSession(etcd)
     results = await asyncio.gather(
         *(session.token(soon()) for _ in range(50)), return_exceptions=True
     )
@@ -57,7 +57,7 @@ async def test_a_wrong_password_is_tried_once_for_all_who_wait_and_again_by_the_
 async def test_a_log_in_that_met_no_connection_is_tried_by_the_next_in_line() -> None:
     etcd = Etcd()
     etcd.failures = [MemberUnreachable("away")]
-    session = Session(etcd)
+    session = LoginSession(etcd)
     results = await asyncio.gather(
         *(session.token(soon()) for _ in range(3)), return_exceptions=True
     )
@@ -67,7 +67,7 @@ async def test_a_log_in_that_met_no_connection_is_tried_by_the_next_in_line() ->
 async def test_a_log_in_that_hangs_ends_with_each_callers_deadline() -> None:
     etcd = Etcd()
     etcd.hangs = True
-    session = Session(etcd)
+    session = LoginSession(etcd)
     loop = asyncio.get_running_loop()
     results = await asyncio.gather(
         *(session.token(loop.time() + 0.01) for _ in range(2)), return_exceptions=True
@@ -79,7 +79,7 @@ async def test_who_is_cancelled_in_a_log_in_leaves_it_to_the_next_in_line() -> N
     """Single flight, whoever goes away in mid-flight."""
     etcd = Etcd()
     etcd.hangs = True
-    session = Session(etcd)
+    session = LoginSession(etcd)
     first = asyncio.ensure_future(session.token(soon()))
     second = asyncio.ensure_future(session.token(soon()))
     await asyncio.sleep(0)

@@ -172,7 +172,7 @@ async def test_a_frame_that_kubernetes_skips_is_reported_until_it_is_gone(world,
     async def read_key(*_):
         return None, SimpleNamespace(kvs=left)
 
-    monkeypatch.setattr("etcdmaint.handlers.compression.migration.ask_any", read_key)
+    monkeypatch.setattr("etcdmaint.handlers.compression.migration.ask_any_voter", read_key)
     await world.begin(secrets)
     await world.finish("secrets")
     # A scan would find nothing now: only the one key is read again.

@@ -54,7 +54,7 @@ async def test_a_waiting_run_heeds_the_connection_until_etcd_clusters_are_instal
     paused = {"name": "etcd", "annotations": {"etcdmaint.io/paused": "true"}}
     api.put(ETCD_CONNECTIONS, asked(metadata=paused, spec={"endpoints": ["10.0.0.1"]}))
     run = await waiting_run(api, "EtcdConnection")
-    assert "EtcdConnection" in (await run.look()).paused
+    assert "EtcdConnection" in (await run.look()).pause_message
     authority = authority_of(api, api.clock, resolver=run.deps.resolver)
     assert not authority.yields(asked("EtcdCluster"), "manager")
     discovering(api, SERVED["EtcdCluster"])

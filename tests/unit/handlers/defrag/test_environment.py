@@ -74,9 +74,9 @@ async def test_a_right_that_is_missing_is_told_in_a_sentence(
 async def test_the_stop_button_on_the_run_itself_is_read_at_each_look(api: Api) -> None:
     obj = asked()
     around = environment(api, obj)
-    assert (await around.look()).paused is None
+    assert (await around.look()).pause_message is None
     obj["metadata"]["annotations"] = {"etcdmaint.io/paused": "true"}
-    told = (await around.look()).paused
+    told = (await around.look()).pause_message
     assert told is not None
     assert "this EtcdDefrag" in told
 

@@ -12,7 +12,7 @@ from etcdmaint.api.defrag import ETCD_DEFRAGS
 from etcdmaint.api.vocabulary import RunPhase
 from etcdmaint.defrag.record import RunState
 from etcdmaint.defrag.rule import Rule
-from etcdmaint.etcd.target import Controllers
+from etcdmaint.etcd.target import ControllerDeadline
 from etcdmaint.handlers.runtime.run_status import read_state
 from etcdmaint.health.control_plane.probes import Probe, Probes
 from etcdmaint.health.leadership.lease_sample import LeaseSampler
@@ -40,11 +40,11 @@ def status_text(run, *, probes=None, target=None, **request):
     async def sweep():
         api = Api()
         api.put(ETCD_CONNECTIONS, asked(metadata={"name": "etcd"}, spec={"endpoints": ["etcd"]}))
-        fields = (await environment(api, run).look()).fields
+        fields = (await environment(api, run).look()).setting_names
         world = World([1.0, 1.0, 1.0])
         world.resize(1000 * MIB, 400 * MIB)
         process = Process(world, "1", liveness=probes or Probes())
-        process.target = replace(process.target, fields=fields, **(target or {}))
+        process.target = replace(process.target, setting_names=fields, **(target or {}))
         return (await process.sweep(**request).run()).state
 
     state = timeless(sweep())
@@ -57,7 +57,7 @@ def test_the_time_limit_is_set_in_the_connection(run):
     text = status_text(run, target={"max_turn": 1.0})
     assert "spec.maxTurn of the EtcdConnection allows 1s" in text
     assert "give spec.maxTurn of the EtcdConnection another value" in text
-    text = status_text(run, target={"controllers": Controllers(2, enforce=True)})
+    text = status_text(run, target={"controllers": ControllerDeadline(2, enforce=True)})
     assert "spec.controlPlane.renewDeadline of the EtcdConnection allows 2s" in text
 
 

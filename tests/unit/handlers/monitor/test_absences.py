@@ -13,8 +13,8 @@ from etcdmaint.errors import (
     RPCTimeout,
     TLSFailed,
 )
-from etcdmaint.etcd.discovery import why_no_list
-from etcdmaint.etcd.reachability import Unreachable
+from etcdmaint.etcd.discovery import no_member_list_error
+from etcdmaint.etcd.reachability import UnreachableReason
 from etcdmaint.handlers.clusters.connection import wanted_status
 from etcdmaint.handlers.monitor.absences import AbsenceLog
 from etcdmaint.health.measurement import unreachable
@@ -104,7 +104,7 @@ def test_a_member_is_not_lost_while_it_defragments_unless_it_stops():
     assert Night(in_turn=[2]).see(BLOCKED, WELL) == []
     assert Night(in_turn=[3]).see(BLOCKED) == ["MemberLost"]
     assert Night(in_turn=[2]).see(DOWN) == ["MemberLost"]
-    no_list = unreachable(why_no_list([RPCTimeout("late"), RPCTimeout("late")]))
+    no_list = unreachable(no_member_list_error([RPCTimeout("late"), RPCTimeout("late")]))
     assert Night(in_turn=[1, 2, 3]).see(WELL, no_list) == []
 
 
@@ -114,8 +114,8 @@ def test_a_member_is_not_lost_while_it_defragments_unless_it_stops():
         (MemberUnreachable("refused"), 3),
         (TLSFailed("it closes the connection"), 3),
         (
-            why_no_list(
-                [TLSFailed("expired", unreachable_reason=Unreachable.CLIENT_CERTIFICATE)] * 3
+            no_member_list_error(
+                [TLSFailed("expired", unreachable_reason=UnreachableReason.CLIENT_CERTIFICATE)] * 3
             ),
             0,
         ),

@@ -7,7 +7,7 @@ import pytest
 
 from etcdmaint.api.vocabulary import SizeSource
 from etcdmaint.errors import MemberUnreachable
-from etcdmaint.etcd.host import Host, Size
+from etcdmaint.etcd.host import Host, HostCapacity
 from etcdmaint.handlers.clusters.connection import wanted_status
 from etcdmaint.handlers.monitor.etcd_monitor import ConnectionIntervals, EtcdMonitor
 from etcdmaint.health.measurement import unreachable
@@ -24,7 +24,7 @@ GIB = 1 << 30
 
 def measured(memory=2 * GIB, at=NOW):
     found = look()
-    host = Host(memory=Size(memory, SizeSource.MEASURED, at), snapshot_count=10000)
+    host = Host(memory=HostCapacity(memory, SizeSource.MEASURED, at), snapshot_count=10000)
     return replace(found, hosts={found.members[0].member_id: host})
 
 

@@ -2,7 +2,7 @@
 
 import tracemalloc
 
-from etcdmaint.etcd.metrics import Durations, MemberMetrics
+from etcdmaint.etcd.metrics import DurationHistogram, MemberMetrics
 from etcdmaint.handlers.monitor.scrape_history import ScrapeHistory
 from etcdmaint.health.survey import Scrape
 
@@ -10,11 +10,11 @@ from etcdmaint.health.survey import Scrape
 def scrape(at):
     def histogram(count):
         buckets = tuple((2**power / 1000, count + power) for power in range(14))
-        return Durations(count + 14, 1.5, buckets)
+        return DurationHistogram(count + 14, 1.5, buckets)
 
     def member(count):
         return MemberMetrics(
-            quota=count, wal_fsync=histogram(count), round_trips={9: histogram(2 * count)}
+            quota=count, wal_fsync=histogram(count), round_trips_by_peer={9: histogram(2 * count)}
         )
 
     return Scrape(at, {member_id: member(1000 * member_id + at) for member_id in (1, 2, 3)})

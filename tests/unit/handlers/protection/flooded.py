@@ -347,5 +347,5 @@ class World:
 
 
 async def first_answer(cluster, question):
-    """Stands in for `ask_any`."""
+    """Stands in for `ask_any_voter`."""
     return cluster, await question(cluster)

@@ -21,7 +21,7 @@ SAMPLE = [*range(12), 272, 629]
 
 @pytest.fixture(autouse=True)
 def one_member(monkeypatch):
-    monkeypatch.setattr(value_sizes, "ask_any", first_answer)
+    monkeypatch.setattr(value_sizes, "ask_any_voter", first_answer)
 
 
 @pytest.mark.parametrize("seed", [*SAMPLE, *soak(*sorted({*range(1000)} - {*SAMPLE}))])

@@ -39,7 +39,7 @@ async def test_protection_reads_its_object_first_and_needs_no_answer(change, mon
     early = prevention.Prevention(it.protector._deps, sampler, it.protector._fuse)
     early.compactor = Mock(hold_round=AsyncMock(return_value=False))
     await early._run(Mock(members=()), it.etcd.target, 5, 0)
-    rescues = not (await it.protector._deps.environment.look()).paused
+    rescues = not (await it.protector._deps.environment.look()).pause_message
     goes_on = change == "nothing" or change.startswith("API")
     assert (early.compactor.hold_round.called, rescues) == (goes_on, goes_on)
 

@@ -34,15 +34,15 @@ def diagnosis_of(surveyed):
 
 
 LEAK = {"resident_bytes": 400 * MIB, "watchers": 40_000, "watch_streams": 4000}
-LISTS = {"resident_bytes": 1500 * MIB, "sent_bytes": 116 * MIB, "requests": {"Range": 15}}
+LISTS = {"resident_bytes": 1500 * MIB, "sent_bytes": 116 * MIB, "requests_by_method": {"Range": 15}}
 LAGGING = {"slow_watchers": 1, "pending_events": 5000}
 # Invented figures of a large cluster, which has much of every load and no symptom.
 LARGE = loaded(
-    of_member={"file_bytes": 2048 * MIB, "keys": 500_000, "puts": 10**7, "put_bytes": 3 * 10**10},
+    of_member={"db_size": 2048 * MIB, "keys": 500_000, "puts": 10**7, "put_bytes": 3 * 10**10},
     resident_bytes=8000 * MIB, watchers=20_000, watch_streams=3000, sent_bytes=500 * MIB,
-    requests={"Range": 9000, "Txn": 9000}, slow_requests=200, events=90_000,
+    requests_by_method={"Range": 9000, "Txn": 9000}, slow_requests=200, events=90_000,
 )  # fmt: skip
-RESTLESS = {"leader_changes": 5, "process_start": NOW - 60}
+RESTLESS = {"leader_changes": 5, "process_start_unix_time": NOW - 60}
 NIGHTLY = {"leader_changes": 200, "leader_transfers": 199, "defrag_count": 199}
 DIFFER = Comparison((Difference("MembersDiffer", "m2 differs", (2,)),))
 LONG_HISTORY = {"header": Header(1, 2, revision=50_000)}
@@ -63,7 +63,10 @@ def on_34(**changes):
 def restarted(watched=None, **changes):
     """A long history that was compacted once, before all members started ten minutes ago."""
     seen = survey(LONG_HISTORY, **changes)
-    pages = {n: replace(each, process_start=NOW - 600) for n, each in seen.latest.members.items()}
+    pages = {
+        n: replace(each, process_start_unix_time=NOW - 600)
+        for n, each in seen.latest.members.items()
+    }
     return replace(seen, latest=Scrape(NOW, pages), compacted=watched)
 
 
@@ -80,7 +83,7 @@ TABLE = [
     ("Leader", "urgent", survey({"leader": 0})),
     ("RaftLag", "urgent", survey({"raft_index": 5000})),
     ("RaftLag", "urgent", survey(before={"proposals_applied": 1003})),
-    ("Proposals", "failed", survey(proposals_failed=30, process_start=NOW - 60)),
+    ("Proposals", "failed", survey(proposals_failed=30, process_start_unix_time=NOW - 60)),
     ("Space", "urgent", survey({"db_size": 1700 * MIB})),
     ("Space", "not checked", survey({"db_size_quota": 0})),
     ("Space", "passed", survey({"db_size_quota": 0}, quota=2048 * MIB)),
@@ -93,12 +96,16 @@ TABLE = [
     ("WalFsync", "urgent", survey(before={}, wal_fsync=took(*FAST, *SLOW[:6]))),
     ("WalFsync", "failed", survey(**WAS_SLOW)),
     ("WalFsync", "passed", survey(**WAS_SLOW, seconds=900)),
-    ("WalFsync", "urgent", survey(before={}, wal_fsync=took(*SLOW), process_start=NOW - 3)),
+    (
+        "WalFsync",
+        "urgent",
+        survey(before={}, wal_fsync=took(*SLOW), process_start_unix_time=NOW - 3),
+    ),
     ("BackendCommit", "urgent", survey(backend_commit=took(*SLOW))),
     ("PeerLatency", "urgent", survey(peer_round_trip=took(*SLOW))),
-    ("LeaderChanges", "urgent", survey(leader_changes=5, process_start=NOW - 60)),
-    ("LeaderChanges", "passed", survey(leader_changes=4, process_start=NOW - 60)),
-    ("LeaderChanges", "passed", survey(leader_changes=30, process_start=NOW - 30 * DAY)),
+    ("LeaderChanges", "urgent", survey(leader_changes=5, process_start_unix_time=NOW - 60)),
+    ("LeaderChanges", "passed", survey(leader_changes=4, process_start_unix_time=NOW - 60)),
+    ("LeaderChanges", "passed", survey(leader_changes=30, process_start_unix_time=NOW - 30 * DAY)),
     ("LeaderChanges", "urgent", survey(before={}, seconds=900, leader_changes=5)),
     ("LeaderChanges", "not checked", replace(survey(), latest=Scrape())),
     ("Proposals", "urgent", survey(before={}, proposals_failed=30)),
@@ -113,10 +120,14 @@ TABLE = [
     ("ReadLatency", "urgent", timed(3, 2, 150, 200, 900, 2000, 400)),
     ("ReadLatency", "passed", timed(2, 2, 2, 2000, 1500)),
     ("ReadLatency", "passed", timed(*[160] * 10, round_trip=90)),
-    ("SlowRequests", "urgent", loaded(slow_requests=30, requests={"Range": 40})),
-    ("SlowRequests", "passed", loaded(slow_requests=9, requests={"Range": 9})),
-    ("SlowRequests", "passed", loaded(slow_requests=30, requests={"Range": 1000})),
-    ("SlowRequests", "failed", loaded(seconds=900, slow_requests=30, requests={"Range": 1000})),
+    ("SlowRequests", "urgent", loaded(slow_requests=30, requests_by_method={"Range": 40})),
+    ("SlowRequests", "passed", loaded(slow_requests=9, requests_by_method={"Range": 9})),
+    ("SlowRequests", "passed", loaded(slow_requests=30, requests_by_method={"Range": 1000})),
+    (
+        "SlowRequests",
+        "failed",
+        loaded(seconds=900, slow_requests=30, requests_by_method={"Range": 1000}),
+    ),
     ("SlowRequests", "passed", loaded(of_member={"defrag_count": 1}, slow_requests=30)),
     ("Memory", "urgent", loaded(**LEAK)),
     ("Memory", "failed", loaded(LEAK, 900, **LEAK)),
@@ -134,15 +145,19 @@ TABLE = [
     ("SameQuota", "urgent", survey({"db_size_quota": -1})),
     ("SameRelease", "failed", survey({"version": "3.7.2"})),
     ("SameRelease", "urgent", survey({"version": "3.6.9"})),
-    ("LeaderChanges", "failed", survey(leader_changes=2000, process_start=NOW - 30 * DAY)),
+    (
+        "LeaderChanges",
+        "failed",
+        survey(leader_changes=2000, process_start_unix_time=NOW - 30 * DAY),
+    ),
     ("KnownDefects", "urgent", survey({"version": "3.4.21"})),
     ("KnownDefects", "failed", survey({"version": "3.4.22"})),
     ("KnownDefects", "urgent", survey({"version": "3.5.1"})),
     ("Compaction", "urgent", survey(LONG_HISTORY)),
     ("Compaction", "urgent", replace(survey(LONG_HISTORY), compacted_revision=0)),
-    ("Compaction", "passed", survey(LONG_HISTORY, last_compaction=NOW - 3650)),
+    ("Compaction", "passed", survey(LONG_HISTORY, last_compaction_unix_time=NOW - 3650)),
     ("Compaction", "not checked", restarted()),
-    ("Compaction", "passed", restarted(last_compaction=NOW - 60)),
+    ("Compaction", "passed", restarted(last_compaction_unix_time=NOW - 60)),
     ("Compaction", "passed", restarted(before={"compacted_revision": 20})),
     ("Compaction", "passed", restarted(compacted_revision=45_000)),
     ("Compaction", "not checked", restarted(watched=WATCHED)),
@@ -189,12 +204,25 @@ BIG_WRITES = {"puts": 5000, "put_bytes": 500 * MIB}
         (loaded(**LISTS), "sent 116Mi for 15 range requests in the last 5s", "in pages"),
         (loaded(resident_bytes=500 * MIB, open_files=9000), "9000 open connections", "ss -tn"),
         (loaded(of_member=BIG_WRITES, resident_bytes=900 * MIB), "raft log", "the last 5000"),
-        (loaded(**SLOWED, requests={"Authenticate": 90}), "90 logins", "keep their token"),
-        (loaded(**SLOWED, requests={"Txn": 6000}), "6000 requests (6000 Txn)", "limit its rate"),
+        (
+            loaded(**SLOWED, requests_by_method={"Authenticate": 90}),
+            "90 logins",
+            "keep their token",
+        ),
+        (
+            loaded(**SLOWED, requests_by_method={"Txn": 6000}),
+            "6000 requests (6000 Txn)",
+            "limit its rate",
+        ),
         (loaded(**SLOWED, events=900_000), "900000 events", "grpc-proxy"),
         (loaded(**SLOWED, deletions=90_000), "90000 deletions", "limit its rate"),
         (
-            loaded(**SLOWED, leases_revoked=2, deletions=90_000, applying={"LeaseRevoke": 3}),
+            loaded(
+                **SLOWED,
+                leases_revoked=2,
+                deletions=90_000,
+                apply_seconds_by_operation={"LeaseRevoke": 3},
+            ),
             "2 leases ended, among 90000 deletions",
             "all keys of a lease",
         ),
@@ -212,14 +240,16 @@ def test_a_symptom_comes_with_the_load_that_could_cause_it(surveyed, cause, advi
 @pytest.mark.parametrize("started", [0, 1])
 def test_a_backup_is_not_taken_for_a_client_that_lists(started):
     """etcd counts the bytes of a snapshot with those of its other answers."""
-    surveyed = loaded(**SLOWED, sent_bytes=30 * MIB, requests={"Range": 10, "Snapshot": started})
+    surveyed = loaded(
+        **SLOWED, sent_bytes=30 * MIB, requests_by_method={"Range": 10, "Snapshot": started}
+    )
     streaming = replace(surveyed.earlier.members[2], snapshot_streams=1 - started)
     (finding,) = diagnosis_of(replace(surveyed, earlier=Scrape(NOW - 5, {2: streaming}))).findings
     assert "large reads" not in finding.cause
 
 
 def test_the_raft_index_is_no_count_of_requests_since_the_start():
-    load = LoadMetrics(slow_requests=50, requests={"Range": 100})
+    load = LoadMetrics(slow_requests=50, requests_by_method={"Range": 100})
     surveyed = survey(load=load, puts=20, proposals_applied=90_000_000)
     (check,) = (each for each in run_checks(surveyed) if each.name == "SlowRequests")
     assert "50 of 120 requests since its start" in check.message

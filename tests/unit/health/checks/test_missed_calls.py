@@ -17,7 +17,7 @@ from etcdmaint.health.leadership.lease_sample import LeaseSampler
 from tests.unit.health.observations import MIB, observation
 from tests.unit.health.surveys import NOW, loaded, survey
 
-MISSES = {"misses_calls": True}
+MISSES = {"undercounts_grpc_calls": True}
 
 
 def m2(surveyed):
@@ -26,7 +26,9 @@ def m2(surveyed):
 
 @pytest.mark.parametrize(("ranges", "large"), [(9000, False), (20, True)])
 def test_the_bytes_of_all_clients_are_not_divided_by_the_requests_of_some(ranges, large):
-    surveyed = loaded(of_member=MISSES, sent_bytes=116 * MIB, requests={"Range": 15}, ranges=ranges)
+    surveyed = loaded(
+        of_member=MISSES, sent_bytes=116 * MIB, requests_by_method={"Range": 15}, ranges=ranges
+    )
     told = [each.text for each in loads_of(m2(surveyed)) if each.kind is LoadKind.READS]
     words = "large reads or a backup: it sent 116Mi for at most 20 range requests in the last 5s"
     assert told == [words] * large
@@ -34,7 +36,7 @@ def test_the_bytes_of_all_clients_are_not_divided_by_the_requests_of_some(ranges
 
 def test_counts_of_calls_are_named_as_bounds():
     text = overview(
-        m2(loaded({"ranges": 100}, of_member=MISSES, requests={"Txn": 7}, ranges=130))
+        m2(loaded({"ranges": 100}, of_member=MISSES, requests_by_method={"Txn": 7}, ranges=130))
     ).text
     assert text.startswith("at least 7 requests (7 Txn)")
     assert "at most 130 range requests since its start" in text
@@ -49,8 +51,8 @@ def test_slow_requests_are_a_share_of_the_reads_of_all_clients(ranges, fails):
 @pytest.mark.parametrize("before", [None, {}])
 @pytest.mark.parametrize("misses", [False, True])
 def test_defragmentations_explain_no_change_of_leader_without_a_counted_transfer(before, misses):
-    started = {"process_start": NOW - 60} if before is None else {}
-    page = {"misses_calls": misses, "leader_changes": 5, "defrag_count": 4}
+    started = {"process_start_unix_time": NOW - 60} if before is None else {}
+    page = {"undercounts_grpc_calls": misses, "leader_changes": 5, "defrag_count": 4}
     check = leader_changes(survey(None, before, 900, **page, **started))
     assert (check.has_failed, "by a transfer" in check.message) == (True, False)
     assert ("may not count transfers" in check.message) is misses
@@ -65,7 +67,7 @@ def test_diagnose_does_not_rule_out_a_backup(page, snapshot):
 
 @pytest.mark.parametrize("misses", [False, True])
 async def test_a_leader_that_may_send_a_backup_is_not_taken_to_be_blocked_briefly(misses):
-    seen = observation(metrics={1: MemberMetrics(misses_calls=misses)})
+    seen = observation(metrics={1: MemberMetrics(undercounts_grpc_calls=misses)})
     assert bool(why_leadership_stays(LeaderTransfer.AUTO, seen, 0.1, no_backup=False)) is not misses
     leader, clock = Mock(lease_ids=AsyncMock(return_value=[])), Mock(monotonic=lambda: 0.0)
     leases = await LeaseSampler(clock, 5).sample(leader, seen, "/registry")
@@ -74,5 +76,5 @@ async def test_a_leader_that_may_send_a_backup_is_not_taken_to_be_blocked_briefl
 
 @pytest.mark.parametrize("misses", [False, True])
 def test_a_blocked_member_that_may_hide_a_backup_says_to_end_one(misses):
-    said = with_backup("m2 is being defragmented", MemberMetrics(misses_calls=misses))
+    said = with_backup("m2 is being defragmented", MemberMetrics(undercounts_grpc_calls=misses))
     assert ("If a backup of that member runs, end it" in said) is misses

@@ -9,7 +9,7 @@ from etcdmaint.defrag.members import transferee
 from etcdmaint.diagnosis.conclusions import findings_of
 from etcdmaint.diagnosis.measuring.counts import of_summary
 from etcdmaint.diagnosis.summary import summarize
-from etcdmaint.etcd.metrics import Durations, MemberMetrics, parse_metrics
+from etcdmaint.etcd.metrics import DurationHistogram, MemberMetrics, parse_metrics
 from etcdmaint.health.leadership.distance import distant_leader
 from tests.unit.health.observations import observation
 from tests.unit.health.surveys import SLOW, survey, timed, took
@@ -55,7 +55,7 @@ def test_a_distant_successor_is_passed_over(trips, failed, successor):
 
 def disk(times):
     buckets = tuple((2**n / 1000, sum(each <= 2**n for each in times)) for n in range(14))
-    return MemberMetrics(wal_fsync=Durations(len(times), sum(times) / 1000, buckets))
+    return MemberMetrics(wal_fsync=DurationHistogram(len(times), sum(times) / 1000, buckets))
 
 
 @pytest.mark.parametrize(

@@ -91,7 +91,7 @@ def test_one_measurement_says_nothing_of_other_members():
 
 @pytest.mark.parametrize(("held", "grows"), [(1000, True), (100, False)])
 def test_only_a_log_that_piles_up_is_expected_to_grow(held, grows):
-    metrics = MemberMetrics(log=RaftLog(90_000 * MIB, held * MIB))
+    metrics = MemberMetrics(raft_log=RaftLog(90_000 * MIB, held * MIB))
     disk = disk_of(volume(free=600, wal=max(held + 100, 366)), status(1, alike=True), metrics)
     assert (disk.free_after(0, 1200 * MIB) < 0) is grows
 
@@ -100,7 +100,7 @@ def test_only_a_log_that_piles_up_is_expected_to_grow(held, grows):
     ("held", "wal", "lacks"), [(0, 672, True), (320, 428, True), (100, 428, False)]
 )
 def test_segments_since_the_last_raft_snapshot_are_no_room(held, wal, lacks):
-    metrics = MemberMetrics(log=RaftLog(90_000 * MIB, held * MIB))
+    metrics = MemberMetrics(raft_log=RaftLog(90_000 * MIB, held * MIB))
     assert disk_of(volume(free=40, wal=wal), status(1, alike=True), metrics).lacks_segment is lacks
 
 
@@ -122,7 +122,7 @@ def test_space_fails_without_room_for_a_segment_of_the_log(target, fails):
 
 @pytest.mark.parametrize("urgent", [False, True])
 def test_a_bound_of_the_log_refuses_only_what_can_wait(urgent):
-    metrics = MemberMetrics(log=RaftLog(90_000 * MIB, at_most=4800 * MIB))
+    metrics = MemberMetrics(raft_log=RaftLog(90_000 * MIB, max_bytes_since_snapshot=4800 * MIB))
     sizes = MemberSizes(2048 * MIB, 900 * MIB, 2048 * MIB)
     why = why_copy_does_not_fit(volume(8192), status(1, alike=True), metrics, sizes, urgent=urgent)
     assert (why is None) is urgent

@@ -8,8 +8,8 @@ import pytest
 from etcdmaint.api.vocabulary import SizeSource
 from etcdmaint.defrag.copy_room import unknown_disks, why_copy_does_not_fit
 from etcdmaint.defrag.rule import MemberSizes
-from etcdmaint.etcd.host import Host, Size
-from etcdmaint.etcd.target import Controllers, Target
+from etcdmaint.etcd.host import Host, HostCapacity
+from etcdmaint.etcd.target import ControllerDeadline, Target
 from etcdmaint.health.room.disk import disk_of
 from etcdmaint.health.room.hosts import hosts_of, with_other_volume
 from tests.unit.health.observations import MIB, observation, status
@@ -23,7 +23,7 @@ FIRST = status(1, alike=True)
 
 
 def measured(mib):
-    return Size(mib * MIB, MEASURED, AT)
+    return HostCapacity(mib * MIB, MEASURED, AT)
 
 
 def target(*hosts, **fields):
@@ -123,7 +123,9 @@ ALONE = Host(memory=measured(1000))
         pytest.param(target(BESIDE).with_flags(memory_size=9000 * MIB), [9000] * 3, id="a flag"),
         pytest.param(target(ALONE).with_flags(memory_size=GIB), [None] * 3, id="a flag, alone"),
         pytest.param(target(memory_size=GIB), [None] * 3, id="no control plane"),
-        pytest.param(target(memory_size=GIB, controllers=Controllers()), [1024] * 3, id="stacked"),
+        pytest.param(
+            target(memory_size=GIB, controllers=ControllerDeadline()), [1024] * 3, id="stacked"
+        ),
     ],
 )
 def test_the_memory_that_is_shared_with_an_api_server(known, expected):

@@ -27,7 +27,7 @@ STATUS = MemberStatus(Header(1, 1), "3.5.21", 1, 1, 1, 1, 1, 1)
 )
 def test_what_a_member_reports_comes_before_what_is_stated(status, page, own, stated, quota):
     desired = DesiredMember(name="other", quota_bytes=9), DesiredMember(name="m1", quota_bytes=own)
-    stated = stated_quota(Target(seeds=(), quota_bytes=stated, desired=desired), 1, "m1")
+    stated = stated_quota(Target(seeds=(), quota_bytes=stated, desired_members=desired), 1, "m1")
     reported = replace(STATUS, db_size_quota=status), MemberMetrics(quota=page)
     assert quota_of(*reported, stated) == quota
 

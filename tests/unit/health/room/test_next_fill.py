@@ -6,11 +6,11 @@ import pytest
 
 from etcdmaint.api.vocabulary import SizeSource
 from etcdmaint.errors import RPCTimeout
-from etcdmaint.etcd.host import Host, KeptLog, Size
+from etcdmaint.etcd.host import Host, HostCapacity, MeasuredRaftLog
 from etcdmaint.etcd.local.disk import MeasuredDisk
 from etcdmaint.etcd.metrics import MemberMetrics
-from etcdmaint.etcd.raft_log import LogReading, RaftLog
-from etcdmaint.etcd.target import Controllers, Target
+from etcdmaint.etcd.raft_log import RaftLog, RaftLogCounters
+from etcdmaint.etcd.target import ControllerDeadline, Target
 from etcdmaint.health.room.next_fill import NextFill, Writer, overloads
 from tests.unit.health.observations import member, observation, status
 
@@ -21,7 +21,7 @@ NEW, OLD = "3.7.3", "3.5.21"
 
 
 def page(heap, log=0):
-    return MemberMetrics(heap_goal=heap, keys=1000, log=RaftLog(AMPLE, log, log))
+    return MemberMetrics(heap_goal_bytes=heap, keys=1000, raft_log=RaftLog(AMPLE, log, log))
 
 
 def lacks(
@@ -68,7 +68,7 @@ def test_neither_does_the_log_that_etcd_keeps_anyway(entry, found):
 
 @pytest.mark.parametrize(("volume", "found"), [(190, ["disk 1"]), (400, [])])
 def test_a_small_volume_must_have_room_for_that_log(volume, found):
-    young = MemberMetrics(log=RaftLog(60 * MIB, 60 * MIB, 60 * MIB))
+    young = MemberMetrics(raft_log=RaftLog(60 * MIB, 60 * MIB, 60 * MIB))
     fill = NextFill.after_rescue(16 * MIB, MIB)
     assert lacks(Writer(KB), [NEW], young, fill, 16 * MIB, volume_size=volume * MIB) == found
 
@@ -76,7 +76,7 @@ def test_a_small_volume_must_have_room_for_that_log(volume, found):
 @pytest.mark.parametrize(("logged", "found"), [(28, []), (56, ["disk 1"])])
 def test_a_fill_that_stays_within_the_open_segment_takes_no_room(logged, found):
     young = page(GIB, logged * MIB)
-    young = replace(young, log=replace(young.log, logged=logged * MIB))
+    young = replace(young, raft_log=replace(young.raft_log, bytes_since_start=logged * MIB))
     fill = NextFill.after_rescue(28 * MIB, MIB)
     assert lacks(Writer(MIB), [NEW], young, fill, 28 * MIB, volume_size=180 * MIB) == found
 
@@ -129,25 +129,37 @@ def test_a_measured_log_needs_no_metrics(wal, found):
 
 
 def measuring(log):
-    return lambda _: Host(memory=Size(AMPLE, SizeSource.MEASURED), measure_log=lambda: log)
+    return lambda _: Host(memory=HostCapacity(AMPLE, SizeSource.MEASURED), measure_log=lambda: log)
 
 
 @pytest.mark.parametrize(
     ("version", "log", "count", "found"),
     [
-        (OLD, KeptLog(3 * GIB), None, []),
-        (OLD, KeptLog(4 * GIB), None, ["memory 1"]),
+        (OLD, MeasuredRaftLog(3 * GIB), None, []),
+        (OLD, MeasuredRaftLog(4 * GIB), None, ["memory 1"]),
         pytest.param(OLD, None, None, ["memory 1"], id="the log cannot be read"),
-        pytest.param(OLD, KeptLog(3 * GIB, GIB), 999, ["memory 1"], id="entries for followers"),
-        pytest.param(OLD, KeptLog(3 * GIB, 0, 1024), 999, ["memory 1"], id="purged ones"),
-        pytest.param(OLD, KeptLog(3 * GIB, GIB), None, [], id="an earlier process's snapshot"),
-        (NEW, KeptLog(GIB), None, []),
-        pytest.param(NEW, KeptLog(GIB, GIB), None, ["memory 1"], id="3.6 forces snapshots"),
+        pytest.param(
+            OLD, MeasuredRaftLog(3 * GIB, GIB), 999, ["memory 1"], id="entries for followers"
+        ),
+        pytest.param(OLD, MeasuredRaftLog(3 * GIB, 0, 1024), 999, ["memory 1"], id="purged ones"),
+        pytest.param(
+            OLD, MeasuredRaftLog(3 * GIB, GIB), None, [], id="an earlier process's snapshot"
+        ),
+        (NEW, MeasuredRaftLog(GIB), None, []),
+        pytest.param(NEW, MeasuredRaftLog(GIB, GIB), None, ["memory 1"], id="3.6 forces snapshots"),
     ],
 )
-@pytest.mark.parametrize("overrides", [frozenset(), frozenset({"memory_size", "volume_size"})])
-def test_without_metrics_a_measured_log_bounds_the_heap(version, log, count, found, overrides):
-    sizes = {"memory_size": 15 * GIB, "snapshot_count": count, "overrides": overrides}
+@pytest.mark.parametrize(
+    "fields_set_by_flags", [frozenset(), frozenset({"memory_size", "volume_size"})]
+)
+def test_without_metrics_a_measured_log_bounds_the_heap(
+    version, log, count, found, fields_set_by_flags
+):
+    sizes = {
+        "memory_size": 15 * GIB,
+        "snapshot_count": count,
+        "fields_set_by_flags": fields_set_by_flags,
+    }
     assert lacks(Writer(MIB), [version], measure_host=measuring(log), **sizes) == found
 
 
@@ -166,7 +178,7 @@ def test_an_old_member_without_metrics_is_judged_by_the_log_after_its_snapshot(
     live = 123 * MIB
     target = {
         "memory_size": memory * MIB,
-        "measure_host": measuring(KeptLog(logged * MIB, for_followers=live)),
+        "measure_host": measuring(MeasuredRaftLog(logged * MIB, bytes_for_followers=live)),
         "measure_disk": lambda _: MeasuredDisk(AMPLE, 10 * 64_000_000),
     }
     fill = NextFill.after_rescue(quota, live)
@@ -182,7 +194,7 @@ def test_a_share_of_the_memory_that_holds_one_more_fill(version, heap, found):
 
 
 def test_each_member_is_judged_by_its_own_release_and_count():
-    memory = Size(8 * GIB, SizeSource.MEASURED)
+    memory = HostCapacity(8 * GIB, SizeSource.MEASURED)
     hosts = {n: Host(memory=memory) for n in (1, 2)} | {
         3: Host(memory=memory, snapshot_count=10_000)
     }
@@ -205,13 +217,16 @@ def test_a_known_size_comes_before_an_unknown_one():
 )
 def test_an_api_server_on_the_host_needs_memory_for_its_cache(rate, recent, shared, found):
     host = Host(
-        memory=Size(7 * GIB, SizeSource.MEASURED), memory_with_api_server=shared and shared * GIB
+        memory=HostCapacity(7 * GIB, SizeSource.MEASURED),
+        memory_with_api_server=shared and shared * GIB,
     )
     writer = Writer(100 * KB, rate * MIB, recent * MIB)
     assert lacks(writer, metrics=page(GIB), memory_size=None, hosts={1: host}) == found
 
 
-@pytest.mark.parametrize(("controllers", "found"), [(Controllers(), ["memory 1?"]), (None, [])])
+@pytest.mark.parametrize(
+    ("controllers", "found"), [(ControllerDeadline(), ["memory 1?"]), (None, [])]
+)
 def test_a_fast_writer_needs_the_size_of_a_control_plane_hosts_memory(controllers, found):
     assert lacks(Writer(KB, 17 * MIB), memory_size=None, controllers=controllers) == found
 
@@ -232,14 +247,18 @@ def test_without_any_history_a_small_heap_shows_that_the_entries_were_small(heap
 )
 def test_no_hold_comes_where_the_volume_is_full_before_the_quota(anyway, snapshots, found):
     log = RaftLog(800 * MIB, 800 * MIB, 800 * MIB)
-    metrics = MemberMetrics(log=log, log_reading=LogReading(log.logged, snapshots))
+    metrics = MemberMetrics(
+        raft_log=log, raft_log_counters=RaftLogCounters(log.bytes_since_start, snapshots)
+    )
     fill = NextFill(GIB, GIB, anyway=anyway)
     assert lacks(Writer(MIB), metrics=metrics, fill=fill, volume_size=3 * GIB) == found
 
 
 @pytest.mark.parametrize(("shared", "found"), [(8, []), (7, ["memory 1"])])
 def test_a_long_log_must_fit_beside_a_cache_that_nospace_lets_in_too(shared, found):
-    host = Host(memory=Size(shared * GIB, SizeSource.MEASURED), memory_with_api_server=shared * GIB)
+    host = Host(
+        memory=HostCapacity(shared * GIB, SizeSource.MEASURED), memory_with_api_server=shared * GIB
+    )
     writer = Writer(MIB, 6 * MIB, 900 * MIB)
     assert lacks(writer, [OLD], page(3 * GIB), memory_size=None, hosts={1: host}) == found
 
@@ -249,7 +268,9 @@ def test_a_long_log_must_fit_beside_a_cache_that_nospace_lets_in_too(shared, fou
 )
 def test_a_member_that_does_not_answer_is_judged_by_its_host(memory, volume, found):
     def host(memory, volume):
-        memory, volume = (Size(each * GIB, SizeSource.MEASURED) for each in (memory, volume))
+        memory, volume = (
+            HostCapacity(each * GIB, SizeSource.MEASURED) for each in (memory, volume)
+        )
         return Host(memory=memory, volume=volume)
 
     scene = {"hosts": {1: host(64, 64), 2: host(memory, volume)}, "change": {2: RPCTimeout("busy")}}
@@ -258,9 +279,11 @@ def test_a_member_that_does_not_answer_is_judged_by_its_host(memory, volume, fou
 
 @pytest.mark.parametrize(("index", "found"), [(2500, []), (5_000_000, ["disk 1"])])
 def test_after_a_restart_the_log_may_be_twice_the_entries_in_the_heap(index, found):
-    reading = LogReading(2500 * MIB)
+    reading = RaftLogCounters(2500 * MIB)
     metrics = MemberMetrics(
-        heap_goal=5 * GIB, log=reading.log(5 * GIB, keys=0), log_reading=reading
+        heap_goal_bytes=5 * GIB,
+        raft_log=reading.estimate_log(5 * GIB, keys=0),
+        raft_log_counters=reading,
     )
     change = {1: status(1, version=NEW, db_size=QUOTA, raft_index=index)}
     assert lacks(Writer(MIB), metrics=metrics, change=change, volume_size=8 * GIB) == found

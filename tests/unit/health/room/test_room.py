@@ -64,11 +64,13 @@ def test_an_estimate_says_what_a_migration_will_find(values, written, number):
         pytest.param(RaftLog(10**11, 1000 * MB), 0, 17, id="piled up"),
         pytest.param(RaftLog(10**11, 1000 * MB), 200 * MB, 20, id="piled up, later"),
         pytest.param(RaftLog(10**11, 400 * MB), 2 * GIB, 10, id="a little, much later"),
-        pytest.param(RaftLog(10**11, at_most=1000 * MB), GIB, 6, id="only a bound"),
+        pytest.param(
+            RaftLog(10**11, max_bytes_since_snapshot=1000 * MB), GIB, 6, id="only a bound"
+        ),
     ],
 )
 def test_the_wal_holds_the_writes_since_the_last_raft_snapshot(log, more, segments):
-    assert room.wal_size(status(1), MemberMetrics(log=log), more) == segments * 64 * MB
+    assert room.wal_size(status(1), MemberMetrics(raft_log=log), more) == segments * 64 * MB
 
 
 def test_the_wal_counts_unless_the_volume_cannot_be_holding_it():

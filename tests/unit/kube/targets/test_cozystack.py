@@ -140,7 +140,7 @@ def test_members_bring_their_ids_and_quotas() -> None:
         "storage": {"size": "8Gi"},
     }
     reading = read_cluster(cluster(status__observed=observed), members, [])
-    desired = {each.name: each for each in reading.desired}
+    desired = {each.name: each for each in reading.desired_members}
     assert desired["c-a"].member_id == 0x1F
     assert desired["c-a"].quota_bytes == 3 * GIB
     assert desired["c-b"].quota_bytes is None
@@ -157,15 +157,15 @@ def test_members_of_another_cluster_or_another_owner_are_none_of_ours() -> None:
         member("c-z", 9, metadata__ownerReferences=[{"uid": "old", "controller": True}]),
     ]
     reading = read_cluster(cluster(), [*THREE, *strangers], [])
-    assert [each.name for each in reading.desired] == ["c-a", "c-b", "c-c"]
+    assert [each.name for each in reading.desired_members] == ["c-a", "c-b", "c-c"]
 
 
 def test_the_stop_button_is_said_with_the_name_of_who_was_stopped() -> None:
     paused = cluster(metadata__annotations={"etcdmaint.io/paused": "true"})
-    told = read_cluster(paused, THREE, []).paused
+    told = read_cluster(paused, THREE, []).pause_message
     assert told is not None
     assert "EtcdCluster c" in told
-    assert read_cluster(cluster(), THREE, []).paused is None
+    assert read_cluster(cluster(), THREE, []).pause_message is None
 
 
 def test_only_the_etcd_containers_restarts_count() -> None:

@@ -270,4 +270,4 @@ def test_an_annotation_states_the_memory_of_an_etcdcluster(stated, medium, memor
     )
     target = read_cluster(cluster, [objects.member("c-a", 7)], [])
     assert target.memory_size == memory
-    assert MEMORY_SIZE_ANNOTATION in target.fields.memory_size
+    assert MEMORY_SIZE_ANNOTATION in target.setting_names.memory_size

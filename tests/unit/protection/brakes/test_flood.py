@@ -225,7 +225,7 @@ def test_a_late_brake_needs_room_for_ten_minutes_of_the_other_writes(
     flood, day = FloodSize(100_000, 16_000, leases), 86_400
     others = (others_a_second or 0) * day
     written = {"puts": flood.objects + others, "put_bytes": flood.objects * 16_000 + others * 700}
-    metrics = others_a_second and MemberMetrics(process_start=1, **written)
+    metrics = others_a_second and MemberMetrics(process_start_unix_time=1, **written)
     assert lowest <= float(disarm_limit(flood, metrics, QUOTA, 1 + day)) <= highest
 
 
@@ -234,7 +234,9 @@ def test_a_late_brake_needs_room_for_ten_minutes_of_the_other_writes(
     [(None, 1000, 0.95), (1, 0, 0.95), (1, 30_000, 0.95), (1, 1, 0.99)],
 )
 def test_a_young_members_writes_are_not_taken_for_its_usual_ones(started, others, limit):
-    metrics = MemberMetrics(process_start=started, puts=10 + others, put_bytes=1000 * others)
+    metrics = MemberMetrics(
+        process_start_unix_time=started, puts=10 + others, put_bytes=1000 * others
+    )
     assert float(disarm_limit(FloodSize(10, 100, 0), metrics, QUOTA, 11)) == pytest.approx(
         limit, abs=0.002
     )

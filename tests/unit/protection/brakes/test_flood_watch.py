@@ -69,7 +69,7 @@ class Store:
 
 @pytest.fixture(autouse=True)
 def _one_member(monkeypatch):
-    monkeypatch.setattr(value_sizes, "ask_any", first_answer)
+    monkeypatch.setattr(value_sizes, "ask_any_voter", first_answer)
 
 
 def test_the_member_nearest_to_its_own_quota_counts():

@@ -44,7 +44,7 @@ def test_it_does_not_compact_where_only_the_rescue_is_allowed(scene):
 
 
 def test_a_paused_cluster_is_only_read(scene):
-    scene.target = replace(scene.target, paused="by an annotation")
+    scene.target = replace(scene.target, pause_message="by an annotation")
     assert grow(scene, replace(EARLY, rescue=True)) == "Paused"
     assert (scene.writes, scene.announced) == ([], None)
 
@@ -92,7 +92,9 @@ def test_metrics_that_could_miss_a_snapshot_make_a_smaller_step_and_no_wait(monk
         grow(scene)
         return scene.compactions[0]
 
-    assert first_step({}, tells=False) == first_step({"misses_calls": True}) < first_step({})
+    assert (
+        first_step({}, tells=False) == first_step({"undercounts_grpc_calls": True}) < first_step({})
+    )
 
 
 def first_step(monkeypatch, values, **target):
@@ -111,7 +113,7 @@ def test_a_step_must_fit_the_disks_during_a_backup_and_the_quota_if_none_is_know
     def step_on(*quotas):
         def measure(status):
             size = quotas[status.header.member_id - 1]
-            return size and MeasuredDisk(int(size * QUOTA) - status.db_size, wal=0)
+            return size and MeasuredDisk(int(size * QUOTA) - status.db_size, wal_bytes=0)
 
         return first_step(monkeypatch, values, measure_disk=measure, volume_size=None)
 

@@ -7,7 +7,7 @@ import pytest
 
 from etcdmaint.api.vocabulary import SizeSource
 from etcdmaint.defrag.rule import MemberSizes
-from etcdmaint.etcd.host import Host, Size
+from etcdmaint.etcd.host import Host, HostCapacity
 from etcdmaint.etcd.metrics import MemberMetrics
 from etcdmaint.etcd.types import KeyValue
 from etcdmaint.health.backups import BackupState
@@ -92,9 +92,9 @@ def test_without_metrics_pages_that_a_compaction_has_not_freed_count_as_held(lef
     ("page", "left", "holds"),
     [
         (MemberMetrics(snapshot_streams=0), 0.02, False),
-        (MemberMetrics(misses_calls=True), 0.005, False),
-        (MemberMetrics(misses_calls=True), 0.02, True),
-        (MemberMetrics(misses_calls=True, snapshot_streams=1), 0.0, True),
+        (MemberMetrics(undercounts_grpc_calls=True), 0.005, False),
+        (MemberMetrics(undercounts_grpc_calls=True), 0.02, True),
+        (MemberMetrics(undercounts_grpc_calls=True, snapshot_streams=1), 0.0, True),
     ],
 )
 async def test_pages_that_were_not_freed_count_only_where_metrics_leave_a_snapshot_unknown(
@@ -138,7 +138,10 @@ async def test_only_members_that_have_shown_a_page_size_the_steps(before, now, a
 def test_the_disk_of_a_member_that_does_not_answer_limits_the_copies():
     def beyond_quota(*volumes):
         members = tuple(Mock(id=n) for n in range(1, len(volumes) + 1))
-        hosts = {n: Host(volume=Size(v * QUOTA, SizeSource.POD)) for n, v in enumerate(volumes, 1)}
+        hosts = {
+            n: Host(volume=HostCapacity(v * QUOTA, SizeSource.POD))
+            for n, v in enumerate(volumes, 1)
+        }
         sampler = Mock(
             sizes={1: MemberSizes(QUOTA // 2, QUOTA // 2, QUOTA)},
             observation=Observation(members=members, statuses={1: status(7, QUOTA // 2)}),

@@ -9,7 +9,7 @@ import pytest
 from etcdmaint.compaction.election import Result, State, run_round
 from etcdmaint.errors import NoDiskSpace, RPCTimeout
 from etcdmaint.etcd.metrics import MemberMetrics
-from etcdmaint.etcd.target import Controllers
+from etcdmaint.etcd.target import ControllerDeadline
 from etcdmaint.health.room.fit import ValueSizes
 from etcdmaint.health.room.quota import HEADROOM_LIMIT
 from etcdmaint.protection.protector import Protection
@@ -98,7 +98,7 @@ def test_a_regular_round_counts_again_only_after_deletions(monkeypatch):
     [
         (PastWrites(MIB, 2000), None, True),
         (PastWrites(1000, 2_000_000), None, False),
-        (PastWrites(1000, 2_000_000), Controllers(), True),
+        (PastWrites(1000, 2_000_000), ControllerDeadline(), True),
         pytest.param(PastWrites(1000, 2000), None, True, id="heartbeats after a burst"),
     ],
 )

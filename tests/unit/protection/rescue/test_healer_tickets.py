@@ -72,7 +72,7 @@ def test_a_paused_rescue_gives_its_ticket_back_after_its_member(prepared):
     async def main():
         world = await prepared()
         process, healer = healer_of(world)
-        paused = replace(process.target, paused="an annotation pauses it")
+        paused = replace(process.target, pause_message="an annotation pauses it")
         process.on_turn = lambda _: setattr(process, "target", paused)
         assert (await heal(healer, client(process), FULL)).reason == "Paused"
         assert world.ticket_holder is None

@@ -184,7 +184,7 @@ async def test_without_a_sample_the_bytes_in_use_are_not_called_live_data(
 
 async def test_an_old_sample_does_not_stand_in_for_one_that_has_not_finished(monkeypatch):
     answers = [(Ranges(drawn_store(0)), None), RPCTimeout("busy")]
-    monkeypatch.setattr(value_sizes, "ask_any", AsyncMock(side_effect=answers))
+    monkeypatch.setattr(value_sizes, "ask_any_voter", AsyncMock(side_effect=answers))
     contents, sizes = Contents(clock := FakeClock(stepped=True)), MemberSizes(QUOTA, QUOTA, QUOTA)
     assert await contents.live_bytes(None, TARGET, sizes, 600)
     await clock.advance(3600)

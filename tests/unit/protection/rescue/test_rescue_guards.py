@@ -52,12 +52,12 @@ def restarting(member_id):
 
 
 OBSTACLES = {
-    "Paused": lambda scene: state(scene, paused="by an annotation"),
+    "Paused": lambda scene: state(scene, pause_message="by an annotation"),
     "PermissionDenied": lambda scene: setattr(scene, "root", False),
     "LiveDataTooLarge": lambda scene: setattr(scene, "live", QUOTA),
     "NoDiskSpace": lambda scene: state(scene, volume_size=QUOTA + MIB),
     "UnsafeEtcdVersion": lambda scene: setattr(scene.world.members[3], "version", "3.5.5"),
-    "RestartCountTooHigh": lambda scene: state(scene, desired=restarting(scene.last_full)),
+    "RestartCountTooHigh": lambda scene: state(scene, desired_members=restarting(scene.last_full)),
     "SnapshotInProgress": lambda scene: scene.turn_unhealthy(),
 }
 

@@ -263,7 +263,11 @@ class CutOff:
 
         async def connected(cluster, member_id, timeout):
             told = await metrics(cluster, member_id, timeout)
-            return replace(told, peers=told.peers | {3}) if told and self.runs else told
+            return (
+                replace(told, active_peer_ids=told.active_peer_ids | {3})
+                if told and self.runs
+                else told
+            )
 
         monkeypatch.setattr(PretendedClient, "txn", applied)
         monkeypatch.setattr(PretendedClient, "alarms", its_own)

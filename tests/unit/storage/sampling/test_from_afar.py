@@ -8,7 +8,7 @@ from etcdmaint.compression.resources import Keyspace
 from etcdmaint.diagnosis.measuring.examination import _link_to
 from etcdmaint.errors import ConnectionLost, RPCTimeout
 from etcdmaint.etcd.endpoint import Endpoint
-from etcdmaint.etcd.link import Link
+from etcdmaint.etcd.link import RequestPipeline
 from etcdmaint.storage.sampling.live_sample import sample_live
 from tests.unit.defrag.pretended import now, timeless
 from tests.unit.storage.stores import Ranges, platform_store
@@ -40,8 +40,12 @@ class Distant(Ranges):
         """Return the sample, its seconds, and what is allowed for ten seconds."""
 
         async def sample():
-            link, began = await Link.to(self), now()
-            return await sample_live(self, Keyspace(), link=link), now() - began, link.allow(10)
+            link, began = await RequestPipeline.for_member(self), now()
+            return (
+                await sample_live(self, Keyspace(), link=link),
+                now() - began,
+                link.time_limit_for(10),
+            )
 
         return timeless(sample())
 
@@ -72,7 +76,7 @@ def test_late_answers_of_a_starved_member_are_not_taken_for_the_way(
 ):
     member = Distant([], round_trip, work)
     member.endpoint = Endpoint(host, 2379, False)
-    assert timeless(_link_to(member)).round_trip == pytest.approx(expected)
+    assert timeless(_link_to(member)).round_trip_seconds == pytest.approx(expected)
 
 
 def test_helm_releases_are_not_listed_more_from_afar():
@@ -102,7 +106,7 @@ def test_an_error_ends_the_other_requests_and_is_raised_as_itself():
     async def main():
         began = now()
         with pytest.raises(ConnectionLost):
-            await Link(0.2).each(work, [60, 1, 60])
+            await RequestPipeline(0.2).map_concurrently(work, [60, 1, 60])
         assert (now() - began, len(asyncio.all_tasks())) == (pytest.approx(1), 1)
 
     timeless(main())
