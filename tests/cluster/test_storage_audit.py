@@ -15,7 +15,7 @@ from typing import Any
 
 import pytest
 
-from etcdmaint.compression.resources import INTERNAL
+from etcdmaint.compression.resources import INTERNAL_RESOURCES
 from etcdmaint.kube.auth.access import load_access
 from etcdmaint.rollout.servers.api_server import ApiServerClient, ListExpired
 from tests.controlplane import build
@@ -112,7 +112,7 @@ def test_02_a_clean_cluster_is_verified(stored: Stored, etcdmaint: CommandLine) 
         assert listed[kind.name] > COPIES
     internal = [name for name, number in listed.items() if number is None]
     assert "servicenodeportallocations" in internal
-    assert set(internal) <= {resource for _, resource in INTERNAL}
+    assert set(internal) <= {resource for _, resource in INTERNAL_RESOURCES}
     one = "--resource=configmaps"
     code, found, _ = run(etcdmaint, stored, "verify-downgrade", kubeconfig, one)
     assert (code, [row["resource"] for row in found["resources"]]) == (0, ["configmaps"])

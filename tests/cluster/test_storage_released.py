@@ -12,7 +12,7 @@ from pathlib import Path
 import pytest
 
 from etcdmaint.compression.resources import Keyspace
-from etcdmaint.compression.stored_value import FRAMED, examine
+from etcdmaint.compression.stored_value import FRAMED_CONTENTS, examine
 from etcdmaint.etcd.types import prefix_end
 from tests.bench.bench_compression_objects import Objects
 from tests.cluster.draft_policy import DRAFT
@@ -103,7 +103,9 @@ def test_from_an_estimate_to_encrypted_frames_and_back_to_a_release_without_them
         plane.api.request("PATCH", resource.path(name), {})
     plane.server.kill()
     compressed = forms(cluster)
-    assert all(compressed[resource.key(name)].content in FRAMED for resource, name in objects)
+    assert all(
+        compressed[resource.key(name)].content in FRAMED_CONTENTS for resource, name in objects
+    )
     for resource in RESOURCES:
         saved = sum(
             len(before[key]) - len(value)
@@ -127,7 +129,7 @@ def test_from_an_estimate_to_encrypted_frames_and_back_to_a_release_without_them
     said = etcdmaint(*rewrite, keys)
     assert said.code == 0, said.everything
     for key, form in forms(cluster).items():
-        assert form.content not in FRAMED
+        assert form.content not in FRAMED_CONTENTS
         assert form[1:] == compressed[key][1:]
 
     cluster.file.write_bytes(configuration(cluster.plugin, [1]))

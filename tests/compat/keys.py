@@ -22,7 +22,7 @@ from etcdmaint.api.brake import BrakeScope
 from etcdmaint.cli.console import CommandResult
 from etcdmaint.cli.defrag.outcome import DefragResult
 from etcdmaint.compression.frame import Algorithm
-from etcdmaint.compression.stored_value import Content, StoredValue
+from etcdmaint.compression.stored_value import StoredValue, ValueContent
 from etcdmaint.defrag.record import RunState
 from etcdmaint.diagnosis.planning.plan import PlannedStep
 from etcdmaint.etcd.types import AlarmKind, CompareTarget
@@ -35,7 +35,7 @@ OTHER_DATACLASSES = (BrakeScope, PlannedStep, RunState, StoredValue, Volume)
 # This result prints a RunState in place of its own field.
 WITHOUT_OWN_KEYS = (DefragResult,)
 # The enums whose members are written or read by name.
-ENUMS_BY_NAME = (AlarmKind, Algorithm, CompareTarget, Content)
+ENUMS_BY_NAME = (AlarmKind, Algorithm, CompareTarget, ValueContent)
 
 
 def modules():

@@ -14,10 +14,10 @@ from etcdmaint.compression.frame import MAX_PLAINTEXT_BYTES, decode, encode
 from etcdmaint.compression.gateway_policy import (
     GatewayPolicy,
     GatewayRecord,
-    framed,
+    gateway_transformers,
     policy_key,
     records_prefix,
-    transformers,
+    verified_frame,
 )
 from etcdmaint.compression.policy_file import REQUEST_HEADROOM_BYTES
 from etcdmaint.errors import LeaseNotFound, PermissionDenied, RPCTimeout
@@ -411,11 +411,11 @@ async def test_no_value_is_compressed_that_etcd_would_not_take_uncompressed(
         async with await connect(etcd) as cluster:
             await publisher.publish(cluster, "configmaps")
         policy = GatewayPolicy.parse(publisher.stored(etcd) or b"")
-        key, value = f"{publisher.prefix}/configmaps/a/b".encode(), b"x" * policy.largest_value
-        transformer = transformers(policy.policy, publisher.prefix.encode()).for_key(key)
-        assert framed(transformer, value + b"x", key) is None
-        etcd.leader().gateway.put(key, decode(framed(transformer, value, key)))
-        return policy.largest_value
+        key, value = f"{publisher.prefix}/configmaps/a/b".encode(), b"x" * policy.max_value_bytes
+        transformer = gateway_transformers(policy.policy, publisher.prefix.encode()).for_key(key)
+        assert verified_frame(transformer, value + b"x", key) is None
+        etcd.leader().gateway.put(key, decode(verified_frame(transformer, value, key)))
+        return policy.max_value_bytes
 
     assert limit // 2 - REQUEST_HEADROOM_BYTES <= await largest() <= limit - REQUEST_HEADROOM_BYTES
     (member,) = etcd.members

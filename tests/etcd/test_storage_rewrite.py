@@ -164,7 +164,9 @@ def test_frames_are_written_only_under_the_policy_that_asks_for_them(
 
     refused()
     publish(cluster, policy("configmaps"))
-    interfering(monkeypatch, "framed", partial(publish, cluster, policy(verify=["configmaps"])))
+    interfering(
+        monkeypatch, "verified_frame", partial(publish, cluster, policy(verify=["configmaps"]))
+    )
     refused()
     publish(cluster, policy("configmaps"))
     assert rewritten(etcdmaint, cluster, "framed").code == 0

@@ -18,7 +18,7 @@ from etcdmaint.api.vocabulary import CompressionStage as Stage
 from etcdmaint.compression import frame
 from etcdmaint.compression.encryption.chain import EncryptionChain
 from etcdmaint.compression.encryption.configuration import EncryptionConfiguration
-from etcdmaint.compression.metrics import Family
+from etcdmaint.compression.metrics import MetricFamily
 from etcdmaint.compression.policy import Policy
 from etcdmaint.compression.resources import Keyspace
 from etcdmaint.compression.transformer import Transformers
@@ -83,11 +83,11 @@ class Counted:
     def __init__(self) -> None:
         self.rewrites: Counter[str] = Counter()
 
-    def count(self, family: Family, *labels: str) -> None:
-        if family is Family.REWRITES_NEEDED:
+    def count(self, family: MetricFamily, *labels: str) -> None:
+        if family is MetricFamily.REWRITES_NEEDED:
             self.rewrites[labels[1]] += 1
 
-    def observe(self, family: Family, seconds: float, *labels: str) -> None:
+    def observe(self, family: MetricFamily, seconds: float, *labels: str) -> None:
         """Not asked for here."""
 
 

@@ -11,7 +11,7 @@ from collections.abc import Callable
 
 from etcdmaint.api.vocabulary import CompressionStage as Stage
 from etcdmaint.compression import frame, protobuf
-from etcdmaint.compression.policy import Policy, judge
+from etcdmaint.compression.policy import Policy, parse_with_problems
 from etcdmaint.compression.resources import Keyspace
 from etcdmaint.compression.stored_value import PROTOBUF_MAGIC, identify
 from etcdmaint.errors import InvalidInput
@@ -50,7 +50,7 @@ def decode(value: bytes) -> str:
 
 def policy(value: bytes) -> str:
     """A policy, or a refusal that tells every problem."""
-    found = judge(value, stage=Stage.BETA, min_compatibility_version="1.38")[1]
+    found = parse_with_problems(value, stage=Stage.BETA, min_compatibility_version="1.38")[1]
     told = ""
     try:
         loaded = Policy.load(value, stage=Stage.BETA, min_compatibility_version="1.38")

@@ -8,7 +8,7 @@ import pytest
 import yaml
 
 from etcdmaint.api.vocabulary import CompressionStage as Stage
-from etcdmaint.compression.policy import convert, judge
+from etcdmaint.compression.policy import convert, parse_with_problems
 from etcdmaint.compression.policy_file import API_VERSION, KIND
 from etcdmaint.errors import InvalidInput
 from etcdmaint.rollout.published_policy import read_policy
@@ -74,7 +74,7 @@ def test_a_file_is_valid_exactly_if_an_api_server_loads_it(library):
         data = document(top, entries(rng, odd=0.15), rng.choice([json.dumps, yaml.safe_dump]))
         data = rng.choice([data, data, b"\xef\xbb\xbf" + data.replace(b"\n", b"\r\n")])
         oldest = rng.choice(["1.37", "1.38", "1.38", "1.39"])
-        policy, problems = judge(
+        policy, problems = parse_with_problems(
             data, stage=rng.choice(list(Stage)), min_compatibility_version=oldest
         )
         try:
@@ -100,7 +100,9 @@ def test_an_api_server_loads_every_file_that_is_rendered_and_it_means_the_same(
             "kind": KIND,
         }
         file, draft = read_policy(obj), document("resources", listed)
-        meant, problems = judge(draft, stage=Stage.BETA, min_compatibility_version="1.38")
+        meant, problems = parse_with_problems(
+            draft, stage=Stage.BETA, min_compatibility_version="1.38"
+        )
         assert bool(file.data) is not bool(problems), listed
         if file.data:
             rendered += 1

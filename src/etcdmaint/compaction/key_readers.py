@@ -10,7 +10,7 @@ from __future__ import annotations
 from contextlib import suppress
 from typing import TYPE_CHECKING, Final
 
-from etcdmaint.compression.resources import Keyspace, folders
+from etcdmaint.compression.resources import Keyspace, key_folders
 from etcdmaint.errors import EtcdError
 
 if TYPE_CHECKING:
@@ -53,4 +53,6 @@ async def may_store_kubernetes(member: MemberClient, timeout: float | None) -> b
 
 def _names_an_object(key: bytes) -> bool:
     """Return whether a key has the form of a Kubernetes object's, below any of its leading folders."""
-    return any(Keyspace(prefix).locate(key) for prefix in (b"/", *folders(key, _DEEPEST_PREFIX)))
+    return any(
+        Keyspace(prefix).locate(key) for prefix in (b"/", *key_folders(key, _DEEPEST_PREFIX))
+    )

@@ -1,4 +1,4 @@
-"""Reads a YAML configuration strictly, as a tree of `Field`s that know their path and line.
+"""Reads a YAML configuration strictly, as a tree of `YamlField`s that know their path and line.
 
 The readers of the compression policy and of the encryption configuration use it. An encryption configuration
 contains keys, so no message may quote it: neither a value, nor the name of an unknown field, which may be a
@@ -19,7 +19,7 @@ import yaml
 from etcdmaint.files import MAX_FILE_BYTES
 from etcdmaint.yaml_reader import UnreadableYaml, compose_all
 
-MAX_BYTES = MAX_FILE_BYTES
+MAX_CONFIG_BYTES = MAX_FILE_BYTES
 
 _TAG = "tag:yaml.org,2002:"
 # PyYAML reads `1:30` as a number in base 60. Go's decoder reads it as a string.
@@ -54,11 +54,11 @@ class Problems:
     def __init__(self) -> None:
         self._problems: list[Problem] = []
 
-    def add(self, at: Field, fault: str) -> None:
+    def add(self, at: YamlField, fault: str) -> None:
         """Record a fault at the path and line of the field `at`."""
         self._problems.append(Problem(at.line, at.path, fault))
 
-    def note(self, problem: Problem) -> None:
+    def add_problem(self, problem: Problem) -> None:
         """Record an existing `Problem`."""
         self._problems.append(problem)
 
@@ -68,7 +68,7 @@ class Problems:
 
 
 @dataclass(frozen=True, slots=True, repr=False)
-class Field:
+class YamlField:
     """One position in the file: its path, its line and its YAML node, which is None if it is absent.
 
     The methods that read a field do not raise for a wrong type. They add a fault to `problems`, and return an
@@ -80,20 +80,20 @@ class Field:
     node: yaml.Node | None
 
     @property
-    def absent(self) -> bool:
+    def is_absent(self) -> bool:
         """Whether the field is missing or null. Kubernetes treats both the same."""
         return self.node is None or self.node.tag == f"{_TAG}null"
 
     def mapping(
         self, known: Iterable[str], problems: Problems, *, public: bool = False
-    ) -> dict[str, Field]:
-        """Return a `Field` for each name in `known`. Record a fault for each unknown or repeated field.
+    ) -> dict[str, YamlField]:
+        """Return a `YamlField` for each name in `known`. Record a fault for each unknown or repeated field.
 
         A fault names an unknown field only if the file is `public`, which means that it contains no secrets.
         """
         names = tuple(known)
-        fields = {name: Field(self._child_path(name), self.line, None) for name in names}
-        if self.absent:
+        fields = {name: YamlField(self._child_path(name), self.line, None) for name in names}
+        if self.is_absent:
             return fields
         if not isinstance(self.node, yaml.MappingNode):
             problems.add(self, "must be a mapping")
@@ -103,7 +103,9 @@ class Field:
             key_is_text = isinstance(key, yaml.ScalarNode) and key.tag == f"{_TAG}str"
             name = key.value if key_is_text else ""
             shown_name = name if name in fields else _printable_name(key) if public else ""
-            child = Field(self._child_path(shown_name) if shown_name else self.path, line, value)
+            child = YamlField(
+                self._child_path(shown_name) if shown_name else self.path, line, value
+            )
             if key.tag == f"{_TAG}merge":
                 problems.add(child, "a merge key (<<) takes a mapping, or a list of mappings")
             elif name not in fields:
@@ -115,15 +117,15 @@ class Field:
                 fields[name] = child
         return fields
 
-    def items(self, problems: Problems) -> tuple[Field, ...]:
+    def items(self, problems: Problems) -> tuple[YamlField, ...]:
         """Return the items of a list, or none if the field is absent or not a list."""
-        if self.absent:
+        if self.is_absent:
             return ()
         if not isinstance(self.node, yaml.SequenceNode):
             problems.add(self, "must be a list")
             return ()
         return tuple(
-            Field(f"{self.path}[{index}]", item.start_mark.line + 1, item)
+            YamlField(f"{self.path}[{index}]", item.start_mark.line + 1, item)
             for index, item in enumerate(self.node.value)
         )
 
@@ -135,7 +137,7 @@ class Field:
         value = ""
         if isinstance(self.node, yaml.ScalarNode) and _is_text(self.node):
             value = str(self.node.value)
-        elif not self.absent:
+        elif not self.is_absent:
             problems.add(self, "must be a string (quote it)")
             return ""
         if missing and not value:
@@ -144,7 +146,7 @@ class Field:
 
     def integer(self, problems: Problems) -> int | None:
         """Return the 32-bit integer, or None if the field is absent or is no such integer."""
-        if self.absent:
+        if self.is_absent:
             return None
         if (value := self.bare_integer) is not None and -(2**31) <= value < 2**31:
             return value
@@ -166,13 +168,13 @@ class Field:
         return f"{self.path}.{name}" if self.path else name
 
 
-def parse(data: bytes) -> Field | Problem:
+def parse(data: bytes) -> YamlField | Problem:
     """Return the root of the first document, or the syntax problem. API servers read only the first."""
     roots = parse_all(data)
     return roots if isinstance(roots, Problem) else roots[0]
 
 
-def parse_all(data: bytes) -> tuple[Field, ...] | Problem:
+def parse_all(data: bytes) -> tuple[YamlField, ...] | Problem:
     """Return the root of each document in the file, or the problem that makes the file unreadable."""
     try:
         roots = compose_all(data)
@@ -185,7 +187,7 @@ def parse_all(data: bytes) -> tuple[Field, ...] | Problem:
         return _syntax_problem(None, None)
     if all(root.tag == f"{_TAG}null" for root in roots):
         return Problem(0, "", "is empty")
-    return tuple(Field("", root.start_mark.line + 1, root) for root in roots)
+    return tuple(YamlField("", root.start_mark.line + 1, root) for root in roots)
 
 
 def _merged_entries(mapping: yaml.MappingNode) -> Iterator[tuple[yaml.Node, yaml.Node]]:

@@ -24,7 +24,7 @@ from etcdmaint.errors import InvalidInput, MalformedFrame
 
 FRAME_FORMAT: Final = 1
 """The frame of Kubernetes 1.38. A gateway that does not know the format of a policy compresses nothing."""
-PROBE: Final = "etcdmaint-probe"
+PROBE_OBJECT_NAME: Final = "etcdmaint-probe"
 """The name of an object that does not exist. The operator asks each API server for it, and gateways count
 those reads. That shows whether the API server reaches etcd through a gateway."""
 
@@ -111,7 +111,7 @@ class GatewayPolicy:
     `file` is a policy file, and `policy` its parsed form. Gateways compress and verify each value that it
     selects, but store the frame only for the resources in `compress`.
 
-    `owner` is the UID of Namespace kube-system in the cluster that writes the policy. `largest_value` is the
+    `owner` is the UID of Namespace kube-system in the cluster that writes the policy. `max_value_bytes` is the
     size in bytes up to which etcd accepts a value that is written back uncompressed. The operator keeps in
     `paused` the resources that were compressed until an API server bypassed the gateways.
     """
@@ -119,12 +119,12 @@ class GatewayPolicy:
     file: bytes = field(repr=False)
     compress: tuple[str, ...] = ()
     owner: str = ""
-    largest_value: int = MAX_PLAINTEXT_BYTES
+    max_value_bytes: int = MAX_PLAINTEXT_BYTES
     policy: Policy = field(default_factory=Policy.absent, repr=False)
     paused: tuple[str, ...] = ()
 
     @property
-    def begun(self) -> tuple[str, ...]:
+    def compressed_or_paused(self) -> tuple[str, ...]:
         """The resources that are compressed, or will be again when no API server bypasses the gateways."""
         return (*self.compress, *self.paused)
 
@@ -161,7 +161,7 @@ class GatewayPolicy:
             "compress": self.compress,
             **({"paused": self.paused} if self.paused else {}),
             "owner": self.owner,
-            "largestValue": self.largest_value,
+            "largestValue": self.max_value_bytes,
             # Gateways of earlier releases know only the draft's name for the list of entries.
             "file": self.file.decode().replace(f"\n{RELEASED_FIELD}:", f"\n{DRAFT_FIELD}:"),
         }
@@ -176,12 +176,14 @@ def owner_of(data: bytes) -> str | None:
         return None
 
 
-def transformers(policy: Policy, prefix: bytes, metrics: Metrics | None = None) -> Transformers:
+def gateway_transformers(
+    policy: Policy, prefix: bytes, metrics: Metrics | None = None
+) -> Transformers:
     """Return the transformers for a gateway, which compress but do not encrypt."""
     return Transformers(policy, lambda *_: Identity(), metrics=metrics, prefix=prefix)
 
 
-def framed(transformer: Transformer, value: bytes, key: bytes) -> bytes | None:
+def verified_frame(transformer: Transformer, value: bytes, key: bytes) -> bytes | None:
     """Return the frame to store in place of an API server's value, or None to store the value unchanged.
 
     A frame is not framed again, and an encrypted value would not compress. Raises FrameError if the new frame

@@ -10,7 +10,7 @@ import re
 from collections.abc import Sequence
 from typing import Final
 
-from etcdmaint.compression.resources import stored_as
+from etcdmaint.compression.resources import alias_target
 
 Selector = tuple[str, str]
 """Group and resource; "*" in either place stands for all of them."""
@@ -36,13 +36,13 @@ def parse_selector(text: str) -> Selector:
     return group, resource
 
 
-def written(selector: Selector) -> str:
+def format_selector(selector: Selector) -> str:
     """Return the selector as it is written in a file, such as `deployments.apps`."""
     group, resource = selector
     return f"{resource}.{group}" if group or resource == "*" else resource
 
 
-def covering(selector: Selector) -> tuple[Selector, ...]:
+def covering_selectors(selector: Selector) -> tuple[Selector, ...]:
     """Return this selector and the wildcards that cover it, the narrowest first.
 
     No wildcard covers the core group's `secrets`.
@@ -50,7 +50,7 @@ def covering(selector: Selector) -> tuple[Selector, ...]:
     return (selector,) if selector == SECRETS else (selector, (selector[0], "*"), EVERYTHING)
 
 
-def well_formed(selector: Selector) -> bool:
+def is_well_formed(selector: Selector) -> bool:
     """Whether a resource can have a name that this selector matches."""
     return bool(_GROUP.fullmatch(selector[0]) and _RESOURCE.fullmatch(selector[1]))
 
@@ -68,7 +68,7 @@ def selector_fault(text: str, *, draft: bool) -> str:
         return _draft_only(text)
     if not text:
         return "is empty"
-    if not well_formed((group, resource)):
+    if not is_well_formed((group, resource)):
         return "must be <resource>, <resource>.<group>, *.<group>, *. or *.*"
     return ""
 
@@ -83,10 +83,12 @@ def released_names(names: Sequence[str]) -> tuple[str, ...]:
     for name in names:
         if not _draft_only(name):
             accepted.append(name)
-        elif (stored := stored_as(*parse_selector(name))) and selected.isdisjoint(covering(stored)):
+        elif (stored := alias_target(*parse_selector(name))) and selected.isdisjoint(
+            covering_selectors(stored)
+        ):
             # It is an alias, and no other name of the entry covers the resource that stores it.
             selected.add(stored)
-            accepted.append(written(stored))
+            accepted.append(format_selector(stored))
     return tuple(accepted)
 
 

@@ -61,7 +61,7 @@ _IRREGULAR: Final = {
     "ranges/servicenodeports": ("", "servicenodeportallocations"),
 }
 # The API server's internal keys, which it never compresses or encrypts.
-INTERNAL: Final = frozenset(
+INTERNAL_RESOURCES: Final = frozenset(
     ("", resource)
     for resource in (
         "apiServerIPInfo",
@@ -86,7 +86,7 @@ _SUBTREE_DEPTH: Final = 4
 _STEM: Final = re.compile(rb".\D{0,63}", re.DOTALL)
 # Matches a last folder that looks like an ID: `/7/`, `/a1b2/` or `/job-1/`, but not `/v1/`.
 _NUMBERED: Final = re.compile(rb"(/\d[^/]*|\d[^/]*\d[^/]*|[-_]\d)/$")
-OTHERS: Final = "(others)"
+OTHERS_ROW_NAME: Final = "(others)"
 """The name of the row for all further resources once a `ResourceTable` is full."""
 
 R = TypeVar("R")
@@ -123,13 +123,13 @@ _PREFIXES: Final[dict[tuple[str, str], bytes]] = {
     **{resource: prefix for prefix, resource in reversed(_RESOURCES.items())},
     **{resource: _octets(prefix) for resource, prefix in _ALIASES.items()},
 }
-BUILT_IN: Final = {resource: (group, resource) for group, resource in _RESOURCES.values()}
+BUILT_IN_RESOURCES: Final = {resource: (group, resource) for group, resource in _RESOURCES.values()}
 """Group and resource of each resource that is known, by its plural alone."""
 # The first part of each two-part prefix, such as `services` of `services/specs`.
 _TWO_PARTS: Final = frozenset(prefix.partition(b"/")[0] for prefix in _RESOURCES if b"/" in prefix)
 
 
-def stored_as(group: str, resource: str) -> tuple[str, str] | None:
+def alias_target(group: str, resource: str) -> tuple[str, str] | None:
     """Return the resource whose keys store this alias, or None if it is stored under its own name.
 
     For example, `events.events.k8s.io` is stored as the core group's `events`. The resource `*` matches the
@@ -141,7 +141,7 @@ def stored_as(group: str, resource: str) -> tuple[str, str] | None:
     return None
 
 
-def shown(octets: bytes) -> str:
+def printable_text(octets: bytes) -> str:
     """Decode bytes for display. Unprintable characters are escaped, so they cannot control a terminal."""
     text = octets.decode("utf-8", "backslashreplace")
     if text.isprintable():
@@ -152,12 +152,12 @@ def shown(octets: bytes) -> str:
     )
 
 
-def named(group: str, resource: str) -> str:
-    """Return a resource's display name, such as `deployments.apps` or `pods`, escaped like `shown`."""
-    return shown(_octets(f"{resource}.{group}" if group else resource))
+def resource_display_name(group: str, resource: str) -> str:
+    """Return a resource's display name, such as `deployments.apps` or `pods`, escaped like `printable_text`."""
+    return printable_text(_octets(f"{resource}.{group}" if group else resource))
 
 
-def folders(key: bytes, most: int) -> list[bytes]:
+def key_folders(key: bytes, most: int) -> list[bytes]:
     """Return up to `most` folders of a key, the outermost first: `/a/` and `/a/b/` for `/a/b/c`."""
     prefixes: list[bytes] = []
     end = 1
@@ -166,18 +166,18 @@ def folders(key: bytes, most: int) -> list[bytes]:
     return prefixes
 
 
-def stem(key: bytes) -> bytes:
+def key_stem(key: bytes) -> bytes:
     """Return the start of a key up to its first digit, to group keys by: `job-` for `job-17`."""
     return match[0] if (match := _STEM.match(key)) else key
 
 
-def subtree(key: bytes) -> bytes:
+def grouping_folder(key: bytes) -> bytes:
     """Return the folder by which another application's key is grouped: `/app/jobs/` for `/app/jobs/17/x`.
 
     That is the deepest of its first four folders above one that looks like an ID. A key without a folder is
-    grouped by its `stem`.
+    grouped by its `key_stem`.
     """
-    deepest, *inner = folders(key[:128], _SUBTREE_DEPTH) or [stem(key)]
+    deepest, *inner = key_folders(key[:128], _SUBTREE_DEPTH) or [key_stem(key)]
     for folder in inner:
         if _NUMBERED.search(folder):
             break
@@ -253,7 +253,7 @@ class Keyspace:
         relative_prefix = _PREFIXES.get((group, resource))
         if relative_prefix is None:
             if "." not in group:
-                name = named(group, resource)
+                name = resource_display_name(group, resource)
                 raise InvalidInput("resource", f"{name} is no resource of Kubernetes")
             relative_prefix = _octets(f"{group}/{resource}")
         return self.root + relative_prefix + b"/"
@@ -309,11 +309,11 @@ class ResourceTable(Generic[R]):
         if (row := self._row_by_folder.get(folder)) is not None:
             return row
         resource = self._keyspace.resource(key)
-        name = named(*resource) if resource else self._name_for_unknown_key(key)
+        name = resource_display_name(*resource) if resource else self._name_for_unknown_key(key)
         prefix = self._keyspace.prefix(*resource) if resource else None
         if name not in self.rows:
             if len(self.rows) >= _MAX_ROWS:
-                name = OTHERS
+                name = OTHERS_ROW_NAME
                 resource = None
             self.rows.setdefault(name, self._make(name, resource))
         if prefix and key.startswith(prefix):
@@ -331,9 +331,9 @@ class ResourceTable(Generic[R]):
         owner = self._keyspace.owner(key)
         # An object of another cluster in this etcd: its row is named by that cluster's prefix and the resource.
         if tenant_resource := owner.resource(key):
-            return shown(owner.root) + named(*tenant_resource)
+            return printable_text(owner.root) + resource_display_name(*tenant_resource)
         if not key.startswith(owner.root):
-            name = shown(subtree(key))
+            name = printable_text(grouping_folder(key))
             if name in self.rows or len(self.rows) < _MAX_SUBTREES:
                 return name
-        return shown(owner.beginning(key)[:64])
+        return printable_text(owner.beginning(key)[:64])

@@ -5,13 +5,18 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Final
 
 from etcdmaint.compression.frame import decode, is_framed
-from etcdmaint.compression.stored_value import Content, examine
+from etcdmaint.compression.stored_value import ValueContent, examine
 from etcdmaint.errors import DecryptionFailed, EncryptionUnsupported, MalformedFrame
 
 if TYPE_CHECKING:
     from etcdmaint.compression.encryption.chain import ResourceChain
 
-_SERIALIZATIONS: Final = (Content.PROTOBUF, Content.JSON, Content.CBOR, Content.YAML)
+_SERIALIZATIONS: Final = (
+    ValueContent.PROTOBUF,
+    ValueContent.JSON,
+    ValueContent.CBOR,
+    ValueContent.YAML,
+)
 
 
 def unframe(frame: bytes) -> bytes:

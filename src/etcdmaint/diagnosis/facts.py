@@ -16,7 +16,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 from enum import StrEnum
 
-from etcdmaint.compression.resources import BUILT_IN
+from etcdmaint.compression.resources import BUILT_IN_RESOURCES
 from etcdmaint.defrag.duration.turn_limit import Turn
 from etcdmaint.diagnosis.model.calls import AdvisedCall
 from etcdmaint.diagnosis.model.effects import Effect
@@ -141,7 +141,7 @@ class Evidence:
         """Their location, as RESOURCE/NAMESPACE/NAME. Another application's key is given whole."""
         if (
             self.name.startswith(self.resource)
-            and self.resource not in BUILT_IN
+            and self.resource not in BUILT_IN_RESOURCES
             and not self.namespace
         ):
             return self.name

@@ -21,16 +21,16 @@ from typing import TYPE_CHECKING, Any, Final
 from etcdmaint import __version__
 from etcdmaint.compression.frame import decode
 from etcdmaint.compression.gateway_policy import (
-    PROBE,
+    PROBE_OBJECT_NAME,
     GatewayPolicy,
     GatewayRecord,
-    framed,
+    gateway_transformers,
     policy_key,
     records_prefix,
-    transformers,
+    verified_frame,
 )
 from etcdmaint.compression.policy import Policy
-from etcdmaint.compression.resources import named
+from etcdmaint.compression.resources import resource_display_name
 from etcdmaint.errors import EtcdError, FrameError, InvalidInput
 from etcdmaint.etcd.client import MemberClient
 from etcdmaint.etcd.endpoint import Endpoint
@@ -50,7 +50,7 @@ _MAX_PROBES: Final = 32
 # Bytes of a probe's key. Real ones are shorter, but API servers pass on namespaces of any length, and the
 # record writes the key into etcd.
 _LONGEST_PROBE: Final = 512
-_PROBE_END: Final = f"/{PROBE}".encode()
+_PROBE_END: Final = f"/{PROBE_OBJECT_NAME}".encode()
 
 
 class ValueTransformer:
@@ -77,8 +77,8 @@ class ValueTransformer:
         self._lease = lease
         self._compress = frozenset(policy.compress if policy else ())
         rules = policy.policy if policy else Policy.absent()
-        self._transformers = transformers(rules, self._prefix, self._metrics)
-        self._metrics.begin(named(*selector) for selector in rules.selected)
+        self._transformers = gateway_transformers(rules, self._prefix, self._metrics)
+        self._metrics.begin(resource_display_name(*selector) for selector in rules.selected)
         self.record_changed.set()
 
     def request(self, path: bytes, message: bytes | bytearray) -> tuple[bytes | bytearray, int]:
@@ -123,7 +123,7 @@ class ValueTransformer:
         if transformer is None:
             return None
         try:
-            frame = framed(transformer, put.value, put.key)
+            frame = verified_frame(transformer, put.value, put.key)
         except FrameError:
             self._metrics.verified(transformer.resource, intact=False)
             self.damaged_at[transformer.resource] = int(time.time())

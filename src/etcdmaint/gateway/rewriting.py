@@ -16,7 +16,7 @@ from contextlib import suppress
 from typing import Final
 
 from etcdmaint.compression.frame import plaintext_length, varint
-from etcdmaint.compression.protobuf import Span, spans
+from etcdmaint.compression.protobuf import FieldSpan, spans
 from etcdmaint.errors import ChecksumMismatch, FrameError
 
 Places = dict[int, "Places"]
@@ -36,7 +36,7 @@ _VALUE: Final = 5
 # The first pass lets other calls go first after so many values, or so many bytes of them.
 _PAUSE_VALUES: Final = 64
 _PAUSE_BYTES: Final = 1 << 18
-# An edit has five positions in the message, `at`, `start`, `stop`, `key_start` and `key_stop`, and a new head.
+# An edit has five positions in the message, `tag_offset`, `start`, `stop`, `key_start` and `key_stop`, and a new head.
 # The head replaces message[at:start]. If message[start:stop] is not empty, it is a frame, and is inflated.
 _EDIT: Final = struct.Struct("5q16p")
 
@@ -53,7 +53,7 @@ class MessageRewriter:
     FrameError for a frame that may be healthy and cannot be read.
 
     The first pass is `scan`, or `scan_field` and `omit` for single fields. The second is `copy_until`. The
-    passes may alternate, to send a long message in parts. Of a field's `Span`, message[at:start] is the *head*
+    passes may alternate, to send a long message in parts. Of a field's `FieldSpan`, message[at:start] is the *head*
     (tag and length), and message[start:stop] the content.
     """
 
@@ -79,10 +79,10 @@ class MessageRewriter:
         for field in spans(self._message, start, stop):
             if field.number in places and field.wire_type == LENGTH_DELIMITED:
                 new_size = yield from self.scan_field(field, places[field.number])
-                length += new_size - (field.stop - field.at)
+                length += new_size - (field.stop - field.tag_offset)
         return length
 
-    def scan_field(self, field: Span, places: Places) -> Generator[bytes, None, int]:
+    def scan_field(self, field: FieldSpan, places: Places) -> Generator[bytes, None, int]:
         """Find the edits of a field that holds a message, and return its new size, including its head."""
         first_edit = len(self._edits)
         if places:
@@ -95,16 +95,16 @@ class MessageRewriter:
             self._paused_at = field.stop
             yield b""
         if len(self._edits) == first_edit:
-            return field.stop - field.at
+            return field.stop - field.tag_offset
         # The head is known only now, but it precedes the edits inside the field.
         head = field_head(field.number, length)
-        edit = _EDIT.pack(field.at, field.start, field.start, 0, 0, head)
+        edit = _EDIT.pack(field.tag_offset, field.start, field.start, 0, 0, head)
         self._edits[first_edit:first_edit] = edit
         return len(head) + length
 
-    def omit(self, field: Span) -> None:
+    def omit(self, field: FieldSpan) -> None:
         """Leave a field out of the copy."""
-        self._edits += _EDIT.pack(field.at, field.stop, field.stop, 0, 0, b"")
+        self._edits += _EDIT.pack(field.tag_offset, field.stop, field.stop, 0, 0, b"")
 
     def copy_until(self, end: int) -> Iterator[bytes | memoryview]:
         """Yield the edited message in pieces, from where the last call has stopped up to `end`."""

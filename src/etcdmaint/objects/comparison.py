@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from typing import Any, Final
 
-from etcdmaint.objects.paths import Document, part
+from etcdmaint.objects.paths import Document, mapping_at
 
 # The API server maintains these, or derives them from the request.
 _BOOKKEEPING: Final = ("resourceVersion", "generation", "managedFields", "selfLink")
@@ -22,7 +22,7 @@ def changed_fields(before: Document, after: Document) -> list[str]:
     return list(dict.fromkeys([*lost_fields(before, after), *lost_fields(after, before)]))
 
 
-def name_fields(paths: Sequence[str]) -> str:
+def format_field_paths(paths: Sequence[str]) -> str:
     """Name the first paths, and count the others."""
     more = f" and {len(paths) - _MAX_NAMED} more" if len(paths) > _MAX_NAMED else ""
     return ", ".join(paths[:_MAX_NAMED]) + more
@@ -32,7 +32,7 @@ def _content(document: Document) -> Document:
     """Return the object without its apiVersion, and without empty or bookkeeping metadata."""
     metadata = {
         name: value
-        for name, value in part(document, "metadata").items()
+        for name, value in mapping_at(document, "metadata").items()
         if value and name not in _BOOKKEEPING
     }
     return {**document, "apiVersion": None, "metadata": metadata}

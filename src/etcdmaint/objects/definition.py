@@ -4,7 +4,7 @@ The API server removes the fields that a version's schema does not have. It does
 or writes an object. Source: pruning and defaulting in k8s.io/apiextensions-apiserver/pkg/apiserver/schema.
 
 That removal is *pruning*. A schema with `_PRESERVE` keeps fields that it does not declare. One with `_EMBEDDED`
-describes a whole object, and keeps its apiVersion, kind and metadata. `part` returns the mapping at a path, or
+describes a whole object, and keeps its apiVersion, kind and metadata. `mapping_at` returns the mapping at a path, or
 an empty one.
 """
 
@@ -15,7 +15,7 @@ from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 from typing import Any, Final
 
-from etcdmaint.objects.paths import Document, part
+from etcdmaint.objects.paths import Document, mapping_at
 
 _PRESERVE: Final = "x-kubernetes-preserve-unknown-fields"
 _EMBEDDED: Final = "x-kubernetes-embedded-resource"
@@ -31,25 +31,25 @@ _TYPES: Final[dict[str, tuple[type, ...]]] = {
 
 
 @dataclass(frozen=True, slots=True)
-class Definition:
+class CrdVersions:
     """The versions of a custom resource.
 
-    `storage` is the version in which objects are written. `stored` are the versions that etcd may still hold.
-    `by_webhook` is false if a conversion changes only apiVersion. `edited` says that the spec has changed since
+    `storage_version` is the version in which objects are written. `stored_versions` are the versions that etcd may still hold.
+    `converts_by_webhook` is false if a conversion changes only apiVersion. `spec_was_edited` says that the spec has changed since
     the CRD was created.
     """
 
-    storage: str
-    served: tuple[str, ...]
-    stored: tuple[str, ...]
+    storage_version: str
+    served_versions: tuple[str, ...]
+    stored_versions: tuple[str, ...]
     schemas: Mapping[str, Document]
-    by_webhook: bool
-    edited: bool
+    converts_by_webhook: bool
+    spec_was_edited: bool
 
     @classmethod
-    def of(cls, crd: Document) -> Definition:
+    def from_crd(cls, crd: Document) -> CrdVersions:
         """Read a CRD in the form of apiextensions.k8s.io/v1."""
-        spec = part(crd, "spec")
+        spec = mapping_at(crd, "spec")
         versions = spec.get("versions") or ()
         keeps_all = spec.get("preserveUnknownFields")
         # The root is marked as an embedded resource, because apiVersion, kind and metadata are never pruned
@@ -57,16 +57,18 @@ class Definition:
         schemas = {
             version["name"]: {_PRESERVE: True}
             if keeps_all
-            else {**part(version, "schema", "openAPIV3Schema"), _EMBEDDED: True}
+            else {**mapping_at(version, "schema", "openAPIV3Schema"), _EMBEDDED: True}
             for version in versions
         }
         return cls(
-            storage=next((version["name"] for version in versions if version.get("storage")), ""),
-            served=tuple(version["name"] for version in versions if version.get("served")),
-            stored=tuple(part(crd, "status").get("storedVersions") or ()),
+            storage_version=next(
+                (version["name"] for version in versions if version.get("storage")), ""
+            ),
+            served_versions=tuple(version["name"] for version in versions if version.get("served")),
+            stored_versions=tuple(mapping_at(crd, "status").get("storedVersions") or ()),
             schemas=schemas,
-            by_webhook=part(spec, "conversion").get("strategy") == "Webhook",
-            edited=part(crd, "metadata").get("generation") != 1,
+            converts_by_webhook=mapping_at(spec, "conversion").get("strategy") == "Webhook",
+            spec_was_edited=mapping_at(crd, "metadata").get("generation") != 1,
         )
 
     def pruned_fields(self, document: Document, version: str) -> list[str]:
@@ -95,11 +97,11 @@ def version_of(document: Document) -> str:
 
 def _field_schema(schema: Document, name: str) -> Document | None:
     """Return the schema of a field; None if the schema has no such field."""
-    if name in part(schema, "properties"):
-        return part(schema, "properties", name)
+    if name in mapping_at(schema, "properties"):
+        return mapping_at(schema, "properties", name)
     if schema.get("additionalProperties") is None:
         return None
-    return part(schema, "additionalProperties")
+    return mapping_at(schema, "additionalProperties")
 
 
 def _pruned(value: Any, schema: Document, path: str, *, preserve: bool = False) -> Iterator[str]:
@@ -107,7 +109,9 @@ def _pruned(value: Any, schema: Document, path: str, *, preserve: bool = False) 
     preserve = preserve or bool(schema.get(_PRESERVE))
     if isinstance(value, list):
         for index, item in enumerate(value):
-            yield from _pruned(item, part(schema, "items"), f"{path}[{index}]", preserve=preserve)
+            yield from _pruned(
+                item, mapping_at(schema, "items"), f"{path}[{index}]", preserve=preserve
+            )
     elif isinstance(value, dict):
         for name, child in value.items():
             if child is None or (schema.get(_EMBEDDED) and name in _META_FIELDS):
@@ -123,7 +127,7 @@ def _children(value: Any, schema: Document, path: str) -> Iterator[tuple[Any, Do
     """Yield each item or field that has a schema, with that schema and its path."""
     if isinstance(value, list):
         for index, item in enumerate(value):
-            yield item, part(schema, "items"), f"{path}[{index}]"
+            yield item, mapping_at(schema, "items"), f"{path}[{index}]"
     elif isinstance(value, dict):
         for name, child in value.items():
             if child_schema := _field_schema(schema, name):
@@ -147,7 +151,7 @@ def _invalid(value: Any, schema: Document, path: str) -> Iterator[str]:
 
 def _set_defaults(value: Any, schema: Document) -> None:
     if isinstance(value, dict):
-        for name, child_schema in part(schema, "properties").items():
+        for name, child_schema in mapping_at(schema, "properties").items():
             is_null = value.get(name) is None and not child_schema.get("nullable")
             if "default" in child_schema and (name not in value or is_null):
                 value[name] = copy.deepcopy(child_schema["default"])
@@ -161,20 +165,22 @@ def _covers(schema: Document, other: Document) -> bool:
         return False
     # `other` allows fields of any name. If only `schema` declares such a field, it may prune its content.
     if other.get(_PRESERVE) or other.get("additionalProperties"):
-        only_here = part(schema, "properties").keys() - part(other, "properties").keys()
+        only_here = mapping_at(schema, "properties").keys() - mapping_at(other, "properties").keys()
         if only_here.difference(_META_FIELDS):
             return False
-    for name in part(other, "properties"):
+    for name in mapping_at(other, "properties"):
         if other.get(_EMBEDDED) and name in _META_FIELDS:
             continue
         child_schema = _field_schema(schema, name)
         if child_schema is None:
             if not schema.get(_PRESERVE):
                 return False
-        elif not _covers(child_schema, part(other, "properties", name)):
+        elif not _covers(child_schema, mapping_at(other, "properties", name)):
             return False
     return all(
-        _covers(part(schema, key), part(other, key)) if key in schema else schema.get(_PRESERVE)
+        _covers(mapping_at(schema, key), mapping_at(other, key))
+        if key in schema
+        else schema.get(_PRESERVE)
         # The items of a list, and the values of a map: `schema` must cover them, or preserve all.
         for key in ("items", "additionalProperties")
         if key in other

@@ -8,7 +8,7 @@ Document = dict[str, Any]
 """An object, or a part of one, as JSON has it."""
 
 
-def part(document: Document, *names: str) -> Document:
+def mapping_at(document: Document, *names: str) -> Document:
     """Return the mapping at a path itself, not a copy; an empty one if there is none."""
     for name in names:
         below = document.get(name)
@@ -16,6 +16,6 @@ def part(document: Document, *names: str) -> Document:
     return document
 
 
-def take(document: Document, *names: str) -> Document:
+def pop_fields(document: Document, *names: str) -> Document:
     """Remove these fields, and return those that were there."""
     return {name: document.pop(name) for name in names if name in document}

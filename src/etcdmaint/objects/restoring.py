@@ -6,12 +6,12 @@ from enum import StrEnum
 from typing import Final
 
 from etcdmaint.api.names import COZYSTACK_GROUP
-from etcdmaint.compression.resources import BUILT_IN, Location, named
+from etcdmaint.compression.resources import BUILT_IN_RESOURCES, Location, resource_display_name
 from etcdmaint.objects.finished import can_finish, final_state_of
-from etcdmaint.objects.paths import Document, part
+from etcdmaint.objects.paths import Document, mapping_at
 
 NAMESPACES: Final = ("", "namespaces")
-DEFINITIONS: Final = ("apiextensions.k8s.io", "customresourcedefinitions")
+CRDS: Final = ("apiextensions.k8s.io", "customresourcedefinitions")
 
 
 class Omission(StrEnum):
@@ -25,10 +25,10 @@ class Omission(StrEnum):
 
 
 def _built_in(plurals: str) -> list[tuple[str, str]]:
-    return [BUILT_IN[each] for each in plurals.split()]
+    return [BUILT_IN_RESOURCES[each] for each in plurals.split()]
 
 
-RUNTIME_STATE: Final = frozenset(
+RUNTIME_STATE_RESOURCES: Final = frozenset(
     _built_in(
         "events leases leasecandidates nodes csinodes csistoragecapacities volumeattachments ipaddresses "
         "certificatesigningrequests podcertificaterequests resourceslices storageversions "
@@ -40,7 +40,7 @@ RUNTIME_STATE: Final = frozenset(
 # What a Pod refers to, or is restricted by, exists before any workload.
 _APPLIED_FIRST: Final = [
     NAMESPACES,
-    DEFINITIONS,
+    CRDS,
     *_built_in(
         "priorityclasses runtimeclasses storageclasses ingressclasses networkpolicies limitranges "
         "serviceaccounts secrets configmaps persistentvolumes persistentvolumeclaims clusterroles "
@@ -74,52 +74,52 @@ _GENERATED_OBJECTS: Final = {
 }
 
 
-def apply_order(at: Location) -> tuple[int, str, str, str, str]:
+def apply_order(location: Location) -> tuple[int, str, str, str, str]:
     """Return the key that sorts objects into the order in which they are applied.
 
     That is `_APPLIED_FIRST`, the other built-in resources, custom resources, and then `_APPLIED_LAST`.
     """
-    resource = at.group, at.resource
+    resource = location.group, location.resource
     if resource in _APPLIED_FIRST:
         rank = _APPLIED_FIRST.index(resource) - len(_APPLIED_FIRST)
     elif resource in _APPLIED_LAST:
         rank = 2 + _APPLIED_LAST.index(resource)
     else:
-        rank = 0 if BUILT_IN.get(at.resource) == resource else 1
+        rank = 0 if BUILT_IN_RESOURCES.get(location.resource) == resource else 1
     # Plain strings are compared several times faster than a Location.
-    return rank, at.group, at.resource, at.namespace, at.name
+    return rank, location.group, location.resource, location.namespace, location.name
 
 
-def omissions(at: Location, document: Document) -> list[Omission]:
+def reasons_to_omit(location: Location, document: Document) -> list[Omission]:
     """Return every reason, other than secrecy, to leave an object out."""
-    metadata = part(document, "metadata")
+    metadata = mapping_at(document, "metadata")
     owners = metadata.get("ownerReferences") or ()
     reasons = {
         Omission.OWNED: any(owner.get("controller") for owner in owners),
-        Omission.GENERATED: _is_generated(at, document),
-        Omission.FINISHED: _is_finished(at, part(document, "status")),
+        Omission.GENERATED: _is_generated(location, document),
+        Omission.FINISHED: _is_finished(location, mapping_at(document, "status")),
         Omission.TERMINATING: bool(metadata.get("deletionTimestamp")),
     }
     return [reason for reason, applies in reasons.items() if applies]
 
 
-def _is_generated(at: Location, document: Document) -> bool:
+def _is_generated(location: Location, document: Document) -> bool:
     """Whether the control plane creates this object itself, although it names no owner."""
-    resource = named(at.group, at.resource)
-    meta = part(document, "metadata")
-    labels = part(meta, "labels")
-    annotations = part(meta, "annotations")
+    resource = resource_display_name(location.group, location.resource)
+    meta = mapping_at(document, "metadata")
+    labels = mapping_at(meta, "labels")
+    annotations = mapping_at(meta, "annotations")
     # A default ServiceAccount counts as generated only if nothing was added to it.
-    if (resource, at.name) == ("serviceaccounts", "default"):
+    if (resource, location.name) == ("serviceaccounts", "default"):
         return not (labels or annotations or document.keys() - {"apiVersion", "kind", "metadata"})
     if labels.get("kubernetes.io/bootstrapping") == "rbac-defaults":
         return annotations.get("rbac.authorization.kubernetes.io/autoupdate") != "false"
     if resource == "clustertrustbundles.certificates.k8s.io":
-        return part(document, "spec").get("signerName") == _API_SERVER_SIGNER
+        return mapping_at(document, "spec").get("signerName") == _API_SERVER_SIGNER
     managers = [entry.get("manager") for entry in meta.get("managedFields") or ()]
     return (
-        (resource, at.name) == ("configmaps", "kube-root-ca.crt")
-        or (resource, at.namespace, at.name) in _GENERATED_OBJECTS
+        (resource, location.name) == ("configmaps", "kube-root-ca.crt")
+        or (resource, location.namespace, location.name) in _GENERATED_OBJECTS
         # Older releases do not label the Endpoints of a Service with a selector.
         or (resource == "endpoints" and "kube-controller-manager" in managers)
         or any(label in labels for label in _GENERATED_LABELS)
@@ -127,11 +127,11 @@ def _is_generated(at: Location, document: Document) -> bool:
     )
 
 
-def _is_finished(at: Location, status: Document) -> bool:
+def _is_finished(location: Location, status: Document) -> bool:
     """Whether this is a one-time task, such as a Job, that has ended and would run again if created."""
-    if at.group == COZYSTACK_GROUP and at.resource in ("etcddefrags", "etcdsnapshots"):
+    if location.group == COZYSTACK_GROUP and location.resource in ("etcddefrags", "etcdsnapshots"):
         return status.get("phase") in ("Complete", "Failed")
-    resource = (at.group, at.resource)
+    resource = (location.group, location.resource)
     # Any other kind that has ended may be a record, which a restore needs.
-    is_run = can_finish(*resource) and resource not in RUNTIME_STATE
+    is_run = can_finish(*resource) and resource not in RUNTIME_STATE_RESOURCES
     return is_run and bool(final_state_of(*resource, status))

@@ -4,7 +4,7 @@ kube-apiserver still stores CustomResourceDefinitions and APIServices as v1beta1
 version until they are written again. Sources: pkg/apis/apiextensions/v1 in k8s.io/apiextensions-apiserver,
 and the types and zz_generated.prerelease-lifecycle.go in k8s.io/api.
 
-`part` returns the mapping at a path, or an empty one. `take` removes fields, and returns those that were there.
+`mapping_at` returns the mapping at a path, or an empty one. `pop_fields` removes fields, and returns those that were there.
 """
 
 from __future__ import annotations
@@ -13,9 +13,9 @@ from collections.abc import Iterator
 from typing import Final
 
 from etcdmaint.errors import SchemaUnknown
-from etcdmaint.objects.comparison import name_fields
-from etcdmaint.objects.definition import Definition, version_of
-from etcdmaint.objects.paths import Document, part, take
+from etcdmaint.objects.comparison import format_field_paths
+from etcdmaint.objects.definition import CrdVersions, version_of
+from etcdmaint.objects.paths import Document, mapping_at, pop_fields
 
 # The versions that are gone or replaced in Kubernetes 1.30, the oldest supported release. Each has the version
 # with the same fields and the same meaning, or "" if there is none.
@@ -72,7 +72,7 @@ def successor_of(manifest: Document) -> str:
     return _SUPERSEDED.get((manifest["apiVersion"], manifest["kind"]), "")
 
 
-def check_definition(crd: Document) -> None:
+def check_crd_is_valid_in_v1(crd: Document) -> None:
     """Raise SchemaUnknown if apiextensions.k8s.io/v1 refuses this converted CRD, which v1beta1 allowed."""
     if fault := next(_definition_faults(crd), ""):
         raise SchemaUnknown(
@@ -81,15 +81,15 @@ def check_definition(crd: Document) -> None:
 
 
 def _definition_faults(crd: Document) -> Iterator[str]:
-    spec = part(crd, "spec")
+    spec = mapping_at(crd, "spec")
     if spec.get("preserveUnknownFields"):
         yield "it has preserveUnknownFields: true"
     for version in spec.get("versions") or ():
-        if not (schema := part(version, "schema", "openAPIV3Schema")):
+        if not (schema := mapping_at(version, "schema", "openAPIV3Schema")):
             yield f"its version {version['name']} has no schema"
         elif untyped := list(_untyped(schema, "")):
-            yield f"the schema of {version['name']} has no type for {name_fields(untyped)}"
-    for condition in part(crd, "status").get("conditions") or ():
+            yield f"the schema of {version['name']} has no type for {format_field_paths(untyped)}"
+    for condition in mapping_at(crd, "status").get("conditions") or ():
         if (condition.get("type"), condition.get("status")) == ("NonStructuralSchema", "True"):
             yield "its schema is not structural"
 
@@ -99,15 +99,17 @@ def _untyped(schema: Document, path: str) -> Iterator[str]:
     exempt = ("x-kubernetes-int-or-string", "x-kubernetes-preserve-unknown-fields")
     if not any(schema.get(key) for key in ("type", *exempt)):
         yield path or "the object"
-    for name in part(schema, "properties"):
-        yield from _untyped(part(schema, "properties", name), f"{path}.{name}".removeprefix("."))
+    for name in mapping_at(schema, "properties"):
+        yield from _untyped(
+            mapping_at(schema, "properties", name), f"{path}.{name}".removeprefix(".")
+        )
     if schema.get("type") == "array":
-        yield from _untyped(part(schema, "items"), f"{path}[*]")
+        yield from _untyped(mapping_at(schema, "items"), f"{path}[*]")
     if isinstance(schema.get("additionalProperties"), dict):
         yield from _untyped(schema["additionalProperties"], f"{path}.*")
 
 
-def served_api_version(manifest: Document, definition: Definition | None) -> str:
+def served_api_version(manifest: Document, definition: CrdVersions | None) -> str:
     """Return the apiVersion with which an API server accepts this manifest unchanged.
 
     `definition` is the CRD of a custom object. Raises SchemaUnknown if there is no such version.
@@ -117,7 +119,7 @@ def served_api_version(manifest: Document, definition: Definition | None) -> str
         return f"{stored.partition('/')[0]}/{_custom_version(manifest, definition)}"
     successor = _REMOVED.get((stored, manifest["kind"]), stored)
     # An empty selector selects no Pod in policy/v1beta1, and every Pod in policy/v1.
-    if stored == "policy/v1beta1" and not any(part(manifest, "spec", "selector").values()):
+    if stored == "policy/v1beta1" and not any(mapping_at(manifest, "spec", "selector").values()):
         successor = ""
     if not successor:
         raise SchemaUnknown(
@@ -127,24 +129,28 @@ def served_api_version(manifest: Document, definition: Definition | None) -> str
     return successor
 
 
-def _custom_version(manifest: Document, definition: Definition) -> str:
+def _custom_version(manifest: Document, definition: CrdVersions) -> str:
     """Return a served version that takes the custom object unchanged. Raises SchemaUnknown.
 
     That is its stored version if that is served. Otherwise the CRD's storage version is tried first.
     """
     stored = version_of(manifest)
-    if stored in definition.served:
+    if stored in definition.served_versions:
         if pruned := definition.pruned_fields(manifest, stored):
-            raise SchemaUnknown(f"the CRD's version {stored} does not have {name_fields(pruned)}")
+            raise SchemaUnknown(
+                f"the CRD's version {stored} does not have {format_field_paths(pruned)}"
+            )
         return stored
     # `fault` keeps the first obstacle. With a webhook no version is returned: what it changes is not known.
-    fault = "a webhook converts it" if definition.by_webhook else ""
-    for version in sorted(definition.served, key=lambda name: name != definition.storage):
+    fault = "a webhook converts it" if definition.converts_by_webhook else ""
+    for version in sorted(
+        definition.served_versions, key=lambda name: name != definition.storage_version
+    ):
         if pruned := definition.pruned_fields(manifest, version):
-            fault = fault or f"{version} does not have {name_fields(pruned)}"
+            fault = fault or f"{version} does not have {format_field_paths(pruned)}"
         elif invalid := definition.invalid_fields(manifest, version):
-            fault = fault or f"{version} needs another value for {name_fields(invalid)}"
-        elif not definition.by_webhook:
+            fault = fault or f"{version} needs another value for {format_field_paths(invalid)}"
+        elif not definition.converts_by_webhook:
             return version
     raise SchemaUnknown(f"the CRD does not serve {stored}, and {fault or 'no other version'}")
 
@@ -156,13 +162,13 @@ def convert(document: Document) -> None:
             document["apiVersion"] = "apiregistration.k8s.io/v1"
         case "apiextensions.k8s.io/v1beta1":
             document["apiVersion"] = "apiextensions.k8s.io/v1"
-            _convert_crd_spec(part(document, "spec"))
+            _convert_crd_spec(mapping_at(document, "spec"))
 
 
 def _convert_crd_spec(spec: Document) -> None:
     """Change a CRD's spec from v1beta1 to v1, in place."""
     # v1beta1 stores once what all versions have in common.
-    shared = take(spec, "subresources", "additionalPrinterColumns", "selectableFields")
+    shared = pop_fields(spec, "subresources", "additionalPrinterColumns", "selectableFields")
     if "validation" in spec:
         shared["schema"] = spec.pop("validation")
     only = {"name": spec.pop("version", ""), "served": True, "storage": True}
@@ -171,12 +177,12 @@ def _convert_crd_spec(spec: Document) -> None:
         for column in version.get("additionalPrinterColumns", ()):
             if "JSONPath" in column:
                 column["jsonPath"] = column.pop("JSONPath")
-    conversion = part(spec, "conversion")
-    webhook = take(conversion, "conversionReviewVersions")
+    conversion = mapping_at(spec, "conversion")
+    webhook = pop_fields(conversion, "conversionReviewVersions")
     if "webhookClientConfig" in conversion:
         webhook["clientConfig"] = conversion.pop("webhookClientConfig")
     if webhook:
         conversion["webhook"] = webhook
     # It is true by default in v1beta1, and false in v1.
     if not spec.setdefault("preserveUnknownFields", True):
-        take(spec, "preserveUnknownFields")
+        pop_fields(spec, "preserveUnknownFields")

@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import Any, Final
 
-MARKER: Final = "fieldsNotKnown"
+UNKNOWN_FIELDS_KEY: Final = "fieldsNotKnown"
 _MAX_NAMED = 5
 
 
@@ -18,28 +18,28 @@ def describe(document: dict[str, Any]) -> str:
     field_paths = [
         f"number {number} in {path.lstrip('.') or 'the object'}"
         for path, parent in _marked(document, "")
-        for number in parent[MARKER]
+        for number in parent[UNKNOWN_FIELDS_KEY]
     ]
     if not field_paths:
         return ""
-    from etcdmaint.objects.schema import release
+    from etcdmaint.objects.schema import kubernetes_release
 
     more = f" and {len(field_paths) - _MAX_NAMED} more" if len(field_paths) > _MAX_NAMED else ""
     named = ", ".join(field_paths[:_MAX_NAMED])
-    return f"fields that Kubernetes {release()} does not have cannot be decoded: {named}{more}"
+    return f"fields that Kubernetes {kubernetes_release()} does not have cannot be decoded: {named}{more}"
 
 
 def remove(document: dict[str, Any]) -> None:
     """Remove the markers, so that kubectl accepts the rest of the object."""
     for _, parent in list(_marked(document, "")):
-        del parent[MARKER]
+        del parent[UNKNOWN_FIELDS_KEY]
 
 
 def _marked(value: Any, path: str) -> Iterator[tuple[str, dict[str, Any]]]:
     """Yield the path and the mapping of each part of the object that has unknown fields."""
     if isinstance(value, dict):
         # A label or a ConfigMap's key may have the same name, but holds a string.
-        if isinstance(value.get(MARKER), list):
+        if isinstance(value.get(UNKNOWN_FIELDS_KEY), list):
             yield path, value
         for name, each in value.items():
             yield from _marked(each, f"{path}.{name}")

@@ -13,7 +13,7 @@ from typing import Any, Final
 
 from prometheus_client import Counter, Gauge, Histogram, disable_created_metrics
 
-from etcdmaint.compression.metrics import BUCKETS, LABELS, Family
+from etcdmaint.compression.metrics import BUCKETS, LABELS, MetricFamily
 
 disable_created_metrics()  # type: ignore[no-untyped-call]  # the library has no types
 
@@ -48,17 +48,17 @@ BUFFERED: Final = Gauge(
 _COUNTERS: Final = {
     family: Counter(family.value, text, LABELS[family])
     for family, text in {
-        Family.OPERATIONS: "Values that were compressed or decompressed, or left as they were, by outcome.",
-        Family.REWRITES_NEEDED: "Values read in another form than the policy asks for.",
-        Family.UNSUPPORTED_ALGORITHM: "Values read that a newer release has written.",
-        Family.FORMAT_ERRORS: "Values read that are damaged or malformed.",
+        MetricFamily.OPERATIONS: "Values that were compressed or decompressed, or left as they were, by outcome.",
+        MetricFamily.REWRITES_NEEDED: "Values read in another form than the policy asks for.",
+        MetricFamily.UNSUPPORTED_ALGORITHM: "Values read that a newer release has written.",
+        MetricFamily.FORMAT_ERRORS: "Values read that are damaged or malformed.",
     }.items()
 }
 _HISTOGRAMS: Final = {
     family: Histogram(family.value, text, LABELS[family], buckets=BUCKETS)
     for family, text in {
-        Family.DURATION: "Duration of compressing and of decompressing one value.",
-        Family.INFLATION_WAIT: "How long values waited until they could be decompressed.",
+        MetricFamily.DURATION: "Duration of compressing and of decompressing one value.",
+        MetricFamily.INFLATION_WAIT: "How long values waited until they could be decompressed.",
     }.items()
 }
 
@@ -95,10 +95,10 @@ class GatewayMetrics:
         """Count a value that was compressed, decompressed and compared."""
         _series(VERIFIED, resource, "intact" if intact else "damaged").inc()
 
-    def count(self, family: Family, *labels: str) -> None:
+    def count(self, family: MetricFamily, *labels: str) -> None:
         """Implements `compression.metrics.Metrics`."""
         _series(_COUNTERS[family], *labels).inc()
 
-    def observe(self, family: Family, seconds: float, *labels: str) -> None:
+    def observe(self, family: MetricFamily, seconds: float, *labels: str) -> None:
         """Implements `compression.metrics.Metrics`."""
         _series(_HISTOGRAMS[family], *labels).observe(seconds)

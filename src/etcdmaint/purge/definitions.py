@@ -10,7 +10,7 @@ import asyncio
 from collections.abc import Iterable
 from typing import Final, NamedTuple, Protocol
 
-from etcdmaint.compression.resources import Location, named
+from etcdmaint.compression.resources import Location, resource_display_name
 from etcdmaint.etcd.cluster import ClusterClient, ask_any_voter
 from etcdmaint.etcd.types import RangeResult, prefix_end
 from etcdmaint.purge.outline import Outline, Owner, outline_of
@@ -75,7 +75,9 @@ class CustomResources:
 
     async def definition(self, group: str, plural: str) -> DefinitionSummary | None:
         """Return the definition of a resource, or None if this etcd has none that can be read."""
-        _, plaintext = await self._value(Location(*DEFINITIONS, "", named(group, plural)))
+        _, plaintext = await self._value(
+            Location(*DEFINITIONS, "", resource_display_name(group, plural))
+        )
         try:
             spec = document_of(plaintext or b"")["spec"]
             return DefinitionSummary(plural, spec["names"]["kind"], spec.get("scope") != "Cluster")

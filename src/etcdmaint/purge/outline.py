@@ -16,7 +16,7 @@ from typing import Any, Final, NamedTuple
 
 from google.protobuf.message import DecodeError
 
-from etcdmaint.compression.resources import BUILT_IN, Location, shown
+from etcdmaint.compression.resources import BUILT_IN_RESOURCES, Location, printable_text
 from etcdmaint.compression.stored_value import PROTOBUF_MAGIC
 from etcdmaint.objects.finished import (
     JOBS,
@@ -50,7 +50,7 @@ _MALFORMED: Final = (
 _TEMPLATE_HASH_LABEL: Final = "pod-template-hash"
 # The CronJob controller ends a Job's name with its minute since 1970. A date, such as 20270101, is less.
 _MINUTE: Final = re.compile(r"(2[5-9]|[3-9][0-9])[0-9]{6}")
-_BUILT_IN_KINDS: Final = frozenset(BUILT_IN.values())
+_BUILT_IN_KINDS: Final = frozenset(BUILT_IN_RESOURCES.values())
 _DECLARING_ANNOTATIONS: Final = (LAST_APPLIED.encode(), TRACKING_ID.encode())
 # A state is shown to people, so no other text of an object may pass for one.
 _STATE: Final = re.compile(r"[A-Za-z][A-Za-z_-]{0,31}")
@@ -185,9 +185,9 @@ def _of_protobuf(at: Location, plaintext: bytes) -> Outline:
     fields = (
         metadata.uid.decode("utf-8", "replace"),
         metadata.creation_timestamp.seconds or None,
-        {shown(each.key): shown(each.value) for each in labels} if labels else {},
+        {printable_text(each.key): printable_text(each.value) for each in labels} if labels else {},
         tuple(map(_owner, owners)) if owners else (),
-        tuple(map(shown, finalizers)) if finalizers else (),
+        tuple(map(printable_text, finalizers)) if finalizers else (),
         metadata.HasField("deletion_timestamp"),
         _writer(at, plaintext),
         ending,
@@ -211,7 +211,7 @@ def _origin(at: Location, stored: Any) -> tuple[str, str]:
     created = metadata.creation_timestamp.seconds
     managers = [
         Manager(
-            shown(each.manager),
+            printable_text(each.manager),
             each.operation == b"Apply",
             each.fields.raw,
             # Whether it has not written since the object's creation.
@@ -226,7 +226,7 @@ def _origin(at: Location, stored: Any) -> tuple[str, str]:
         if each.key in _DECLARING_ANNOTATIONS
     }
     return creator_among(managers), declaring_tool(
-        shown(stored.type.kind), at.name, managers, marks
+        printable_text(stored.type.kind), at.name, managers, marks
     )
 
 
@@ -241,7 +241,7 @@ def _state(status: Any) -> str:
 
 def _owner(owner: Any) -> Owner:
     names = owner.api_version.rpartition(b"/")[0], owner.kind, owner.name, owner.uid
-    group, kind, name, uid = map(shown, names)
+    group, kind, name, uid = map(printable_text, names)
     return Owner(group, kind, name, uid, owner.controller)
 
 
@@ -256,8 +256,11 @@ def _status(kind: tuple[str, str], stored: bytes) -> Status:
     """Decode the fields of a protobuf status that show whether the object has finished, as JSON has them."""
     status = _STATUS_PARSERS[kind](stored)
     if kind == PODS:
-        return {"phase": shown(status.phase)}
-    conditions = [{"type": shown(c.type), "status": shown(c.status)} for c in status.conditions]
+        return {"phase": printable_text(status.phase)}
+    conditions = [
+        {"type": printable_text(c.type), "status": printable_text(c.status)}
+        for c in status.conditions
+    ]
     return {"conditions": conditions, "certificate": kind != JOBS and status.certificate}
 
 

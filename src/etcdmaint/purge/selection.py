@@ -18,7 +18,7 @@ from functools import cache
 from typing import Any, Final
 
 from etcdmaint.compression.resources import Location
-from etcdmaint.compression.stored_value import Content
+from etcdmaint.compression.stored_value import ValueContent
 from etcdmaint.etcd.types import KeyValue
 from etcdmaint.purge.field_selector import FieldCondition, has_fields
 from etcdmaint.purge.last_write import WRITTEN_EARLIER, last_write
@@ -211,7 +211,7 @@ class PurgeFilter:
                 examine = self.object_reader.examiner_for(at.group, at.resource)
             else:
                 continue
-            content = Content.EMPTY
+            content = ValueContent.EMPTY
             plaintext = None
             if entry.value:
                 (content, _, _), plaintext, _ = examine(entry.value, entry.key)
@@ -229,7 +229,7 @@ class PurgeFilter:
             # The key would be selected, but the value cannot be read.
             elif outline is None and key_conditions.selects(at, None):
                 # A wrong encryption key with the right name looks like damage, and counts as encrypted.
-                if content in (Content.ENCRYPTED, Content.UNDECRYPTABLE):
+                if content in (ValueContent.ENCRYPTED, ValueContent.UNDECRYPTABLE):
                     self.encrypted += 1
                 else:
                     self.damaged += 1

@@ -18,7 +18,13 @@ from etcdmaint.api.compression import (
 )
 from etcdmaint.api.conditions import Condition
 from etcdmaint.api.names import POLICY_HASH_ANNOTATION
-from etcdmaint.compression.policy import ANY_RELEASE, Policy, convert, file_hash, judge
+from etcdmaint.compression.policy import (
+    ANY_RELEASE,
+    Policy,
+    convert,
+    file_hash,
+    parse_with_problems,
+)
 from etcdmaint.compression.policy_file import PolicyEntry, render, render_draft
 from etcdmaint.compression.rule import FIRST_READER, CompressionAlgorithm, Rewrite
 from etcdmaint.errors import InvalidInput
@@ -69,7 +75,7 @@ def render_policy(spec: StorageCompressionSpec) -> PolicyFile:
         for entry in spec.resources
     ]
     # Whether a release may load the file is asked later, and of that release.
-    policy, errors = judge(
+    policy, errors = parse_with_problems(
         render_draft(entries), stage=spec.stage, min_compatibility_version=ANY_RELEASE
     )
     if errors:
@@ -85,7 +91,7 @@ def render_policy(spec: StorageCompressionSpec) -> PolicyFile:
         valid = Condition(True, "Valid", f"the policy has {count}")
     # The draft, in the KEP's format, served only to validate. `data` is in the format that API servers load.
     data = render(entries)
-    rendered, _ = judge(data, stage=spec.stage, min_compatibility_version=ANY_RELEASE)
+    rendered, _ = parse_with_problems(data, stage=spec.stage, min_compatibility_version=ANY_RELEASE)
     return PolicyFile(valid, spec, data, rendered.hash, rendered)
 
 

@@ -11,7 +11,11 @@ from collections.abc import Mapping
 from typing import Final
 
 from etcdmaint.compression.policy import Policy
-from etcdmaint.compression.policy_selectors import covering, parse_selector, written
+from etcdmaint.compression.policy_selectors import (
+    covering_selectors,
+    format_selector,
+    parse_selector,
+)
 
 Selected = Mapping[str, bool]
 """By selector, whether its resources were compressed. The most specific selector counts."""
@@ -23,12 +27,12 @@ ANYTHING: Final[Selected] = {"*.*": True}
 def selected_by(policy: Policy) -> dict[str, bool]:
     """Return what one policy selects."""
     rules = policy.selected.items() if policy.compresses else ()
-    return {written(selector): rule.compresses for selector, rule in rules}
+    return {format_selector(selector): rule.compresses for selector, rule in rules}
 
 
 def is_selected(selected: Selected | None, name: str) -> bool:
     """Return whether a resource was compressed. A wildcard means those that no other selector names."""
-    selectors = map(written, covering(parse_selector(name)))
+    selectors = map(format_selector, covering_selectors(parse_selector(name)))
     return next((selected[each] for each in selectors if selected and each in selected), False)
 
 

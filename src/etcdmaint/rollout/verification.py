@@ -16,16 +16,20 @@ from dataclasses import dataclass
 from typing import Final
 
 from etcdmaint.compression.policy import Policy
-from etcdmaint.compression.resources import INTERNAL, OTHERS, named
+from etcdmaint.compression.resources import (
+    INTERNAL_RESOURCES,
+    OTHERS_ROW_NAME,
+    resource_display_name,
+)
 from etcdmaint.compression.rule import FIRST_READER
-from etcdmaint.compression.stored_value import FRAMED, Content
+from etcdmaint.compression.stored_value import FRAMED_CONTENTS, ValueContent
 from etcdmaint.quantities import format_count
 from etcdmaint.storage.statistics import ResourceStatistics, StorageStatistics
 
 # The first release that can write a frame.
 _FIRST_WRITER: Final = min(FIRST_READER.values())
 _VERSION = re.compile(r"v?(\d{1,6})\.(\d{1,6})")
-_INTERNAL_NAMES: Final = frozenset(resource for _, resource in INTERNAL)
+_INTERNAL_NAMES: Final = frozenset(resource for _, resource in INTERNAL_RESOURCES)
 
 
 @dataclass(frozen=True, slots=True)
@@ -108,7 +112,7 @@ def _selected(policy: Policy, resources: Sequence[tuple[str, str]]) -> str:
     if not resources:
         return "something" if policy.compresses else ""
     return ", ".join(
-        named(group, resource)
+        resource_display_name(group, resource)
         for group, resource in resources
         if policy.rule_for(group, resource).compresses
     )
@@ -145,12 +149,12 @@ def _faults(row: ResourceStatistics) -> tuple[str, ...]:
     """Return what the scan alone shows to be wrong with a resource."""
     faults = []
     # This row sums up all resources beyond those that the scan counts one by one.
-    if row.name == OTHERS:
+    if row.name == OTHERS_ROW_NAME:
         faults.append("these are of more resources than are told apart")
-    if frames := row.of(*FRAMED):
+    if frames := row.of(*FRAMED_CONTENTS):
         faults.append(format_count(frames, "is a frame", "are frames"))
     # Also under a key of no known resource: it may belong to a resource that is newer than we are.
-    if unread := row.of(Content.ENCRYPTED):
+    if unread := row.of(ValueContent.ENCRYPTED):
         faults.append(
             f"{format_count(unread, 'is encrypted and was', 'are encrypted and were')} not looked into"
         )

@@ -18,7 +18,7 @@ from typing import Any, Final
 from google.protobuf.message import DecodeError
 
 from etcdmaint.compression import cbor
-from etcdmaint.compression.resources import shown
+from etcdmaint.compression.resources import printable_text
 from etcdmaint.compression.stored_value import PROTOBUF_MAGIC
 from etcdmaint.storage.proto import attribution_pb2 as pb
 
@@ -40,7 +40,7 @@ _MOST_MERGED: Final = 1 << 18
 # four bytes, which skips the value's magic.
 _BEFORE_EVENT: Final = b"\x12\x06\x2a\x02\x0a\x00\x72\x00\x7d"
 _BEFORE_LEASE: Final = b"\x12\x04\x12\x02\x0a\x00\x7d"
-_name = lru_cache(maxsize=32)(shown)
+_name = lru_cache(maxsize=32)(printable_text)
 _json_at = json.JSONDecoder().raw_decode
 _object, _event, _lease = (
     each.FromString for each in (pb.StoredObject, pb.StoredEvent, pb.StoredLease)
@@ -185,12 +185,12 @@ def _controller(owners: Sequence[Any]) -> str:
     if not owners:
         return ""
     owner = owners[0] if len(owners) == 1 else max(owners, key=lambda each: each.controller)
-    return shown(owner.kind + b"/" + owner.name)
+    return printable_text(owner.kind + b"/" + owner.name)
 
 
 def _holder(identity: bytes) -> str:
     # Most clients add a number to their host's name.
-    return shown(identity.partition(b"_")[0])
+    return printable_text(identity.partition(b"_")[0])
 
 
 def _writer_in(metadata: Any) -> str:
@@ -230,4 +230,4 @@ def document_of(plaintext: bytes) -> Any:
 
 def escaped(text: str) -> str:
     """Escape what is not printable in text from an object."""
-    return text if text.isprintable() else shown(text.encode("utf-8", "surrogateescape"))
+    return text if text.isprintable() else printable_text(text.encode("utf-8", "surrogateescape"))

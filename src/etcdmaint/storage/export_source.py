@@ -8,8 +8,8 @@ from etcdmaint.etcd.ranges import RangeReader
 from etcdmaint.etcd.snapshot.database_file import DatabaseFile
 from etcdmaint.etcd.types import KeyValue, prefix_end
 from etcdmaint.objects import decoding
-from etcdmaint.objects.paths import part
-from etcdmaint.objects.restoring import DEFINITIONS, NAMESPACES
+from etcdmaint.objects.paths import mapping_at
+from etcdmaint.objects.restoring import CRDS, NAMESPACES
 from etcdmaint.storage.export import Export, Plaintext
 from etcdmaint.storage.scan import Span, spans_of
 
@@ -19,7 +19,7 @@ def prefixes_of(export: Export) -> tuple[bytes, ...]:
     resources = [(each.group, each.resource) for each in export.selection.targets]
     if not resources:
         return export.roots
-    return tuple(export.keyspace.prefix(*each) for each in (NAMESPACES, DEFINITIONS, *resources))
+    return tuple(export.keyspace.prefix(*each) for each in (NAMESPACES, CRDS, *resources))
 
 
 async def live_spans(export: Export, reader: RangeReader, revision: int) -> tuple[Span, ...]:
@@ -33,7 +33,7 @@ async def live_spans(export: Export, reader: RangeReader, revision: int) -> tupl
     spans = spans_of([(each, prefix_end(each)) for each in prefixes_of(export)])
     if not selection.namespaces:
         return spans
-    prefixes = [keyspace.prefix(*NAMESPACES), keyspace.prefix(*DEFINITIONS)]
+    prefixes = [keyspace.prefix(*NAMESPACES), keyspace.prefix(*CRDS)]
     # Find each resource by its first key, and read only the selected namespaces of it.
     for start, end in spans:
         while start < end:
@@ -84,7 +84,9 @@ async def before_deletion(
             began = entry
             continue
         decoded = decoding.decode(plaintext(entry.value, entry.key))
-        if decoded and part(decoded.parsed().document, "metadata").get("deletionTimestamp"):
+        if decoded and mapping_at(decoded.with_yaml_parsed().document, "metadata").get(
+            "deletionTimestamp"
+        ):
             began = entry.mod_revision
         elif began:
             return began - 1

@@ -10,13 +10,13 @@ from collections.abc import Callable
 from typing import TYPE_CHECKING, Final
 
 from etcdmaint.compression.resources import Keyspace
-from etcdmaint.compression.stored_value import Form, examine
+from etcdmaint.compression.stored_value import StorageForm, examine
 from etcdmaint.etcd.types import KeyValue
 
 if TYPE_CHECKING:
     from etcdmaint.compression.encryption.chain import EncryptionChain
 
-Examiner = Callable[[bytes, bytes], tuple[Form, bytes | None, bool]]
+Examiner = Callable[[bytes, bytes], tuple[StorageForm, bytes | None, bool]]
 """Takes a stored value and its key, and returns what `examine` does: form, plaintext, outdated encryption."""
 
 # No cluster has so many resources, but crafted keys could invent them.
@@ -54,9 +54,9 @@ class ObjectReader:
             return examine
         if cached := self._examiners.get((group, resource)):
             return cached
-        decrypt = self._encryption.for_stored(group, resource).decrypt
+        decrypt = self._encryption.for_stored_resource(group, resource).decrypt
 
-        def examiner(value: bytes, key: bytes) -> tuple[Form, bytes | None, bool]:
+        def examiner(value: bytes, key: bytes) -> tuple[StorageForm, bytes | None, bool]:
             return examine(value, key, decrypt)
 
         if len(self._examiners) < _MAX_CACHED_EXAMINERS:
@@ -66,5 +66,5 @@ class ObjectReader:
     def decrypt(self, value: bytes, key: bytes) -> bytes:
         """Decrypt a value, and leave it compressed. Without keys, return it as is. Raises EncryptionError."""
         if self._encryption and (resource := self.keyspace.resource(key)):
-            return self._encryption.for_stored(*resource).decrypt(value, key).plaintext
+            return self._encryption.for_stored_resource(*resource).decrypt(value, key).plaintext
         return value

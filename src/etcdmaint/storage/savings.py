@@ -23,8 +23,8 @@ from dataclasses import dataclass, field, replace
 from typing import Final
 
 from etcdmaint.compression.frame import MAX_PLAINTEXT_BYTES
-from etcdmaint.compression.resources import INTERNAL, ResourceTable
-from etcdmaint.compression.stored_value import FRAMED, examine
+from etcdmaint.compression.resources import INTERNAL_RESOURCES, ResourceTable
+from etcdmaint.compression.stored_value import FRAMED_CONTENTS, examine
 from etcdmaint.etcd.types import KeyValue
 from etcdmaint.health.room.fit import PAGE, QuotaUsage, ValueSizes, has_room
 from etcdmaint.health.room.pages import Packer
@@ -98,7 +98,7 @@ class Estimator:
         def make(name: str, resource: tuple[str, str] | None) -> ResourceEstimate:
             secret = resource == ("", SECRETS) and not include_secrets
             # INTERNAL has the API server's own records, which no policy can select.
-            if resource is None or resource in INTERNAL or secret:
+            if resource is None or resource in INTERNAL_RESOURCES or secret:
                 return ResourceEstimate(name, False, {})
             return ResourceEstimate(
                 name,
@@ -187,7 +187,7 @@ class Estimator:
         row.values += 1
         row.bytes += size
         row.sizes.append(size)
-        if form.content in FRAMED:
+        if form.content in FRAMED_CONTENTS:
             row.framed += 1
         elif size > MAX_PLAINTEXT_BYTES:
             row.above += 1

@@ -14,16 +14,24 @@ from typing import Final, NamedTuple
 from etcdmaint.compression.other_keys import only_looks_framed
 from etcdmaint.compression.resources import ResourceTable
 from etcdmaint.compression.rule import CompressionRule
-from etcdmaint.compression.stored_value import DAMAGED, FRAMED, Content, Form, examine
+from etcdmaint.compression.stored_value import (
+    DAMAGED_CONTENTS,
+    FRAMED_CONTENTS,
+    StorageForm,
+    ValueContent,
+    examine,
+)
 from etcdmaint.etcd.types import KeyValue
 from etcdmaint.storage.groups import ValueCount
 from etcdmaint.storage.object_reader import Examiner, ObjectReader
 
 # More than any cluster has; hostile values could make up any number.
 _MOST_FORMS: Final = 200
-_NO_OBJECT: Final = frozenset({Content.OPAQUE, Content.EMPTY})
+_NO_OBJECT: Final = frozenset({ValueContent.OPAQUE, ValueContent.EMPTY})
 # Neither a frame of any release nor damage.
-_ORDINARY: Final = frozenset(Content) - FRAMED - DAMAGED - _NO_OBJECT - {Content.NEWER}
+_ORDINARY: Final = (
+    frozenset(ValueContent) - FRAMED_CONTENTS - DAMAGED_CONTENTS - _NO_OBJECT - {ValueContent.NEWER}
+)
 NEAR_LIMIT: Final = 1 << 20
 """Bytes. etcd takes 1.5 MiB in a request: an object at that limit can be neither changed nor deleted."""
 
@@ -45,7 +53,7 @@ class KeyRecord(NamedTuple):
     version: int
     mod_revision: int
     lease: int
-    form: Form
+    form: StorageForm
     uncompressed_size: int = 0
 
 
@@ -64,7 +72,7 @@ class ResourceStatistics:
     located: bool
     rule: CompressionRule | None = None
     examine: Examiner = examine
-    forms: dict[Form, ValueCount] = field(default_factory=dict)
+    forms: dict[StorageForm, ValueCount] = field(default_factory=dict)
     key_bytes: int = 0
     writes: int = 0
     near_limit: int = 0
@@ -77,19 +85,19 @@ class ResourceStatistics:
         """The values and bytes of all forms together."""
         return sum(self.forms.values(), ValueCount())
 
-    def of(self, *contents: Content) -> int:
+    def of(self, *contents: ValueContent) -> int:
         """Count the values that have these contents, whatever they are encrypted with."""
         return sum(each.values for form, each in self.forms.items() if form.content in contents)
 
     @property
     def damaged(self) -> int:
         """The number of damaged values. Under an object's key, an opaque or empty value is one too."""
-        return self.of(*DAMAGED, *(_NO_OBJECT if self.located else ()))
+        return self.of(*DAMAGED_CONTENTS, *(_NO_OBJECT if self.located else ()))
 
     @property
     def newer(self) -> int:
         """The number of intact frames that only a newer release can read."""
-        return self.of(Content.NEWER)
+        return self.of(ValueContent.NEWER)
 
 
 def none_for(_group: str, _resource: str) -> None:
@@ -164,10 +172,10 @@ class StorageStatistics:
             form, plaintext, stale = row.examine(value, key)
             # A frame begins with a zero byte, but so may any value of another application.
             if not row.located and only_looks_framed(self._keyspace, key, value):
-                form = Form(Content.OPAQUE)
+                form = StorageForm(ValueContent.OPAQUE)
             count = row.forms.get(form)
             if count is None:
-                counted_form = form if len(row.forms) < _MOST_FORMS else Form(form.content)
+                counted_form = form if len(row.forms) < _MOST_FORMS else StorageForm(form.content)
                 count = row.forms.setdefault(counted_form, ValueCount())
             count.values += times
             count.bytes += size * times
@@ -182,16 +190,16 @@ class StorageStatistics:
                 and not (stale or top or size > NEAR_LIMIT)
             ):
                 continue
-            if content in FRAMED and plaintext is not None:
+            if content in FRAMED_CONTENTS and plaintext is not None:
                 self.compressed_away += len(plaintext) - size
                 row.compressed_away += len(plaintext) - size
             if row.rule is not None or stale:
                 if plaintext is None:
                     row.undecided += 1
-                elif stale or (row.rule and row.rule.stale(content in FRAMED, plaintext)):
+                elif stale or (row.rule and row.rule.stale(content in FRAMED_CONTENTS, plaintext)):
                     row.stale += ValueCount(1, size)
-            damaged = content in DAMAGED or (row.located and content in _NO_OBJECT)
-            is_newer = content is Content.NEWER
+            damaged = content in DAMAGED_CONTENTS or (row.located and content in _NO_OBJECT)
+            is_newer = content is ValueContent.NEWER
             full_size = uncompressed_size(value, plaintext)
             if self._top or damaged or is_newer or full_size > NEAR_LIMIT:
                 record = KeyRecord(key, size, version, mod_revision, lease, form, full_size)

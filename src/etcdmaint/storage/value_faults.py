@@ -2,7 +2,7 @@
 
 It judges a value by `examine`, as a scan does. Only keys and sizes are kept, in bounded memory.
 
-`examine` returns a value's `Form`: its `content`, such as protobuf, a *frame* (a compressed value) or unknown
+`examine` returns a value's `StorageForm`: its `content`, such as protobuf, a *frame* (a compressed value) or unknown
 bytes (OPAQUE), and the `provider` that has encrypted it, or "". `stale` says that it is not encrypted as the
 configuration would do it now.
 """
@@ -14,8 +14,13 @@ from dataclasses import dataclass, field
 from enum import Enum, auto
 from typing import Final, NamedTuple
 
-from etcdmaint.compression.resources import OTHERS, named
-from etcdmaint.compression.stored_value import DAMAGED, FRAMED, Content, Form
+from etcdmaint.compression.resources import OTHERS_ROW_NAME, resource_display_name
+from etcdmaint.compression.stored_value import (
+    DAMAGED_CONTENTS,
+    FRAMED_CONTENTS,
+    StorageForm,
+    ValueContent,
+)
 from etcdmaint.errors import EncryptionKeyMissing
 from etcdmaint.storage.object_reader import ObjectReader
 from etcdmaint.storage.statistics import NEAR_LIMIT, uncompressed_size
@@ -28,7 +33,7 @@ LARGE: Final = DATA_LIMIT * 9 // 10
 """No value up to this size is near a limit."""
 
 _WITH_DATA_LIMIT: Final = (("", "secrets"), ("", "configmaps"))
-_NO_OBJECT: Final = (Content.OPAQUE, Content.EMPTY)
+_NO_OBJECT: Final = (ValueContent.OPAQUE, ValueContent.EMPTY)
 _NAMED_KEYS: Final = 3
 # More than any cluster has; hostile values could make up any number of key names.
 _MAX_GROUPS: Final = 200
@@ -58,7 +63,7 @@ class FaultGroup(NamedTuple):
 
     fault: Fault
     resource: str
-    form: Form | None = None
+    form: StorageForm | None = None
 
 
 @dataclass(slots=True)
@@ -69,21 +74,21 @@ class FaultyValues:
     largest: list[tuple[int, bytes]] = field(default_factory=list)
 
 
-def fault_of(form: Form, *, is_object: bool, with_keys: bool) -> Fault | None:
+def fault_of(form: StorageForm, *, is_object: bool, with_keys: bool) -> Fault | None:
     """Return why a value of this form cannot be read. Other applications may store any bytes.
 
     `is_object`: it is under the key of a Kubernetes object. `with_keys`: encryption keys were tried on it.
     """
     content = form.content
-    if content is Content.ENCRYPTED:
+    if content is ValueContent.ENCRYPTED:
         return Fault.NO_KEY if with_keys else Fault.NOT_DECRYPTED
-    if content is Content.NEWER:
+    if content is ValueContent.NEWER:
         return Fault.NEWER
-    unreadable = content in DAMAGED or (is_object and content in _NO_OBJECT)
+    unreadable = content in DAMAGED_CONTENTS or (is_object and content in _NO_OBJECT)
     # aescbc has no authentication. A wrong key mostly gives invalid padding, but for one value in 256 the
     # padding is valid by chance, and the result is noise.
-    if content is Content.UNDECRYPTABLE or (
-        unreadable and form.provider == "aescbc" and content is Content.OPAQUE
+    if content is ValueContent.UNDECRYPTABLE or (
+        unreadable and form.provider == "aescbc" and content is ValueContent.OPAQUE
     ):
         return Fault.WRONG_KEY
     return Fault.DAMAGED if unreadable else None
@@ -113,9 +118,11 @@ class ValueFaults:
         form, plaintext, stale = reader.examiner_for(*kind)(value, key)
         size = uncompressed_size(value, plaintext)
         if size > LARGE and (too_large := _fault_of_size(size, kind)):
-            self._count(FaultGroup(too_large, named(*kind)), key, size)
-        if form.content in FRAMED and is_our_cluster and len(self.framed) < _MAX_GROUPS:
-            self.framed[named(*kind)] = bool(form.provider) or self.framed.get(named(*kind), False)
+            self._count(FaultGroup(too_large, resource_display_name(*kind)), key, size)
+        if form.content in FRAMED_CONTENTS and is_our_cluster and len(self.framed) < _MAX_GROUPS:
+            self.framed[resource_display_name(*kind)] = bool(form.provider) or self.framed.get(
+                resource_display_name(*kind), False
+            )
         # Each KMS v1 value takes a call to the plugin, which only a scan makes.
         with_keys = reader.has_encryption_keys and form.provider != "kms:v1"
         fault = fault_of(form, is_object=True, with_keys=with_keys)
@@ -127,12 +134,12 @@ class ValueFaults:
                 fault = Fault.NO_IDENTITY
         if fault:
             self.no_objects += fault is Fault.DAMAGED and form.content in _NO_OBJECT
-            self._count(FaultGroup(fault, named(*kind), form), key, size)
+            self._count(FaultGroup(fault, resource_display_name(*kind), form), key, size)
 
     def _count(self, group: FaultGroup, key: bytes, size: int) -> None:
         if group not in self.groups:
             if len(self.groups) >= _MAX_GROUPS:
-                group = FaultGroup(group.fault, OTHERS)
+                group = FaultGroup(group.fault, OTHERS_ROW_NAME)
             self.groups.setdefault(group, FaultyValues())
         faulty = self.groups[group]
         faulty.values += 1

@@ -11,7 +11,7 @@ import pytest
 
 from etcdmaint.api.vocabulary import CompressionStage as Stage
 from etcdmaint.compression.document import Problem
-from etcdmaint.compression.policy import Policy, judge
+from etcdmaint.compression.policy import Policy, parse_with_problems
 from etcdmaint.errors import InvalidInput
 
 from .vectors import for_each
@@ -26,7 +26,7 @@ def load(case: dict[str, Any]) -> Policy:
 
 
 def faults(case: dict[str, Any]) -> tuple[Problem, ...]:
-    return judge(
+    return parse_with_problems(
         case["config"].encode(),
         stage=Stage(case["stage"]),
         min_compatibility_version=case["min_compatibility_version"],

@@ -8,7 +8,13 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from etcdmaint.compression.stored_value import Content, Decrypted, Form, examine, identify
+from etcdmaint.compression.stored_value import (
+    Decrypted,
+    StorageForm,
+    ValueContent,
+    examine,
+    identify,
+)
 from etcdmaint.errors import DecryptionFailed, EncryptionKeyMissing, KmsUnavailable
 
 from . import objects
@@ -16,43 +22,48 @@ from .vectors import for_each, octets
 
 KEY = b"/registry/configmaps/default/x"
 KINDS = {
-    "protobuf": (objects.protobuf(size=100), Content.PROTOBUF),
+    "protobuf": (objects.protobuf(size=100), ValueContent.PROTOBUF),
     "a protobuf object with an encoding": (
         objects.protobuf()[:-4] + objects.field(3, b"gzip"),
-        Content.PROTOBUF,
+        ValueContent.PROTOBUF,
     ),
-    "json": (objects.JSON, Content.JSON),
-    "json, indented": (b'{\n  "apiVersion": "v1",\n  "kind": "A"\n}\n', Content.JSON),
-    "yaml": (objects.YAML, Content.YAML),
-    "cbor": (objects.CBOR, Content.CBOR),
-    "a deflate frame": (objects.DEFLATED, Content.DEFLATE),
-    "a stored frame": (objects.STORED, Content.STORED),
-    "nothing": (b"", Content.EMPTY),
-    "a number": (b"12345", Content.OPAQUE),
-    "json that is cut off": (objects.JSON[:-4], Content.OPAQUE),
-    "braces around rubbish": (b"{rubbish}", Content.OPAQUE),
-    "a flip in a frame's first byte": (b"\x01" + objects.DEFLATED[1:], Content.OPAQUE),
-    "a frame with a flipped bit": (objects.DAMAGED_CHECKSUM, Content.CHECKSUM),
-    "a zero byte alone": (b"\x00", Content.CHECKSUM),
-    "a frame of a newer release": (objects.NEWER, Content.NEWER),
-    "a frame that no writer made": (objects.MALFORMED, Content.MALFORMED),
-    "protobuf that is cut off": (objects.BROKEN_ENVELOPE, Content.ENVELOPE),
-    "an envelope without an object": (b"k8s\x00\x0a\x04\x0a\x02v1\x1a\x00\x22\x00", Content.ENVELOPE),
-    "the magic alone": (b"k8s\x00", Content.ENVELOPE),
-    "protobuf that is cut off, in a frame": (objects.FRAMED_BROKEN_ENVELOPE, Content.ENVELOPE),
+    "json": (objects.JSON, ValueContent.JSON),
+    "json, indented": (b'{\n  "apiVersion": "v1",\n  "kind": "A"\n}\n', ValueContent.JSON),
+    "yaml": (objects.YAML, ValueContent.YAML),
+    "cbor": (objects.CBOR, ValueContent.CBOR),
+    "a deflate frame": (objects.DEFLATED, ValueContent.DEFLATE),
+    "a stored frame": (objects.STORED, ValueContent.STORED),
+    "nothing": (b"", ValueContent.EMPTY),
+    "a number": (b"12345", ValueContent.OPAQUE),
+    "json that is cut off": (objects.JSON[:-4], ValueContent.OPAQUE),
+    "braces around rubbish": (b"{rubbish}", ValueContent.OPAQUE),
+    "a flip in a frame's first byte": (b"\x01" + objects.DEFLATED[1:], ValueContent.OPAQUE),
+    "a frame with a flipped bit": (objects.DAMAGED_CHECKSUM, ValueContent.CHECKSUM),
+    "a zero byte alone": (b"\x00", ValueContent.CHECKSUM),
+    "a frame of a newer release": (objects.NEWER, ValueContent.NEWER),
+    "a frame that no writer made": (objects.MALFORMED, ValueContent.MALFORMED),
+    "protobuf that is cut off": (objects.BROKEN_ENVELOPE, ValueContent.ENVELOPE),
+    "an envelope without an object": (b"k8s\x00\x0a\x04\x0a\x02v1\x1a\x00\x22\x00", ValueContent.ENVELOPE),
+    "the magic alone": (b"k8s\x00", ValueContent.ENVELOPE),
+    "protobuf that is cut off, in a frame": (objects.FRAMED_BROKEN_ENVELOPE, ValueContent.ENVELOPE),
 }  # fmt: skip
 
 
 @pytest.mark.parametrize(("value", "content"), KINDS.values(), ids=KINDS)
-def test_a_value_is_what_it_is(value: bytes, content: Content) -> None:
+def test_a_value_is_what_it_is(value: bytes, content: ValueContent) -> None:
     """Frames by being read whole, damage by its class."""
     form, plaintext, stale = examine(value, KEY)
-    assert form == Form(content)
+    assert form == StorageForm(content)
     assert not stale
     assert (plaintext is None) is (content in _UNREADABLE)
 
 
-_UNREADABLE = {Content.CHECKSUM, Content.NEWER, Content.MALFORMED, Content.ENVELOPE}
+_UNREADABLE = {
+    ValueContent.CHECKSUM,
+    ValueContent.NEWER,
+    ValueContent.MALFORMED,
+    ValueContent.ENVELOPE,
+}
 
 
 @for_each("storage_values")
@@ -70,10 +81,11 @@ def test_what_kubernetes_itself_stored_is_whole(case: dict[str, Any]) -> None:
 def test_every_rejected_frame_has_its_class(case: dict[str, Any]) -> None:
     """The classes of the vectors are the columns of a scan."""
     classes = {
-        "checksum": {Content.CHECKSUM},
-        "unsupported": {Content.NEWER},
-        "malformed": {Content.MALFORMED},
-        "passthrough": set(Content) - {Content.CHECKSUM, Content.NEWER, Content.MALFORMED},
+        "checksum": {ValueContent.CHECKSUM},
+        "unsupported": {ValueContent.NEWER},
+        "malformed": {ValueContent.MALFORMED},
+        "passthrough": set(ValueContent)
+        - {ValueContent.CHECKSUM, ValueContent.NEWER, ValueContent.MALFORMED},
     }
     wanted = (
         {each for name in case["accept"] for each in classes[name]}
@@ -85,12 +97,12 @@ def test_every_rejected_frame_has_its_class(case: dict[str, Any]) -> None:
 
 def test_without_keys_an_encrypted_value_is_told_by_provider_and_key() -> None:
     told = examine(b"k8s:enc:kms:v2:vault:whatever", KEY)
-    assert told == (Form(Content.ENCRYPTED, "kms:v2", "vault"), None, False)
+    assert told == (StorageForm(ValueContent.ENCRYPTED, "kms:v2", "vault"), None, False)
     assert str(told[0]) == "encrypted by kms:v2 vault"
     told = examine(b"k8s:enc:aescbc:v1:key:1", KEY)
-    assert told[0] == Form(Content.ENCRYPTED, "aescbc", "key")
-    assert examine(b"k8s:enc:", KEY)[0] == Form(Content.ENCRYPTED)
-    assert str(Form(Content.ENCRYPTED)) == "encrypted by something unknown"
+    assert told[0] == StorageForm(ValueContent.ENCRYPTED, "aescbc", "key")
+    assert examine(b"k8s:enc:", KEY)[0] == StorageForm(ValueContent.ENCRYPTED)
+    assert str(StorageForm(ValueContent.ENCRYPTED)) == "encrypted by something unknown"
 
 
 def opened(value: bytes, stale: bool = False) -> Any:
@@ -100,7 +112,7 @@ def opened(value: bytes, stale: bool = False) -> Any:
 def test_a_decrypted_value_is_told_by_both() -> None:
     """The frame is inside of the encryption."""
     form, plaintext, stale = examine(b"k8s:enc:any", KEY, opened(objects.DEFLATED, stale=True))
-    assert form == Form(Content.DEFLATE, "aesgcm", "key-1")
+    assert form == StorageForm(ValueContent.DEFLATE, "aesgcm", "key-1")
     assert str(form) == "deflate frame in aesgcm key-1"
     assert plaintext == objects.protobuf(size=4000)
     assert stale
@@ -118,8 +130,8 @@ def test_failures_to_decrypt_are_told_apart() -> None:
     value = b"k8s:enc:aesgcm:v1:key-1:xyz"
     damaged, _, _ = examine(value, KEY, refusing(DecryptionFailed("no")))
     missing, _, _ = examine(value, KEY, refusing(EncryptionKeyMissing("no")))
-    assert damaged == Form(Content.UNDECRYPTABLE, "aesgcm", "key-1")
-    assert missing == Form(Content.ENCRYPTED, "aesgcm", "key-1")
+    assert damaged == StorageForm(ValueContent.UNDECRYPTABLE, "aesgcm", "key-1")
+    assert missing == StorageForm(ValueContent.ENCRYPTED, "aesgcm", "key-1")
     with pytest.raises(KmsUnavailable):
         examine(value, KEY, refusing(KmsUnavailable("away")))
 
@@ -128,7 +140,7 @@ def test_a_plain_value_that_the_configuration_cannot_read_is_stale() -> None:
     """kube-apiserver would encrypt it."""
     value = objects.protobuf()
     told = examine(value, KEY, refusing(EncryptionKeyMissing("not encrypted")))
-    assert told == (Form(Content.PROTOBUF), value, True)
+    assert told == (StorageForm(ValueContent.PROTOBUF), value, True)
 
 
 @given(st.binary(max_size=400))

@@ -9,9 +9,9 @@ import pytest
 from etcdmaint.compression.gateway_policy import (
     GatewayPolicy,
     GatewayRecord,
-    framed,
+    gateway_transformers,
     owner_of,
-    transformers,
+    verified_frame,
 )
 from etcdmaint.errors import InvalidInput, MalformedFrame
 from tests.unit.compression.objects import DEFLATED
@@ -62,14 +62,16 @@ def test_what_cannot_be_read_ends_no_process(data: bytes) -> None:
 )
 def test_only_a_bare_value_that_can_be_written_back_is_compressed(start, size, is_compressed):
     """etcd's --max-request-bytes also limits the way back."""
-    policy = gateway_policy("configmaps", largest_value=9000).policy
-    frame = framed(transformers(policy, b"/registry").for_key(KEY), start.ljust(size), KEY)
+    policy = gateway_policy("configmaps", max_value_bytes=9000).policy
+    frame = verified_frame(
+        gateway_transformers(policy, b"/registry").for_key(KEY), start.ljust(size), KEY
+    )
     assert (frame is not None) is is_compressed
 
 
 def test_a_frame_that_holds_another_value_is_not_stored():
     with pytest.raises(MalformedFrame):
-        framed(Mock(to_storage=lambda *_: DEFLATED), b"value", KEY)
+        verified_frame(Mock(to_storage=lambda *_: DEFLATED), b"value", KEY)
 
 
 def test_a_policy_for_another_frame_format_is_not_applied():

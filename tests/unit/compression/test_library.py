@@ -17,7 +17,7 @@ import etcdmaint.compression as library
 from etcdmaint.compression import frame
 from etcdmaint.compression.encryption.chain import EncryptionChain
 from etcdmaint.compression.inflation import LIMITER, InflationLimiter
-from etcdmaint.compression.metrics import Family
+from etcdmaint.compression.metrics import MetricFamily
 from etcdmaint.compression.policy import Policy
 from etcdmaint.compression.rule import CompressionAlgorithm, CompressionRule, Rewrite
 from etcdmaint.compression.transformer import Identity, Transformer
@@ -173,7 +173,7 @@ def test_metrics_that_are_an_empty_collection_get_their_first_sample():
     ):
         metrics.clear()
         call(value, KEY)
-        assert metrics[Family.OPERATIONS] == 1
+        assert metrics[MetricFamily.OPERATIONS] == 1
 
 
 def test_a_pickled_transformer_works_and_shares_the_limit_of_its_process():

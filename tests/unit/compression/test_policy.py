@@ -13,7 +13,7 @@ from hypothesis import strategies as st
 
 from etcdmaint.api.vocabulary import CompressionStage as Stage
 from etcdmaint.compression.document import Problem
-from etcdmaint.compression.policy import Policy, judge
+from etcdmaint.compression.policy import Policy, parse_with_problems
 from etcdmaint.compression.rule import FIRST_READER, CompressionAlgorithm, Rewrite
 from etcdmaint.errors import InvalidInput
 
@@ -26,7 +26,7 @@ def load(body: str, stage: Stage = Stage.ALPHA, oldest: str = "1.38") -> Policy:
 
 def faults(body: str | bytes, stage: Stage = Stage.ALPHA) -> tuple[Problem, ...]:
     data = body if isinstance(body, bytes) else (HEAD + body).encode()
-    return judge(data, stage=stage, min_compatibility_version="1.38")[1]
+    return parse_with_problems(data, stage=stage, min_compatibility_version="1.38")[1]
 
 
 def test_all_problems_are_told_at_once_each_with_path_and_line() -> None:
@@ -300,7 +300,7 @@ def test_any_text_is_a_policy_or_refused_with_faults(text: str) -> None:
         text.encode("utf-8", "surrogatepass"),
         (HEAD + text).encode("utf-8", "surrogatepass"),
     ):
-        found = judge(data, stage=Stage.BETA, min_compatibility_version="1.38")[1]
+        found = parse_with_problems(data, stage=Stage.BETA, min_compatibility_version="1.38")[1]
         if found:
             with pytest.raises(InvalidInput):
                 Policy.load(data, stage=Stage.BETA, min_compatibility_version="1.38")

@@ -1,14 +1,16 @@
 """Every vector of the policy file, with the results that the library of Kubernetes 1.38 gave."""
 
 from etcdmaint.api.vocabulary import CompressionStage as Stage
-from etcdmaint.compression.policy import judge
+from etcdmaint.compression.policy import parse_with_problems
 
 from .vectors import for_each
 
 
 def judged(case):
     oldest = case["min_compatibility_version"]
-    return judge(case["config"].encode(), stage=Stage.ALPHA, min_compatibility_version=oldest)
+    return parse_with_problems(
+        case["config"].encode(), stage=Stage.ALPHA, min_compatibility_version=oldest
+    )
 
 
 @for_each("policy", verdict="valid")

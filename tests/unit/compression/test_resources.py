@@ -9,7 +9,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from etcdmaint.compression.resources import Keyspace, Location, shown
+from etcdmaint.compression.resources import Keyspace, Location, printable_text
 from etcdmaint.errors import InvalidInput
 
 from .vectors import for_each
@@ -140,7 +140,7 @@ def test_any_bytes_are_a_location_or_none(key: bytes) -> None:
         location = KEYS.locate(candidate)
         assert location is None or KEYS.key(location) == candidate
         assert KEYS.resource(candidate) or location is None
-        assert shown(candidate).isprintable()
+        assert printable_text(candidate).isprintable()
 
 
 def test_locating_does_not_take_longer_in_a_hostile_key() -> None:
@@ -160,5 +160,8 @@ def test_a_scan_of_a_resource_begins_with_its_prefix() -> None:
 
 
 def test_control_characters_and_escapes_of_a_terminal_are_shown_not_obeyed() -> None:
-    assert shown(b"a\x1b[31m\r\n\x00\xff\xc2\x9b\xe2\x80\xae") == r"a\x1b[31m\r\n\x00\xff\x9b\u202e"
-    assert shown("größe".encode()) == "größe"
+    assert (
+        printable_text(b"a\x1b[31m\r\n\x00\xff\xc2\x9b\xe2\x80\xae")
+        == r"a\x1b[31m\r\n\x00\xff\x9b\u202e"
+    )
+    assert printable_text("größe".encode()) == "größe"

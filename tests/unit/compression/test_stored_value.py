@@ -13,7 +13,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from etcdmaint.compression import cbor, frame, protobuf
-from etcdmaint.compression.stored_value import Content, identify
+from etcdmaint.compression.stored_value import ValueContent, identify
 
 from .vectors import cases, for_each, octets, parameters
 
@@ -61,7 +61,7 @@ def test_every_stored_value_of_every_provider_tells_its_provider_without_a_key()
         stored = octets(case["stored"])
         found = identify(stored)
         encrypted = stored.startswith(b"k8s:enc:")
-        assert (found.content is Content.ENCRYPTED) is encrypted, case["name"]
+        assert (found.content is ValueContent.ENCRYPTED) is encrypted, case["name"]
         if encrypted:
             prefix = stored.split(b":", 5)
             told = (found.provider.encode(), found.version.encode(), found.key_name.encode())
@@ -74,37 +74,39 @@ def test_every_stored_value_of_every_provider_tells_its_provider_without_a_key()
 @pytest.mark.parametrize(
     ("value", "content"),
     [
-        (b"", Content.EMPTY),
-        (b"\0", Content.FRAME),
-        (b"\0anything", Content.FRAME),
-        (b"k8s:enc:", Content.ENCRYPTED),
-        (b"k8s:enc:aescbc:v1:key1:\xff\0", Content.ENCRYPTED),
-        (b"k8s:enc:new:v9:x:", Content.ENCRYPTED),
-        (b"12345", Content.OPAQUE),
-        (b"k8s", Content.OPAQUE),
-        (b"k8s\0", Content.OPAQUE),
-        (b"k8s\0\xff\xff", Content.OPAQUE),
-        (b"\x01k8s\0", Content.OPAQUE),
-        (b"{", Content.OPAQUE),
-        (b'{"a"', Content.OPAQUE),
-        (b'{"a":}', Content.OPAQUE),
-        (b'{"a":1 "b":2}', Content.OPAQUE),
-        (b"{1:2}", Content.OPAQUE),
-        (b'{"kind":"\xff"}', Content.OPAQUE),
-        (b"{}", Content.JSON),
-        (b' {"kind": "Pod"}', Content.OPAQUE),
-        (b'{ "kind" : "Pod" , "apiVersion" : 7 , "metadata" : [] }', Content.JSON),
-        (b"\xd9\xd9\xf7", Content.OPAQUE),
-        (b"\xd9\xd9\xf7\xa0", Content.CBOR),
-        (b"\xd9\xd9\xf7\xa0\0", Content.OPAQUE),
-        (b"\xd9\xd9\xf7\x01", Content.OPAQUE),
-        (b"kind: Pod\n", Content.OPAQUE),
-        (b"kind: Pod\napiVersion: v1\n", Content.YAML),
-        (base64.b64encode(b"k8s\0 the old fallback"), Content.OPAQUE),
+        (b"", ValueContent.EMPTY),
+        (b"\0", ValueContent.FRAME),
+        (b"\0anything", ValueContent.FRAME),
+        (b"k8s:enc:", ValueContent.ENCRYPTED),
+        (b"k8s:enc:aescbc:v1:key1:\xff\0", ValueContent.ENCRYPTED),
+        (b"k8s:enc:new:v9:x:", ValueContent.ENCRYPTED),
+        (b"12345", ValueContent.OPAQUE),
+        (b"k8s", ValueContent.OPAQUE),
+        (b"k8s\0", ValueContent.OPAQUE),
+        (b"k8s\0\xff\xff", ValueContent.OPAQUE),
+        (b"\x01k8s\0", ValueContent.OPAQUE),
+        (b"{", ValueContent.OPAQUE),
+        (b'{"a"', ValueContent.OPAQUE),
+        (b'{"a":}', ValueContent.OPAQUE),
+        (b'{"a":1 "b":2}', ValueContent.OPAQUE),
+        (b"{1:2}", ValueContent.OPAQUE),
+        (b'{"kind":"\xff"}', ValueContent.OPAQUE),
+        (b"{}", ValueContent.JSON),
+        (b' {"kind": "Pod"}', ValueContent.OPAQUE),
+        (b'{ "kind" : "Pod" , "apiVersion" : 7 , "metadata" : [] }', ValueContent.JSON),
+        (b"\xd9\xd9\xf7", ValueContent.OPAQUE),
+        (b"\xd9\xd9\xf7\xa0", ValueContent.CBOR),
+        (b"\xd9\xd9\xf7\xa0\0", ValueContent.OPAQUE),
+        (b"\xd9\xd9\xf7\x01", ValueContent.OPAQUE),
+        (b"kind: Pod\n", ValueContent.OPAQUE),
+        (b"kind: Pod\napiVersion: v1\n", ValueContent.YAML),
+        (base64.b64encode(b"k8s\0 the old fallback"), ValueContent.OPAQUE),
     ],
     ids=repr,
 )
-def test_each_form_is_told_by_what_its_serializer_writes(value: bytes, content: Content) -> None:
+def test_each_form_is_told_by_what_its_serializer_writes(
+    value: bytes, content: ValueContent
+) -> None:
     """What nobody could have written is opaque, which is not damage by itself."""
     assert identify(value).content is content
 
@@ -114,14 +116,14 @@ def test_a_frame_whose_first_byte_was_hit_is_opaque(bit: int) -> None:
     """The one damage that no checksum sees."""
     damaged = bytearray(frame.encode(octets(VALUES[0]["value"])))
     damaged[0] ^= 1 << bit
-    assert identify(bytes(damaged)).content is Content.OPAQUE
+    assert identify(bytes(damaged)).content is ValueContent.OPAQUE
 
 
 def test_a_stored_frame_is_not_taken_for_the_protobuf_it_looks_like() -> None:
     """Its bytes 1 to 4 are protobuf's magic."""
     value = frame.encode(b"\0")
     assert value[1:5] == b"k8s\0"
-    assert identify(value).content is Content.FRAME
+    assert identify(value).content is ValueContent.FRAME
 
 
 def test_yaml_of_quoted_scalars_and_blocks_is_read_at_the_right_depth() -> None:
@@ -212,7 +214,7 @@ def test_json_tells_its_identity_whatever_stands_before_it(
         found = identify(
             json.dumps(value, indent=indent, ensure_ascii=False).encode("utf-8", "surrogatepass")
         )
-        if found.content is Content.JSON:
+        if found.content is ValueContent.JSON:
             assert (found.kind, found.api_version, found.name) == (kind, "v1", name)
 
 
@@ -257,7 +259,7 @@ def test_cbor_that_kubernetes_never_writes_is_refused(data: str) -> None:
 
 def test_the_last_of_a_repeated_field_counts() -> None:
     message = bytes.fromhex("0a01610a016210011d00000000210000000000000000")
-    assert protobuf.last(message, 1, 2, 9) == (b"b", b"", b"")
+    assert protobuf.last_field_values(message, 1, 2, 9) == (b"b", b"", b"")
     assert [number for number, _ in protobuf.fields(message)] == [1, 1, 2, 3, 4]
 
 

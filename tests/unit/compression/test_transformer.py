@@ -17,7 +17,7 @@ from hypothesis import strategies as st
 from etcdmaint.api.vocabulary import CompressionStage as Stage
 from etcdmaint.compression import frame
 from etcdmaint.compression.inflation import InflationLimiter
-from etcdmaint.compression.metrics import BUCKETS, LABELS, Family, ValueOutcome
+from etcdmaint.compression.metrics import BUCKETS, LABELS, MetricFamily, ValueOutcome
 from etcdmaint.compression.policy import Policy
 from etcdmaint.compression.rule import CompressionAlgorithm, CompressionRule, Rewrite
 from etcdmaint.compression.transformer import Delegate, Identity, Transformer, Transformers
@@ -29,7 +29,7 @@ NONE = CompressionRule(entry=0, algorithm=CompressionAlgorithm.NONE, min_size=10
 UNSELECTED = CompressionRule()
 INERT = Policy.absent().rule_for("", "configmaps")
 CEILING = frame.MAX_PLAINTEXT_BYTES
-ERRORS = {Family.FORMAT_ERRORS, Family.UNSUPPORTED_ALGORITHM}
+ERRORS = {MetricFamily.FORMAT_ERRORS, MetricFamily.UNSUPPORTED_ALGORITHM}
 
 
 class Recorded:
@@ -38,11 +38,11 @@ class Recorded:
     def __init__(self) -> None:
         self.counts: Counter[tuple[str, ...]] = Counter()
 
-    def count(self, family: Family, *labels: str) -> None:
+    def count(self, family: MetricFamily, *labels: str) -> None:
         assert len(labels) == len(LABELS[family])
         self.counts[family, *labels] += 1
 
-    def observe(self, family: Family, seconds: float, *labels: str) -> None:
+    def observe(self, family: MetricFamily, seconds: float, *labels: str) -> None:
         assert 0 <= seconds < 60
         self.count(family, *labels)
 
@@ -192,8 +192,8 @@ def test_two_writers_that_disagree_rewrite_each_other_for_ever_and_lose_nothing(
             found, stale = subject.from_storage(value, KEY)
             assert (found, stale) == (plaintext, True)
             value = subject.to_storage(found, KEY)
-    assert metrics.counts[Family.REWRITES_NEEDED, "configmaps", "to_bare"] == 5
-    assert metrics.counts[Family.REWRITES_NEEDED, "configmaps", "to_framed"] == 5
+    assert metrics.counts[MetricFamily.REWRITES_NEEDED, "configmaps", "to_bare"] == 5
+    assert metrics.counts[MetricFamily.REWRITES_NEEDED, "configmaps", "to_framed"] == 5
 
 
 def never(*_: object, **__: object) -> NoReturn:
@@ -266,17 +266,17 @@ def test_each_outcome_is_counted_under_its_own_label() -> None:
 
     write, read = "compress", "decompress"
     assert metrics.counts == {
-        (Family.OPERATIONS, "configmaps", write, ValueOutcome.COMPRESSED): 2,
-        (Family.OPERATIONS, "configmaps", write, ValueOutcome.STORED): 1,
-        (Family.OPERATIONS, "configmaps", write, ValueOutcome.UNFRAMED_BELOW_THRESHOLD): 1,
-        (Family.OPERATIONS, "configmaps", write, ValueOutcome.UNFRAMED_ABOVE_CEILING): 1,
-        (Family.OPERATIONS, "configmaps", write, ValueOutcome.UNFRAMED_NOT_SELECTED): 1,
-        (Family.OPERATIONS, "configmaps", read, ValueOutcome.DECOMPRESSED): 1,
-        (Family.OPERATIONS, "configmaps", read, ValueOutcome.STORED): 1,
-        (Family.OPERATIONS, "configmaps", read, ValueOutcome.UNFRAMED): 1,
-        (Family.DURATION, write): 3,
-        (Family.DURATION, read): 2,
-        (Family.INFLATION_WAIT,): 1,
+        (MetricFamily.OPERATIONS, "configmaps", write, ValueOutcome.COMPRESSED): 2,
+        (MetricFamily.OPERATIONS, "configmaps", write, ValueOutcome.STORED): 1,
+        (MetricFamily.OPERATIONS, "configmaps", write, ValueOutcome.UNFRAMED_BELOW_THRESHOLD): 1,
+        (MetricFamily.OPERATIONS, "configmaps", write, ValueOutcome.UNFRAMED_ABOVE_CEILING): 1,
+        (MetricFamily.OPERATIONS, "configmaps", write, ValueOutcome.UNFRAMED_NOT_SELECTED): 1,
+        (MetricFamily.OPERATIONS, "configmaps", read, ValueOutcome.DECOMPRESSED): 1,
+        (MetricFamily.OPERATIONS, "configmaps", read, ValueOutcome.STORED): 1,
+        (MetricFamily.OPERATIONS, "configmaps", read, ValueOutcome.UNFRAMED): 1,
+        (MetricFamily.DURATION, write): 3,
+        (MetricFamily.DURATION, read): 2,
+        (MetricFamily.INFLATION_WAIT,): 1,
     }
 
 
@@ -292,23 +292,23 @@ def test_a_process_without_a_file_emits_no_sample_until_it_meets_a_frame() -> No
     assert subject.from_storage(frame.encode(text(4000)), KEY) == (text(4000), True)
     with pytest.raises(frame.ChecksumMismatch):
         subject.from_storage(b"\0k8s\0....!", KEY)
-    assert metrics.counts[Family.REWRITES_NEEDED, "configmaps", "to_bare"] == 1
-    assert metrics.counts[Family.FORMAT_ERRORS, "configmaps"] == 1
+    assert metrics.counts[MetricFamily.REWRITES_NEEDED, "configmaps", "to_bare"] == 1
+    assert metrics.counts[MetricFamily.FORMAT_ERRORS, "configmaps"] == 1
 
 
 @pytest.mark.parametrize(
     ("value", "refusal", "counter"),
     [
-        (b"\0k8s\1....!", frame.ChecksumMismatch, Family.FORMAT_ERRORS),
-        (sealed(b"\5\xff"), frame.MalformedFrame, Family.FORMAT_ERRORS),
-        (sealed(b"", b"\0k8s\2"), frame.UnsupportedAlgorithm, Family.UNSUPPORTED_ALGORITHM),
+        (b"\0k8s\1....!", frame.ChecksumMismatch, MetricFamily.FORMAT_ERRORS),
+        (sealed(b"\5\xff"), frame.MalformedFrame, MetricFamily.FORMAT_ERRORS),
+        (sealed(b"", b"\0k8s\2"), frame.UnsupportedAlgorithm, MetricFamily.UNSUPPORTED_ALGORITHM),
     ],
     ids=["checksum", "malformed", "unsupported"],
 )
 def test_a_failure_is_counted_in_one_counter_and_carries_the_key(
     value: bytes,
     refusal: type[frame.FrameError],
-    counter: Family,
+    counter: MetricFamily,
     caplog: pytest.LogCaptureFixture,
 ) -> None:
     """The key in error and log, the check nowhere but there."""
@@ -316,7 +316,7 @@ def test_a_failure_is_counted_in_one_counter_and_carries_the_key(
     with caplog.at_level(logging.INFO), pytest.raises(refusal, match="default/one: "):
         transformer(SELECTED, metrics=metrics).from_storage(value, KEY)
     assert metrics.counts[counter, "configmaps"] == 1
-    assert {counted[0] for counted in metrics.counts} <= {counter, Family.INFLATION_WAIT}
+    assert {counted[0] for counted in metrics.counts} <= {counter, MetricFamily.INFLATION_WAIT}
     # Which check failed is for high verbosity.
     assert ("default/one" in caplog.text) is (refusal is not frame.MalformedFrame)
     assert ("algorithm 2" in caplog.text) is (refusal is frame.UnsupportedAlgorithm)
@@ -351,7 +351,7 @@ def test_a_secrets_key_is_shortened_to_its_namespace_and_others_are_not(
 
 
 def test_the_metrics_are_the_proposals_seven_and_tell_no_size() -> None:
-    assert [family.removeprefix("apiserver_storage_compression_") for family in Family] == [
+    assert [family.removeprefix("apiserver_storage_compression_") for family in MetricFamily] == [
         "operations_total",
         "duration_seconds",
         "rewrites_needed_total",
@@ -360,8 +360,8 @@ def test_the_metrics_are_the_proposals_seven_and_tell_no_size() -> None:
         "unsupported_algorithm_total",
         "format_errors_total",
     ]
-    assert set(LABELS) == set(Family)
-    assert LABELS[Family.LAST_CONFIG] == ("apiserver_id_hash", "hash")
+    assert set(LABELS) == set(MetricFamily)
+    assert LABELS[MetricFamily.LAST_CONFIG] == ("apiserver_id_hash", "hash")
     assert len(BUCKETS) == 16
     assert BUCKETS[0] == pytest.approx(10e-6)
     assert BUCKETS[-1] == pytest.approx(10e-6 * 2**15)
@@ -382,7 +382,7 @@ def test_who_waits_too_long_for_a_turn_gets_a_plain_timeout() -> None:
         assert time.monotonic() - start < 60
     assert not isinstance(gave_up.value, frame.FrameError)
     # Kubernetes observes this wait too.
-    assert metrics.counts == {(Family.INFLATION_WAIT,): 1}
+    assert metrics.counts == {(MetricFamily.INFLATION_WAIT,): 1}
     assert subject.from_storage(value, KEY, timeout=0.02) == (text(4000), False)
 
 
@@ -409,7 +409,7 @@ def test_the_wait_for_a_turn_is_not_part_of_the_duration(timeout, monkeypatch) -
     metrics.observe = lambda family, seconds, *_: seen.update({family: seconds})
     subject = Transformer(SELECTED, Identity(), metrics=metrics, limiter=limiter)
     subject.from_storage(frame.encode(text(4000)), KEY, timeout=timeout)
-    assert seen == {Family.INFLATION_WAIT: 8, Family.DURATION: 0.5}
+    assert seen == {MetricFamily.INFLATION_WAIT: 8, MetricFamily.DURATION: 0.5}
 
 
 def test_what_inflates_nothing_needs_no_turn() -> None:

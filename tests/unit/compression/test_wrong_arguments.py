@@ -118,7 +118,7 @@ def test_no_key_is_refused_for_the_name_of_its_resource(folder):
     assert Transformers(Policy(), chain.for_resource).for_key(key) is None
     # A gateway and a scan read whatever is stored.
     assert Transformers(Policy(), lambda *_: Identity()).for_key(key) is not None
-    assert chain.for_stored(*Keyspace().resource(key)).writes == ("aesgcm", "one")
+    assert chain.for_stored_resource(*Keyspace().resource(key)).writes == ("aesgcm", "one")
 
 
 @pytest.mark.parametrize("rule", [DEFLATE, CompressionRule()], ids=["Deflate", "None"])

@@ -150,7 +150,7 @@ async def test_a_new_policy_ends_the_compression_of_what_it_does_not_name(wire):
 
 
 async def test_the_largest_value_holds_for_every_resource(wire):
-    wire.values.adopt(policy(*BOTH, verify=BOTH, largest_value=len(TEXT) - 1), 8)
+    wire.values.adopt(policy(*BOTH, verify=BOTH, max_value_bytes=len(TEXT) - 1), 8)
     assert framed_keys(wire.values, KEY, POD) == []
 
 

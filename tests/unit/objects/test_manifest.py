@@ -3,9 +3,9 @@
 import pytest
 import yaml
 
-from etcdmaint.compression.resources import BUILT_IN, Location
+from etcdmaint.compression.resources import BUILT_IN_RESOURCES, Location
 from etcdmaint.objects.manifest import to_manifest
-from etcdmaint.objects.restoring import apply_order, omissions
+from etcdmaint.objects.restoring import apply_order, reasons_to_omit
 
 
 @pytest.mark.parametrize(
@@ -89,7 +89,10 @@ def test_what_the_control_plane_set_is_removed(kind, stored, wanted):
 )
 def test_only_what_returns_by_itself_or_has_ended_is_left_out(resource, text, reasons):
     assert (
-        omissions(Location(*BUILT_IN[resource], "shop", "default"), yaml.safe_load(text)) == reasons
+        reasons_to_omit(
+            Location(*BUILT_IN_RESOURCES[resource], "shop", "default"), yaml.safe_load(text)
+        )
+        == reasons
     )
 
 
@@ -98,16 +101,19 @@ def test_only_what_returns_by_itself_or_has_ended_is_left_out(resource, text, re
 )
 def test_an_etcd_defrag_that_has_ended_is_left_out(phase, reasons):
     at = Location("etcd-operator.cozystack.io", "etcddefrags", "shop", "a")
-    assert omissions(at, {"status": {"phase": phase}}) == reasons
+    assert reasons_to_omit(at, {"status": {"phase": phase}}) == reasons
 
 
 def test_namespaces_and_crds_come_first_and_webhooks_last():
     resources = [
-        BUILT_IN["namespaces"],
+        BUILT_IN_RESOURCES["namespaces"],
         ("apiextensions.k8s.io", "customresourcedefinitions"),
-        *(BUILT_IN[each] for each in ("serviceaccounts", "secrets", "pods", "deployments")),
+        *(
+            BUILT_IN_RESOURCES[each]
+            for each in ("serviceaccounts", "secrets", "pods", "deployments")
+        ),
         ("acme.example.com", "services"),
-        BUILT_IN["validatingwebhookconfigurations"],
+        BUILT_IN_RESOURCES["validatingwebhookconfigurations"],
     ]
     wanted = [Location(*each, "", "a") for each in resources]
     backwards = wanted[::-1]

@@ -7,7 +7,7 @@ import pytest
 from etcdmaint.compression.resources import Keyspace
 from etcdmaint.errors import SchemaUnknown
 from etcdmaint.objects import schema, served_version
-from etcdmaint.objects.definition import Definition
+from etcdmaint.objects.definition import CrdVersions
 from etcdmaint.objects.served_version import served_api_version
 from etcdmaint.storage.export import Export, ExportSelection
 from tests.cluster.databases import TEXT, version
@@ -71,7 +71,7 @@ def test_a_custom_object_that_fits_no_served_version_is_reported(new, strategy, 
     crd = {"spec": {"versions": [new], "conversion": {"strategy": strategy}}}
     manifest = {"apiVersion": "example.com/v1beta1", "kind": "Database", "spec": {"bucket": "b"}}
     with pytest.raises(SchemaUnknown, match=fault):
-        served_api_version(manifest, Definition.of(crd))
+        served_api_version(manifest, CrdVersions.from_crd(crd))
 
 
 def exported(path, api_version, kind, **fields):

@@ -15,7 +15,7 @@ from hypothesis import strategies as st
 from etcdmaint.api.compression import COMPRESSIONS, ApiServerStatus
 from etcdmaint.api.conditions import Condition
 from etcdmaint.api.vocabulary import CompressionStage as Stage
-from etcdmaint.compression.policy import Policy, judge
+from etcdmaint.compression.policy import Policy, parse_with_problems
 from etcdmaint.kube.resources import ObjectRef
 from etcdmaint.rollout.published_policy import (
     PolicyFile,
@@ -209,7 +209,9 @@ def test_the_gate_agrees_with_the_reader_of_the_file(oldest: int) -> None:
     """What is let through is what a process of that minimum compatibility version loads."""
     file = file_of(KEP_SAMPLE)
     assert file.spec is not None
-    faults = judge(file.data, stage=Stage.ALPHA, min_compatibility_version=f"1.{oldest}")[1]
+    faults = parse_with_problems(
+        file.data, stage=Stage.ALPHA, min_compatibility_version=f"1.{oldest}"
+    )[1]
     assert (load_refusal(file.spec, server(oldest + 1, oldest)) is None) == (not faults)
 
 

@@ -7,7 +7,7 @@ import pytest
 from etcdmaint.api.vocabulary import CompressionStage as Stage
 from etcdmaint.compression import resources as module
 from etcdmaint.compression.policy import Policy
-from etcdmaint.compression.resources import OTHERS, Keyspace
+from etcdmaint.compression.resources import OTHERS_ROW_NAME, Keyspace
 from etcdmaint.etcd.types import KeyValue
 from etcdmaint.rollout.verification import ApiServer, DowngradeFinding, fleet_faults, judge
 from etcdmaint.storage.object_reader import ObjectReader
@@ -105,7 +105,7 @@ def test_what_is_encrypted_under_a_key_of_nobody_is_no_proof() -> None:
 def test_what_is_beyond_the_bound_of_a_count_is_no_proof(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(module, "_MAX_ROWS", 3)
     found = judge(counted_with(entry(b"/registry/a.b/c/d/e", objects.JSON)), LISTED)
-    assert faults(found) == {OTHERS: ("these are of more resources than are told apart",)}
+    assert faults(found) == {OTHERS_ROW_NAME: ("these are of more resources than are told apart",)}
 
 
 def policy(algorithm: str) -> Policy:

@@ -13,8 +13,8 @@ from etcdmaint.api.vocabulary import CompressionStage as Stage
 from etcdmaint.compression import resources
 from etcdmaint.compression.encryption.chain import EncryptionChain
 from etcdmaint.compression.policy import Policy
-from etcdmaint.compression.resources import OTHERS, Keyspace
-from etcdmaint.compression.stored_value import Content
+from etcdmaint.compression.resources import OTHERS_ROW_NAME, Keyspace
+from etcdmaint.compression.stored_value import ValueContent
 from etcdmaint.etcd.types import Chunk, KeyValue
 from etcdmaint.storage import statistics as module
 from etcdmaint.storage.groups import ValueCount
@@ -152,9 +152,9 @@ def test_hostile_keys_and_values_do_not_grow_it(monkeypatch: pytest.MonkeyPatch)
     ]
     statistics = counted(entries)
     assert len(statistics.rows) == 51
-    assert max(len(row.forms) for row in statistics) <= 50 + len(Content)
+    assert max(len(row.forms) for row in statistics) <= 50 + len(ValueContent)
     assert statistics.total.values == 1000
-    assert statistics.rows[OTHERS].total.values > 400
+    assert statistics.rows[OTHERS_ROW_NAME].total.values > 400
 
 
 def resident() -> int:

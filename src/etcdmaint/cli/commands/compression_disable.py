@@ -27,8 +27,8 @@ from etcdmaint.cli.exits import ExitCode
 from etcdmaint.cli.signals import run
 from etcdmaint.cli.source.allowed import ETCD_OF_KUBECONFIG
 from etcdmaint.cli.source.connection import ConnectionOptions, with_connection
-from etcdmaint.compression.policy import with_entry, without
-from etcdmaint.compression.resources import named
+from etcdmaint.compression.policy import entries_with, entries_without
+from etcdmaint.compression.resources import resource_display_name
 from etcdmaint.quantities import format_list
 
 
@@ -60,7 +60,7 @@ def disable(
     from etcdmaint.kube.api_servers.gateway_routes import served_resource
     from etcdmaint.rollout.plan import EVENTS
 
-    names = format_list(named(*each) for each in resources) or "all resources"
+    names = format_list(resource_display_name(*each) for each in resources) or "all resources"
 
     async def work() -> int:
         async with control_plane(connection, options) as plane:
@@ -81,11 +81,15 @@ def disable(
                 selected = file_of(spec).policy.rule_for(*resource).compresses
                 if not selected and await served_resource(plane.api, *resource) is None:
                     raise click.ClickException(
-                        f"the policy does not compress {named(*resource)}, and the API server does not serve it"
+                        f"the policy does not compress {resource_display_name(*resource)}, and the API server does not serve it"
                     )
-                spec["resources"] = without(spec["resources"], named(*resource))
+                spec["resources"] = entries_without(
+                    spec["resources"], resource_display_name(*resource)
+                )
                 if file_of(spec).policy.rule_for(*resource).compresses:  # by a wildcard
-                    spec["resources"] = with_entry(spec["resources"], named(*resource), "None")
+                    spec["resources"] = entries_with(
+                        spec["resources"], resource_display_name(*resource), "None"
+                    )
             file = file_of(spec)
             await plane.show_effect(
                 existing or {}, file.policy, fleet, force=accept_growth, history=history

@@ -28,8 +28,8 @@ from etcdmaint.cli.options import TEXT
 from etcdmaint.cli.signals import run
 from etcdmaint.cli.source.allowed import ETCD_OF_KUBECONFIG
 from etcdmaint.cli.source.connection import ConnectionOptions, with_connection
-from etcdmaint.compression.policy import with_entry
-from etcdmaint.compression.resources import named
+from etcdmaint.compression.policy import entries_with
+from etcdmaint.compression.resources import resource_display_name
 from etcdmaint.quantities import format_list, format_size
 
 
@@ -66,7 +66,7 @@ def enable(
     from etcdmaint.cli.compression.plan import control_plane, file_of
     from etcdmaint.kube.api_servers.gateway_routes import served_resource
 
-    names = format_list(named(*each) for each in resources)
+    names = format_list(resource_display_name(*each) for each in resources)
 
     async def work() -> int:
         async with control_plane(connection, options) as plane:
@@ -81,12 +81,12 @@ def enable(
                 )
             spec = {**(existing or {}).get("spec", {}), "migration": {"enabled": True}}
             for resource in resources:
-                name = named(*resource)
+                name = resource_display_name(*resource)
                 if await served_resource(plane.api, *resource) is None:
                     raise click.ClickException(f"the API server serves no {name}")
                 if min_size or not file_of(spec).policy.rule_for(*resource).compresses:
                     entries = spec.get("resources") or ()
-                    spec["resources"] = with_entry(entries, name, "Deflate", min_size)
+                    spec["resources"] = entries_with(entries, name, "Deflate", min_size)
             policy_file = file_of(spec)
             await plane.show_effect(
                 existing or {}, policy_file.policy, fleet, force=accept_growth, history=history

@@ -92,7 +92,7 @@ async def _read(connection: ConnectionOptions) -> CompressionResult:
     from etcdmaint.api.conditions import find_condition
     from etcdmaint.api.metadata import generation_of
     from etcdmaint.cli.compression.plan import file_of
-    from etcdmaint.compression.policy_selectors import written
+    from etcdmaint.compression.policy_selectors import format_selector
     from etcdmaint.rollout.servers.fleet import BEHIND_GATEWAY, converged, read_fleet, server_rows
     from etcdmaint.rollout.servers.kubeadm import survives_upgrade
 
@@ -130,8 +130,8 @@ async def _read(connection: ConnectionOptions) -> CompressionResult:
         # Gateways go on compressing after their object was deleted.
         warnings.append(f"{objects.not_found}. For gateways, see `etcdmaint gateway status`")
     return CompressionResult(
-        [written(each) for each, rule in policy.selected.items() if rule.compresses],
-        [written(each) for each, rule in policy.selected.items() if not rule.compresses],
+        [format_selector(each) for each, rule in policy.selected.items() if rule.compresses],
+        [format_selector(each) for each, rule in policy.selected.items() if not rule.compresses],
         policy.hash,
         convergence.status,
         server_rows(fleet, policy),

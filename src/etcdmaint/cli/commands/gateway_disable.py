@@ -38,7 +38,7 @@ from etcdmaint.cli.source.scanning import (
     encryption_config,
     reading_cluster,
 )
-from etcdmaint.compression.resources import named
+from etcdmaint.compression.resources import resource_display_name
 from etcdmaint.quantities import format_count, format_duration, format_list, format_size
 
 if TYPE_CHECKING:
@@ -69,7 +69,7 @@ def disable(
     them back too, give --encryption-config.
     """
     scope = replace(scope_of(connection, *resources), chain=chain)
-    names = [named(*each) for each in dict.fromkeys(resources)]
+    names = [resource_display_name(*each) for each in dict.fromkeys(resources)]
     if any("," in name for name in names):
         raise click.UsageError("separate the resources by spaces, not by commas")
     return run(_disable(connection, names, scope, history, yes))
@@ -148,7 +148,9 @@ async def _stop_gateways(connection: ConnectionOptions, names: list[str], scope:
         # Check the policy in etcd, and not the object: etcd compares that one with each write.
         async with await connection.open() as cluster:
             policy, _ = await gateway_policy(scope, cluster)
-            if not (active := format_list(name for name in names if name in policy.begun)):
+            if not (
+                active := format_list(name for name in names if name in policy.compressed_or_paused)
+            ):
                 return
             if other := await gateway_object.other_in_control(own):
                 raise click.ClickException(

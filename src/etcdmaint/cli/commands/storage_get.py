@@ -24,8 +24,8 @@ from etcdmaint.cli.source.file_input import opened
 from etcdmaint.cli.source.resource_names import resource_named
 from etcdmaint.cli.storage.stored_object import CODES_OF_VALUES, Decoder, show_decoded, with_decoder
 from etcdmaint.compression.other_keys import only_looks_framed
-from etcdmaint.compression.resources import Location, shown
-from etcdmaint.compression.stored_value import Content, examine
+from etcdmaint.compression.resources import Location, printable_text
+from etcdmaint.compression.stored_value import ValueContent, examine
 from etcdmaint.errors import InvalidInput
 from etcdmaint.quantities import format_size
 
@@ -182,7 +182,7 @@ async def _in_namespace(reader: KeyReader, prefix: bytes, location: Location) ->
 
 
 def _missing(key: bytes, advice: str = "") -> int:
-    console.print_note(f"{shown(key)} does not exist{advice}")
+    console.print_note(f"{printable_text(key)} does not exist{advice}")
     return ExitCode.NO_SUCH_KEY
 
 
@@ -205,7 +205,8 @@ async def _list(reader: KeyReader, prefix: bytes, namespace: str, style: str | N
     if namespace:
         prefix += f"{namespace}/".encode()
     items = [
-        _item(kv, shown(kv.key[len(prefix) :])) async for kv in reader.first(prefix, _MAX_LISTED)
+        _item(kv, printable_text(kv.key[len(prefix) :]))
+        async for kv in reader.first(prefix, _MAX_LISTED)
     ]
     if not items:
         return _missing(prefix)
@@ -232,13 +233,13 @@ async def _history(reader: KeyReader, key: bytes, decoder: Decoder, style: str |
             async for kv in reader.revisions(key):
                 # A number is a revision that has deleted the key.
                 if isinstance(kv, int):
-                    items.append(Item(shown(key), kv, 0, 0, "deleted"))
+                    items.append(Item(printable_text(key), kv, 0, 0, "deleted"))
                     continue
                 decoded = decoder.decode(kv.value, key)
-                item = replace(_item(kv, shown(key)), object=decoded.object)
+                item = replace(_item(kv, printable_text(key)), object=decoded.object)
                 # Another application's value may begin with a zero byte, as a compressed one does.
                 if only_looks_framed(decoder.keyspace, key, kv.value):
-                    item = replace(item, form=Content.OPAQUE.value)
+                    item = replace(item, form=ValueContent.OPAQUE.value)
                 items.append(item)
                 codes.add(decoded.exit_code)
                 if note := decoded.fault or decoded.warning:

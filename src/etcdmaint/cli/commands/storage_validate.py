@@ -7,7 +7,7 @@ an encryption configuration, which contains keys.
 proposal, had before the release. `reader.draft` is a field of that format, if the file has one.
 
 A *policy* says which resources are compressed. It is a file for API servers, or a custom resource from which
-the operator publishes such a file. A `Field` is a node of the YAML with its line, and a *root* is that of a
+the operator publishes such a file. A `YamlField` is a node of the YAML with its line, and a *root* is that of a
 whole document. Its methods record faults in a `Problems`; a new `Problems()` as the argument discards them.
 """
 
@@ -28,7 +28,7 @@ from etcdmaint.errors import InvalidInput
 from etcdmaint.files import read_whole
 
 if TYPE_CHECKING:
-    from etcdmaint.compression.document import Field, Problem
+    from etcdmaint.compression.document import Problem, YamlField
 
 _COMPRESSION = "StorageCompressionConfiguration"
 _ENCRYPTION = ("EncryptionConfiguration", "EncryptionConfig")
@@ -103,11 +103,11 @@ def validate(file: str, stage: str | None, oldest: str, render: bool, style: str
 
     FILE may be -, or a manifest with several documents. Lists all problems, and exits with 1 if there are any.
     """
-    from etcdmaint.compression.document import MAX_BYTES
+    from etcdmaint.compression.document import MAX_CONFIG_BYTES
     from etcdmaint.compression.policy import file_hash
 
     source = sys.stdin.buffer if file == "-" else Path(file)
-    data = read_whole(source, field=file, max_bytes=MAX_BYTES)
+    data = read_whole(source, field=file, max_bytes=MAX_CONFIG_BYTES)
     checked = _check(data, stage, oldest, render)
     first = checked[0]
     several = len(checked) > 1
@@ -151,12 +151,12 @@ def _check(data: bytes, stage: str | None, oldest: str, render: bool) -> list[_C
     ignored = [
         f"line {root.line}: {_FIRST_ONLY}, and ignores this one"
         for root in roots[1:]
-        if not root.absent
+        if not root.is_absent
     ]
     return [replace(checked, warnings=[*checked.warnings, *ignored])]
 
 
-def _items(root: Field) -> tuple[Field, ...]:
+def _items(root: YamlField) -> tuple[YamlField, ...]:
     """Return the items of a List, as `kubectl get -o yaml` writes it, or else the document itself."""
     from etcdmaint.compression.document import Problems
 
@@ -177,12 +177,14 @@ def _check_file(data: bytes, kind: str, stage: str | None, oldest: str, render: 
     return _Checked(kind, warnings=list(map(str, encryption.warnings)))
 
 
-def _check_policy(source: bytes | Field, stage: str | None, oldest: str, render: bool) -> _Checked:
+def _check_policy(
+    source: bytes | YamlField, stage: str | None, oldest: str, render: bool
+) -> _Checked:
     """Check the bytes of a policy file, or the root of a custom resource."""
     from etcdmaint.api.vocabulary import CompressionStage as Stage
     from etcdmaint.compression import policy_file
     from etcdmaint.compression.document import Problem, Problems
-    from etcdmaint.compression.policy import UNRELEASED, Policy
+    from etcdmaint.compression.policy import UNRELEASED_SETTING_FAULT, Policy
 
     if isinstance(source, bytes):
         reader = policy_file.PolicyReader(Stage(stage or "alpha"), oldest)
@@ -199,21 +201,24 @@ def _check_policy(source: bytes | Field, stage: str | None, oldest: str, render:
             )
         reader = policy_file.PolicyReader(Stage(stage), oldest)
         reader.entries(spec["resources"])
-        if not (misplaced := spec[policy_file.RELEASED_FIELD]).absent:
+        if not (misplaced := spec[policy_file.RELEASED_FIELD]).is_absent:
             reader.problems.add(misplaced, "a custom resource lists its entries in spec.resources")
-    unreleased = [Problem(field.line, field.path, UNRELEASED) for field in reader.unreleased]
+    unreleased = [
+        Problem(field.line, field.path, UNRELEASED_SETTING_FAULT)
+        for field in reader.unreleased_settings
+    ]
     # A field that Kubernetes has not released is a problem for --render, and otherwise a warning.
     if problems := sorted([*reader.problems.all(), *(unreleased if render else ())]):
         return _Checked(_COMPRESSION, problems)
     warnings = [*Policy(selected=reader.selected).warnings, *map(str, unreleased)]
     # API servers load a file in the released format as it is. For a draft or a custom resource, a file is
-    # rendered from the entries that were read (`reader.written`).
+    # rendered from the entries that were read (`reader.parsed_entries`).
     if isinstance(source, bytes) and not reader.draft:
         return _Checked(_COMPRESSION, (), warnings, source)
-    return _Checked(_COMPRESSION, (), warnings, policy_file.render(reader.written))
+    return _Checked(_COMPRESSION, (), warnings, policy_file.render(reader.parsed_entries))
 
 
-def _text(root: Field, name: str) -> str:
+def _text(root: YamlField, name: str) -> str:
     from etcdmaint.compression.document import Problems
 
     return root.mapping((name,), Problems())[name].text(Problems())

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from etcdmaint.compression.resources import named
+from etcdmaint.compression.resources import resource_display_name
 from etcdmaint.errors import ClusterNotReady, InvalidInput
 
 if TYPE_CHECKING:
@@ -41,5 +41,7 @@ async def require_served(api: KubeApi, group: str, plural: str) -> Resource:
 
     resource = await served_resource(api, group, plural)
     if resource is None:
-        raise InvalidInput("RESOURCE", f"{named(group, plural)} is not served by the API server")
+        raise InvalidInput(
+            "RESOURCE", f"{resource_display_name(group, plural)} is not served by the API server"
+        )
     return resource

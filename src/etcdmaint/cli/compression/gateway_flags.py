@@ -13,7 +13,7 @@ from typing import Final
 import click
 
 from etcdmaint.cli import console
-from etcdmaint.compression.resources import BUILT_IN, named
+from etcdmaint.compression.resources import BUILT_IN_RESOURCES, resource_display_name
 from etcdmaint.host.static_pods import MANIFESTS, read_pods
 from etcdmaint.quantities import format_list
 
@@ -49,7 +49,7 @@ def policy_flags(names: Iterable[str], gateway: str, present: Mapping[str, str])
     for name in sorted(set(names)):
         plural, _, group = name.partition(".")
         # Within one override, URLs are separated by semicolons.
-        if BUILT_IN.get(plural) == (group, plural):
+        if BUILT_IN_RESOURCES.get(plural) == (group, plural):
             overrides[f"{group}/{plural}"] = gateway.replace(",", ";")
         elif servers != gateway:
             # The first custom resource: make the gateway the default, and keep _BUSY at the old URLs.
@@ -92,7 +92,7 @@ def host_flags(names: Iterable[str], gateway: str) -> list[str]:
 
 def print_flags(resource: tuple[str, str], gateway: str, others: Sequence[str] = ()) -> None:
     """Say what to set on each API server, so that it reads this resource and the `others` through a gateway."""
-    names = sorted({named(*resource), *others})
+    names = sorted({resource_display_name(*resource), *others})
     if not (flags := host_flags(names, gateway)):
         console.print_line(UNREADABLE)
         return

@@ -208,7 +208,7 @@ def _chain_for(scope: Scope, key: bytes) -> ResourceChain:
     if scope.chain is None:
         raise EncryptionKeyMissing("no --encryption-config was given")
     # A built-in resource that is newer than this release may still be encrypted by the entry for `*.*`.
-    return scope.chain.for_stored(*(scope.keyspace.resource(key) or ("*", "*")))
+    return scope.chain.for_stored_resource(*(scope.keyspace.resource(key) or ("*", "*")))
 
 
 async def gateway_policy(scope: Scope, cluster: ClusterClient) -> tuple[GatewayPolicy, Compare]:
@@ -230,7 +230,7 @@ async def gateway_policy(scope: Scope, cluster: ClusterClient) -> tuple[GatewayP
 
 async def _goal(scope: Scope, cluster: ClusterClient, form: str) -> Goal:
     """Return what values have to become. Raises InvalidInput if no policy lets frames be written."""
-    from etcdmaint.compression.gateway_policy import transformers
+    from etcdmaint.compression.gateway_policy import gateway_transformers
     from etcdmaint.rollout.rewrite.in_etcd import Goal
 
     if form == BARE:
@@ -242,7 +242,9 @@ async def _goal(scope: Scope, cluster: ClusterClient, form: str) -> Goal:
             "and its condition Converged"
         )
         raise InvalidInput("--to framed", fault)
-    return Goal(transformers(policy.policy, scope.keyspace.root), policy.compress, unchanged)
+    return Goal(
+        gateway_transformers(policy.policy, scope.keyspace.root), policy.compress, unchanged
+    )
 
 
 def scope_of(

@@ -19,7 +19,7 @@ from etcdmaint.api.brake import INSTALL_POLICY_COMMAND, Brake, BrakeScope
 from etcdmaint.api.names import Resource
 from etcdmaint.cli.console import print_note
 from etcdmaint.clock import SystemClock
-from etcdmaint.compression.resources import named
+from etcdmaint.compression.resources import resource_display_name
 from etcdmaint.diagnosis.model.route import with_api
 from etcdmaint.errors import InvalidInput, KubeError
 from etcdmaint.kube.api_servers.gateway_routes import served_resource
@@ -69,7 +69,7 @@ class BrakeRequest:
     ) -> BrakeRequest:
         """Build a request from a resource, and its namespace, user and field manager."""
         return cls(
-            BrakeScope(named(*resource), *(each or "" for each in narrowing)),
+            BrakeScope(resource_display_name(*resource), *(each or "" for each in narrowing)),
             seconds,
             prefix=prefix,
         )

@@ -18,7 +18,7 @@ from etcdmaint.cli.purge.preview import Preview, question
 from etcdmaint.cli.purge.request import PurgeRequest
 from etcdmaint.cli.source.scanning import ClusterReading, reading_cluster
 from etcdmaint.clock import SystemClock
-from etcdmaint.compression.resources import Keyspace, shown
+from etcdmaint.compression.resources import Keyspace, printable_text
 from etcdmaint.errors import InvalidInput
 from etcdmaint.etcd.cluster import ask_any_voter, voter_clients
 from etcdmaint.health.consistency import require_same_data
@@ -150,7 +150,7 @@ async def _require_one_tenant(etcd: ClusterReading, keyspace: Keyspace) -> None:
         raise InvalidInput(
             "--storage-prefix",
             f"is needed with --in-etcd: this etcd has objects below other prefixes than "
-            f"{shown(keyspace.root)}, such as {shown(others[0])}",
+            f"{printable_text(keyspace.root)}, such as {printable_text(others[0])}",
         )
 
 
@@ -170,7 +170,7 @@ async def _describe(request: PurgeRequest, etcd: ClusterReading) -> None:
         where = f"of StatefulSet {pods.statefulset} in {host}"
         url = "URL"
     console.print_detail(
-        f"Cluster: {members} {where}, prefix {shown(scope.keyspace.root)}. No API server "
+        f"Cluster: {members} {where}, prefix {printable_text(scope.keyspace.root)}. No API server "
         "confirms that it is the right one."
     )
     names = [*hooks.specific, *hooks.general]

@@ -17,7 +17,7 @@ from typing import Final
 from etcdmaint.cli import console
 from etcdmaint.cli.purge.request import PurgeRequest
 from etcdmaint.cli.purge.result import NAME_FORMAT, name_of
-from etcdmaint.compression.resources import Location, named
+from etcdmaint.compression.resources import Location, resource_display_name
 from etcdmaint.purge.count import UNKNOWN, Count, ObjectsToDelete, count_labels
 from etcdmaint.purge.deletion.compaction_count import CompactionCount
 from etcdmaint.purge.label_counts import LabelBreakdown
@@ -324,4 +324,6 @@ def _format_counts(numbers: Counter[str], form: str) -> str:
 
 def _list_resources(numbers: Counter[Resource]) -> str:
     """List the number of each resource. None is left out: the rarest may be a volume claim."""
-    return ", ".join(f"{number} {named(*each)}" for each, number in sorted(numbers.items()))
+    return ", ".join(
+        f"{number} {resource_display_name(*each)}" for each, number in sorted(numbers.items())
+    )

@@ -22,7 +22,7 @@ from etcdmaint.cli.purge.result import NAME_FORMAT, Purged, name_of
 from etcdmaint.cli.source.connection import ConnectionOptions
 from etcdmaint.cli.source.file_input import collecting_less
 from etcdmaint.cli.source.scanning import ClusterReading, Scope, watched
-from etcdmaint.compression.resources import Location, shown
+from etcdmaint.compression.resources import Location, printable_text
 from etcdmaint.errors import InvalidInput
 from etcdmaint.etcd.types import prefix_end
 from etcdmaint.objects.finished import can_finish
@@ -184,7 +184,7 @@ class PurgeRequest:
         for flag, prefix in wider.items() if self.namespace else ():
             if number := (await read(prefix, prefix_end(prefix), count_only=True)).count:
                 return f"{flag} leaves none of {number}."
-        return f"this etcd has none below {shown(folder)}."
+        return f"this etcd has none below {printable_text(folder)}."
 
     def advise_rescue(self) -> None:
         """Advise a rescue, because deletions alone do not end NOSPACE."""

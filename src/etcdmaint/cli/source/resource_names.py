@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from etcdmaint.compression.kubectl_names import SHORT_NAMES, built_in_named
-from etcdmaint.compression.resources import stored_as
+from etcdmaint.compression.resources import alias_target
 from etcdmaint.errors import InvalidInput
 from etcdmaint.quantities import quoted
 
@@ -14,7 +14,7 @@ def resource_named(text: str) -> tuple[str, str]:
     name = SHORT_NAMES.get(name, name)
     if found := built_in_named(name, group):
         return found
-    if stored := stored_as(group, name):
+    if stored := alias_target(group, name):
         return stored
     if "." not in group:
         raise InvalidInput(

@@ -116,7 +116,7 @@ class Scope:
 
 def _scope(kms_rate: float, **values: Any) -> Scope:
     """Build the Scope from the options, and apply the KMS options to its encryption keys."""
-    from etcdmaint.compression.encryption.rate_limit import Pace
+    from etcdmaint.compression.encryption.rate_limit import RateLimiter
 
     if not kms_rate > 0:
         raise InvalidInput("--kms-rate", "must be more than 0")
@@ -126,7 +126,7 @@ def _scope(kms_rate: float, **values: Any) -> Scope:
     # typed.
     if scope.chain and (scope.decrypt_kms or source is ParameterSource.COMMANDLINE):
         scope.chain.reads_kms_v1 = scope.decrypt_kms
-        scope.chain.pace = Pace(kms_rate)
+        scope.chain.pace = RateLimiter(kms_rate)
     return scope
 
 

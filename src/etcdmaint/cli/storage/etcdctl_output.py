@@ -15,7 +15,7 @@ from etcdmaint.cli import console
 from etcdmaint.cli.exits import ExitCode
 from etcdmaint.cli.storage.stored_object import Decoder
 from etcdmaint.compression import cbor, protobuf
-from etcdmaint.compression.resources import shown
+from etcdmaint.compression.resources import printable_text
 from etcdmaint.compression.stored_value import ENCRYPTED_MAGIC, PROTOBUF_MAGIC
 from etcdmaint.errors import InvalidInput
 from etcdmaint.files import NOT_TEXT
@@ -59,13 +59,16 @@ def stored_value(
         return None
     chosen = [pair for pair in pairs if not key or pair[0] in (key, b"")]
     if not chosen:
-        raise InvalidInput("--etcd-key", f"is not in {name}, which has {shown(pairs[0][0])}")
+        raise InvalidInput(
+            "--etcd-key", f"is not in {name}, which has {printable_text(pairs[0][0])}"
+        )
     if len(chosen) > 1:
         raise InvalidInput(name, f"has {len(chosen)} keys: choose one with --etcd-key")
     printed_key, value = chosen[0]
     if not value:
         raise InvalidInput(
-            name, f"has no value for {shown(printed_key)}: it is empty, or --keys-only was used"
+            name,
+            f"has no value for {printable_text(printed_key)}: it is empty, or --keys-only was used",
         )
     return value, printed_key or key
 
@@ -93,7 +96,12 @@ def _encoded(data: bytes) -> Pairs | None:
         # Field 2 of a RangeResponse is `kvs`. Fields 1 and 5 of a KeyValue are its key and its value.
         entries = (each for number, each in protobuf.fields(data) if number == 2)
         return _paired(
-            [part for kv in entries if isinstance(kv, bytes) for part in protobuf.last(kv, 1, 5)]
+            [
+                part
+                for kv in entries
+                if isinstance(kv, bytes)
+                for part in protobuf.last_field_values(kv, 1, 5)
+            ]
         )
     return None
 

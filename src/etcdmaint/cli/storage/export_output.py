@@ -15,10 +15,15 @@ from pathlib import Path
 from etcdmaint.cli import console
 from etcdmaint.cli.exits import ExitCode, code_for
 from etcdmaint.cli.progress import counting
-from etcdmaint.compression.resources import BUILT_IN, Location, named, shown
+from etcdmaint.compression.resources import (
+    BUILT_IN_RESOURCES,
+    Location,
+    printable_text,
+    resource_display_name,
+)
 from etcdmaint.errors import InvalidInput
-from etcdmaint.objects.paths import part
-from etcdmaint.objects.restoring import DEFINITIONS, Omission
+from etcdmaint.objects.paths import mapping_at
+from etcdmaint.objects.restoring import CRDS, Omission
 from etcdmaint.objects.yaml_form import to_yaml
 from etcdmaint.quantities import format_count, format_list
 from etcdmaint.storage.export import Export
@@ -101,12 +106,12 @@ def report_gaps(export: Export) -> int:
                 f"left out {counted}: {_WHY[reason]}; --include={reason} exports them"
             )
     for key in sorted(export.failures)[:_MAX_FAILURES_SHOWN]:
-        console.print_note(f"{shown(key)}: {export.failures[key]}")
+        console.print_note(f"{printable_text(key)}: {export.failures[key]}")
     if (more := len(export.failures) - _MAX_FAILURES_SHOWN) > 0:
         console.print_note(f"{more} more objects cannot be exported whole")
     for location in sorted(export.missing):
         console.print_note(
-            f"{named(location.group, location.resource)}/{location.name} was not found"
+            f"{resource_display_name(location.group, location.resource)}/{location.name} was not found"
         )
     # The lowest code of the failures counts. Only without any does a named object that is missing set the code.
     otherwise = ExitCode.NO_SUCH_KEY if export.missing else ExitCode.DONE
@@ -116,12 +121,16 @@ def report_gaps(export: Export) -> int:
 def report_written(export: Export, revision: int) -> None:
     """Say what was exported, and what applying it does not restore."""
     locations = export.locations
-    counts = Counter(named(location.group, location.resource) for location in locations)
+    counts = Counter(
+        resource_display_name(location.group, location.resource) for location in locations
+    )
     console.print_note(f"exported from revision {revision}: {_counted(counts)}")
     # These are Jobs and the like, which start anew without their status.
     if restarting := export.starting_again:
         again = _counted(
-            Counter(named(location.group, location.resource) for location in restarting)
+            Counter(
+                resource_display_name(location.group, location.resource) for location in restarting
+            )
         )
         names = format_list(
             f"{location.namespace}/{location.name}".lstrip("/") for location in restarting
@@ -149,7 +158,7 @@ def report_written(export: Export, revision: int) -> None:
         )
     # Whether a CRD is exported together with objects of its own resource.
     if any(
-        (location.group, location.resource) == DEFINITIONS and location.name in counts
+        (location.group, location.resource) == CRDS and location.name in counts
         for location in locations
     ):
         console.print_note(
@@ -159,9 +168,9 @@ def report_written(export: Export, revision: int) -> None:
     claims = (
         location
         for location in locations
-        if (location.group, location.resource) == BUILT_IN["persistentvolumeclaims"]
+        if (location.group, location.resource) == BUILT_IN_RESOURCES["persistentvolumeclaims"]
     )
-    if any(part(export.manifest(location), "spec").get("volumeName") for location in claims):
+    if any(mapping_at(export.manifest(location), "spec").get("volumeName") for location in claims):
         console.print_note(
             "the data in volumes is not exported. A PersistentVolumeClaim stays Pending until the volume in "
             "its spec.volumeName exists and has no spec.claimRef.uid"

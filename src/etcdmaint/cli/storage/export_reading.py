@@ -13,7 +13,7 @@ from etcdmaint.cli.storage.key_reader import (
     MemberKeyReader,
     SearchLimitReached,
 )
-from etcdmaint.compression.resources import Location, named
+from etcdmaint.compression.resources import Location, resource_display_name
 from etcdmaint.errors import InvalidInput, RevisionCompacted
 from etcdmaint.etcd.ranges import RangeReader
 from etcdmaint.etcd.snapshot.database_file import DatabaseFile
@@ -91,7 +91,7 @@ class ExportReader:
                     return revision
                 if revision:
                     found[namespace] = revision
-        name = f"{named(location.group, location.resource)}/{location.name}"
+        name = f"{resource_display_name(location.group, location.resource)}/{location.name}"
         if len(found) > 1:
             choices = format_list(f"--revision={at} for {each}" for each, at in found.items())
             raise InvalidInput(

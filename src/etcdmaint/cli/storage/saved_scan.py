@@ -6,7 +6,7 @@ import json
 from pathlib import Path
 from typing import Any
 
-from etcdmaint.compression.resources import stem
+from etcdmaint.compression.resources import key_stem
 from etcdmaint.errors import InvalidInput
 from etcdmaint.files import NOT_TEXT, read_whole
 from etcdmaint.storage.groups import By, Group, ValueCount
@@ -34,7 +34,7 @@ def _top_level(rows: dict[Group, int], foreign: set[str]) -> TopLevelScan:
     scan = TopLevelScan()
     for group, size in rows.items():
         flat = group.resource in foreign and "/" not in group.resource[1:]
-        into = Group(stem(group.resource.encode()).decode()) if flat else group
+        into = Group(key_stem(group.resource.encode()).decode()) if flat else group
         scan[into] = scan.get(into, 0) + size
     return scan
 

@@ -15,8 +15,8 @@ from etcdmaint.cli import console
 from etcdmaint.cli.exits import ExitCode
 from etcdmaint.cli.source.scanning import Reading, Scope
 from etcdmaint.cli.storage.saved_scan import TopLevelScan
-from etcdmaint.compression.resources import OTHERS, Keyspace, shown
-from etcdmaint.compression.stored_value import Content, Form
+from etcdmaint.compression.resources import OTHERS_ROW_NAME, Keyspace, printable_text
+from etcdmaint.compression.stored_value import StorageForm, ValueContent
 from etcdmaint.quantities import format_count, format_size
 from etcdmaint.storage.account import FREE, UNEXPLAINED, describe, divide, may_hold_leases
 from etcdmaint.storage.groups import By, Group, Heaviest, ValueCount
@@ -46,7 +46,7 @@ _MAX_ROWS = 40
 class ScannedForm:
     """Values of one form, and what they are encrypted with; bytes as stored, without the keys."""
 
-    content: Content
+    content: ValueContent
     provider: str
     key_name: str
     values: int
@@ -207,7 +207,7 @@ class ScanReport(console.CommandResult):
             name_cell = row.resource
             stale_cell = f"{row.stale}{'?' if row.undecided else ''}"
             for each in sorted(row.forms, key=lambda form: -form.bytes):
-                form = str(Form(each.content, each.provider, each.key_name))
+                form = str(StorageForm(each.content, each.provider, each.key_name))
                 share = f"{100 * each.bytes / max(self.bytes, 1):.1f}%"
                 rows.append(
                     [name_cell, form, str(each.values), format_size(each.bytes), share, stale_cell]
@@ -276,14 +276,14 @@ class ScanReport(console.CommandResult):
         key_names = set[str]()
         for row in self.resources:
             for each in row.forms:
-                form = Form(each.content, each.provider, each.key_name)
+                form = StorageForm(each.content, each.provider, each.key_name)
                 # `kms_calls` is None unless --encryption-config was given.
                 value_fault = fault_of(
                     form, is_object=row.known, with_keys=self.kms_calls is not None
                 )
                 numbers[value_fault] += each.values
                 if value_fault in (Fault.NO_KEY, Fault.WRONG_KEY):
-                    key_names.add(shown(f"{each.provider} {each.key_name}".encode()))
+                    key_names.add(printable_text(f"{each.provider} {each.key_name}".encode()))
         counts = ", ".join(
             f"{numbers[value_fault]} {words}"
             for value_fault, words in _FAULTS.items()
@@ -348,7 +348,7 @@ class Scanned:
         # To bound memory, the smallest groups may have been merged into `others`.
         if self.groups.others.values:
             others = self.groups.others
-            rows.append(ScannedGroup(OTHERS, "", "", others.values, others.bytes))
+            rows.append(ScannedGroup(OTHERS_ROW_NAME, "", "", others.values, others.bytes))
         return sorted(
             rows, key=lambda row: (-(row.grown_bytes or 0), -row.bytes - (row.old_bytes or 0))
         )
@@ -364,7 +364,7 @@ async def build_report(
     origin = await etcd.origin()
 
     def name(key: bytes) -> str:
-        return _redacted(key, scope.keyspace) if redact else shown(key)
+        return _redacted(key, scope.keyspace) if redact else printable_text(key)
 
     def keys(records: list[KeyRecord]) -> list[ScannedKey]:
         return [
@@ -430,14 +430,14 @@ def _redacted(key: bytes, keyspace: Keyspace) -> str:
     location = keyspace.locate(key)
     if location is None:
         return (
-            shown(key[:_REDACTED_KEY_LENGTH]) + "…"
+            printable_text(key[:_REDACTED_KEY_LENGTH]) + "…"
             if len(key) > _REDACTED_KEY_LENGTH
-            else shown(key)
+            else printable_text(key)
         )
     namespace = (
         f"{location.namespace}/".encode("utf-8", "surrogateescape") if location.namespace else b""
     )
-    return shown(keyspace.prefix(location.group, location.resource) + namespace) + "…"
+    return printable_text(keyspace.prefix(location.group, location.resource) + namespace) + "…"
 
 
 def _cut(name: str) -> str:
@@ -503,12 +503,16 @@ def _exit_code(statistics: StorageStatistics, *, with_keys: bool) -> int:
     contents = {form.content for row in statistics for form in row.forms}
     # A key of Kubernetes must have an object, so there an unrecognized or empty value is damage.
     has_damaged_object = any(
-        row.located and row.of(Content.OPAQUE, Content.EMPTY) for row in statistics
+        row.located and row.of(ValueContent.OPAQUE, ValueContent.EMPTY) for row in statistics
     )
-    if has_damaged_object or contents & {Content.CHECKSUM, Content.ENVELOPE, Content.UNDECRYPTABLE}:
+    if has_damaged_object or contents & {
+        ValueContent.CHECKSUM,
+        ValueContent.ENVELOPE,
+        ValueContent.UNDECRYPTABLE,
+    }:
         return ExitCode.CORRUPT
-    if Content.NEWER in contents:
+    if ValueContent.NEWER in contents:
         return ExitCode.NEWER
-    if Content.MALFORMED in contents:
+    if ValueContent.MALFORMED in contents:
         return ExitCode.MALFORMED
-    return ExitCode.NO_KEY if with_keys and Content.ENCRYPTED in contents else ExitCode.DONE
+    return ExitCode.NO_KEY if with_keys and ValueContent.ENCRYPTED in contents else ExitCode.DONE

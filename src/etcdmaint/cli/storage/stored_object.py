@@ -21,7 +21,12 @@ from etcdmaint.cli.options import KEY, grouped, option, reworded
 from etcdmaint.cli.source.scanning import encryption_config, storage_prefix
 from etcdmaint.compression import frame
 from etcdmaint.compression.other_keys import only_looks_framed
-from etcdmaint.compression.stored_value import ENCRYPTED_MAGIC, PROTOBUF_MAGIC, Content, identify
+from etcdmaint.compression.stored_value import (
+    ENCRYPTED_MAGIC,
+    PROTOBUF_MAGIC,
+    ValueContent,
+    identify,
+)
 from etcdmaint.errors import DecryptionFailed, EncryptionKeyMissing, InvalidInput
 from etcdmaint.files import MAX_VALUE_BYTES, decode_utf8, read_whole
 from etcdmaint.objects import decoding
@@ -89,7 +94,7 @@ class Decoder:
     def chain_at(self, key: bytes) -> ResourceChain | None:
         """Return the encryption of the resource that a key belongs to, if both are known."""
         resource = self.keyspace.resource(key)
-        return self.chain.for_stored(*resource) if self.chain and resource else None
+        return self.chain.for_stored_resource(*resource) if self.chain and resource else None
 
     def layers_of(self, value: bytes, key: bytes, *, keep_frame: bool = False) -> Iterator[bytes]:
         """Yield the value, then the decrypted value, then the decompressed one.
@@ -119,7 +124,7 @@ class Decoder:
     def decode(self, stored: bytes, key: bytes) -> Decoded:
         """Decode all layers of a value. Raises KmsUnavailable."""
         if key and only_looks_framed(self.keyspace, key, stored):
-            return Decoded([{"content": Content.OPAQUE.value, "size": len(stored)}])
+            return Decoded([{"content": ValueContent.OPAQUE.value, "size": len(stored)}])
         layers: list[dict[str, Any]] = []
         try:
             for value in self.layers_of(stored, key):
@@ -171,7 +176,7 @@ class Decoder:
             value = frame.decode(value)
         resource = self.keyspace.resource(key)
         identity = identify(value)
-        unsure = resource is None and identity.content in (Content.OPAQUE, Content.FRAME)
+        unsure = resource is None and identity.content in (ValueContent.OPAQUE, ValueContent.FRAME)
         return resource == ("", "secrets") or identity.is_secret or (unsure and b"Secret" in value)
 
 

@@ -28,13 +28,13 @@ from etcdmaint.compression.encryption.configuration import (
     EncryptionConfiguration,
     EncryptionKey,
     IdentityProvider,
-    Kind,
-    Kms,
+    KmsProvider,
     Provider,
+    ProviderKind,
 )
 from etcdmaint.compression.resource_arguments import checked_resource
-from etcdmaint.compression.resources import stored_as
-from etcdmaint.compression.stored_value import ENCRYPTED_MAGIC, Decrypted, missing_key
+from etcdmaint.compression.resources import alias_target
+from etcdmaint.compression.stored_value import ENCRYPTED_MAGIC, Decrypted, missing_key_error
 from etcdmaint.errors import (
     DecryptionFailed,
     EncryptionError,
@@ -45,14 +45,14 @@ from etcdmaint.errors import (
 from etcdmaint.task_group import TaskGroup
 
 if TYPE_CHECKING:
-    from etcdmaint.compression.encryption.kms import Plugin
+    from etcdmaint.compression.encryption.kms import KmsPluginClient
     from etcdmaint.compression.encryption.kms_v1 import KmsV1
     from etcdmaint.compression.encryption.kms_v2 import KmsV2
 
-_CIPHERS: dict[Kind, Callable[[EncryptionKey], Cipher]] = {
-    Kind.AESCBC: lambda key: Cbc(key.secret),
-    Kind.AESGCM: lambda key: Gcm(key.secret, name=key.name),
-    Kind.SECRETBOX: lambda key: Box(key.secret),
+_CIPHERS: dict[ProviderKind, Callable[[EncryptionKey], Cipher]] = {
+    ProviderKind.AESCBC: lambda key: Cbc(key.secret),
+    ProviderKind.AESGCM: lambda key: Gcm(key.secret, name=key.name),
+    ProviderKind.SECRETBOX: lambda key: Box(key.secret),
 }
 # If several keys fail, the earliest class here is raised: it says most about the value, or what to do.
 _ERRORS_BY_PRIORITY = (KmsUnavailable, DecryptionFailed, KmsRefused, EncryptionKeyMissing)
@@ -159,7 +159,7 @@ class ResourceChain:
     def _failure(self, stored: bytes, errors: list[EncryptionError]) -> EncryptionError:
         """Return one error for a value that no key has decrypted, with the messages of all attempts."""
         if not errors:
-            return missing_key(stored, identity_only=self._links == (_IDENTITY,))
+            return missing_key_error(stored, identity_only=self._links == (_IDENTITY,))
         worst = min(errors, key=lambda error: _ERRORS_BY_PRIORITY.index(type(error)))
         worst.args = ("; ".join(dict.fromkeys(map(str, errors))),)
         return worst
@@ -192,12 +192,12 @@ class EncryptionChain:
         """Set to False to treat KMS v1 keys as missing: each such value takes a call to the plugin."""
         self._calls: Counter[str] = Counter()
         self._calls_lock = threading.Lock()
-        self._plugins: list[Plugin] = []
+        self._plugins: list[KmsPluginClient] = []
         self._clock = clock or SystemClock()
         self._kms: list[KmsV2] = []
         links_by_selector: dict[tuple[str, str], tuple[_Link, ...]] = {}
         # Entries with the same key share one cipher, so that the key's writes are counted together.
-        ciphers: dict[tuple[Kind, EncryptionKey], Cipher] = {}
+        ciphers: dict[tuple[ProviderKind, EncryptionKey], Cipher] = {}
         for entry in configuration.entries if configuration else ():
             links = tuple(
                 link for provider in entry.providers for link in self._links(provider, ciphers)
@@ -215,12 +215,12 @@ class EncryptionChain:
         The core group is "". Other spellings, such as `("v1", "Secret")`, have the chain of the resource that
         they stand for. Raises InvalidInput for names that no resource can have.
         """
-        return self.for_stored(*checked_resource(group, resource))
+        return self.for_stored_resource(*checked_resource(group, resource))
 
-    def for_stored(self, group: str, resource: str) -> ResourceChain:
+    def for_stored_resource(self, group: str, resource: str) -> ResourceChain:
         """Return the chain for the names in an etcd key, which any client may have written. Never raises."""
         # An alias such as `events.events.k8s.io` has the chain of the resource that stores it.
-        group, resource = stored_as(group, resource) or (group, resource)
+        group, resource = alias_target(group, resource) or (group, resource)
         # The API server's internal keys, which are in the core group, are not encrypted even under a wildcard.
         if group or resource.lower() not in NEVER_ENCRYPTED:
             for selector in ((group, resource), (group, "*"), ("*", "*")):
@@ -270,12 +270,12 @@ class EncryptionChain:
             self._calls[method] += 1
 
     def _links(
-        self, provider: Provider, ciphers: dict[tuple[Kind, EncryptionKey], Cipher]
+        self, provider: Provider, ciphers: dict[tuple[ProviderKind, EncryptionKey], Cipher]
     ) -> Iterator[_Link]:
         """Yield a link for each key of a provider. New ciphers are added to the cache `ciphers`."""
         if isinstance(provider, IdentityProvider):
             yield _IDENTITY
-        elif isinstance(provider, Kms):
+        elif isinstance(provider, KmsProvider):
             yield self._kms_link(provider)
         else:
             for key in provider.keys:
@@ -286,15 +286,15 @@ class EncryptionChain:
                 decrypt = partial(_decrypt_with_cipher, cipher)
                 yield _Link(prefix, str(provider.kind), key.name, cipher.encrypt, decrypt)
 
-    def _kms_link(self, provider: Kms) -> _Link:
+    def _kms_link(self, provider: KmsProvider) -> _Link:
         version = f"kms:v{provider.version}"
         prefix = f"k8s:enc:{version}:{provider.name}:".encode()
         # Imported here, so that gRPC is loaded only if the configuration has a KMS provider.
-        from etcdmaint.compression.encryption.kms import Plugin
+        from etcdmaint.compression.encryption.kms import KmsPluginClient
         from etcdmaint.compression.encryption.kms_v1 import KmsV1
         from etcdmaint.compression.encryption.kms_v2 import KmsV2
 
-        plugin = Plugin(provider, before_call=self._before_call)
+        plugin = KmsPluginClient(provider, before_call=self._before_call)
         self._plugins.append(plugin)
         if provider.version == 1:
             kms_v1 = KmsV1(plugin, provider.cache_size)

@@ -22,7 +22,7 @@ from urllib.parse import quote
 import grpc
 from google.protobuf.message import DecodeError, Message
 
-from etcdmaint.compression.encryption.configuration import Kms
+from etcdmaint.compression.encryption.configuration import KmsProvider
 from etcdmaint.compression.encryption.proto import kms_pb2
 from etcdmaint.errors import DecryptionFailed, EncryptionError, KmsRefused, KmsUnavailable
 
@@ -65,7 +65,7 @@ class PluginStatus:
 
 
 @dataclass(frozen=True, slots=True)
-class Wrapped:
+class WrappedKey:
     """A data key or seed that the plugin has encrypted, with the fields that its Decrypt call needs."""
 
     ciphertext: bytes = field(repr=False)
@@ -81,7 +81,7 @@ class EncryptedObject:
     """
 
     data: bytes = field(repr=False)
-    wrapped: Wrapped
+    wrapped: WrappedKey
     source_type: int
 
 
@@ -92,7 +92,7 @@ def parse_object(body: bytes) -> EncryptedObject:
         message.ParseFromString(body)
     except DecodeError:
         raise DecryptionFailed("the value is not a kms v2 message") from None
-    wrapped = Wrapped(message.encrypted_dek_source, message.key_id, dict(message.annotations))
+    wrapped = WrappedKey(message.encrypted_dek_source, message.key_id, dict(message.annotations))
     return EncryptedObject(message.encrypted_data, wrapped, message.encrypted_dek_source_type)
 
 
@@ -108,13 +108,13 @@ def dump_object(value: EncryptedObject) -> bytes:
     return bytes(message.SerializeToString())
 
 
-class Plugin:
+class KmsPluginClient:
     """The gRPC client of one KMS plugin. Each call is thread-safe, and blocks up to the provider's timeout.
 
     Nothing is dialled before the first call. `before_call` gets the name of each method, and may block.
     """
 
-    def __init__(self, provider: Kms, *, before_call: Callable[[str], None] | None) -> None:
+    def __init__(self, provider: KmsProvider, *, before_call: Callable[[str], None] | None) -> None:
         self._api = _V1 if provider.version == 1 else "v2"
         self._before_call = before_call
         self.name = provider.name
@@ -126,7 +126,7 @@ class Plugin:
         """Close the connection. No call may follow."""
         self._channel.close()
 
-    def useless(self, error: DecryptionFailed) -> KmsRefused:
+    def unusable_data_key_error(self, error: DecryptionFailed) -> KmsRefused:
         """Return the error for an unwrapped data key that no cipher accepts.
 
         Either the plugin or the value may be at fault. So the error is KmsRefused and not DecryptionFailed: a
@@ -140,13 +140,13 @@ class Plugin:
         answer = self._call("Status", _pb.StatusRequest(), _pb.StatusResponse.FromString)
         return PluginStatus(answer.version, answer.healthz, answer.key_id)
 
-    def encrypt(self, plaintext: bytes) -> Wrapped:
+    def encrypt(self, plaintext: bytes) -> WrappedKey:
         """Wrap a seed. Raises KmsUnavailable."""
         request = _pb.EncryptRequest(plaintext=plaintext, uid=str(uuid.uuid4()))
         answer = self._call("Encrypt", request, _pb.EncryptResponse.FromString)
-        return Wrapped(answer.ciphertext, answer.key_id, dict(answer.annotations))
+        return WrappedKey(answer.ciphertext, answer.key_id, dict(answer.annotations))
 
-    def decrypt(self, wrapped: Wrapped) -> bytes:
+    def decrypt(self, wrapped: WrappedKey) -> bytes:
         """Unwrap a seed or key. Raises KmsRefused, KmsUnavailable."""
         request = _pb.DecryptRequest(
             ciphertext=wrapped.ciphertext,

@@ -11,14 +11,14 @@ from __future__ import annotations
 from functools import lru_cache
 
 from etcdmaint.compression.encryption.ciphers import Cbc, Gcm
-from etcdmaint.compression.encryption.kms import Plugin
+from etcdmaint.compression.encryption.kms import KmsPluginClient
 from etcdmaint.errors import DecryptionFailed, EncryptionUnsupported
 
 
 class KmsV1:
     """One provider of KMS v1; thread-safe. It keeps `cache_size` data keys, or none if that is negative."""
 
-    def __init__(self, plugin: Plugin, cache_size: int) -> None:
+    def __init__(self, plugin: KmsPluginClient, cache_size: int) -> None:
         self._plugin = plugin
         self._data_key = lru_cache(cache_size)(self._unwrap_data_key)
         self._version_checked = False
@@ -57,4 +57,4 @@ class KmsV1:
         try:
             return Gcm(secret), Cbc(secret)
         except DecryptionFailed as error:
-            raise self._plugin.useless(error) from None
+            raise self._plugin.unusable_data_key_error(error) from None

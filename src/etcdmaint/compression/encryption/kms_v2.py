@@ -33,9 +33,9 @@ from etcdmaint.compression.encryption.kms import (
     SOURCE_KEY,
     SOURCE_SEED,
     EncryptedObject,
-    Plugin,
+    KmsPluginClient,
     PluginStatus,
-    Wrapped,
+    WrappedKey,
     dump_object,
     parse_object,
 )
@@ -69,7 +69,7 @@ _Answer = TypeVar("_Answer")
 class _Seed:
     """The seed that encrypts new values: its wrapped form, and the cipher that uses it."""
 
-    wrapped: Wrapped
+    wrapped: WrappedKey
     cipher: ExtendedGcm
 
 
@@ -118,7 +118,7 @@ class KmsV2:
     not logged again. Every change is made under the lock of `_plugin_calls`.
     """
 
-    def __init__(self, plugin: Plugin, clock: Clock) -> None:
+    def __init__(self, plugin: KmsPluginClient, clock: Clock) -> None:
         self.plugin = plugin
         self._clock = clock
         self._plugin_calls = _SingleFlight()
@@ -199,7 +199,7 @@ class KmsV2:
         try:
             cipher = Gcm(secret) if stored.source_type == SOURCE_KEY else ExtendedGcm(secret)
         except DecryptionFailed as error:
-            raise self.plugin.useless(error) from None
+            raise self.plugin.unusable_data_key_error(error) from None
         return cipher.decrypt
 
     def _current_key_id(self) -> str:
@@ -299,7 +299,7 @@ class KmsV2:
         return KmsUnavailable(f"the KMS plugin {self.plugin.name!a} {what}")
 
 
-def _fault_of_wrapped(wrapped: Wrapped) -> str:
+def _fault_of_wrapped(wrapped: WrappedKey) -> str:
     """Return which limit of KMS v2 a wrapped key breaks, or "" if it is valid."""
     if fault := _fault_of_key_id(wrapped.key_id):
         return fault

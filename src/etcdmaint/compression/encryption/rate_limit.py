@@ -7,7 +7,7 @@ import time
 from collections.abc import Callable
 
 
-class Pace:
+class RateLimiter:
     """A thread-safe rate limiter: calling it lets one caller through every `1 / per_second` seconds."""
 
     def __init__(

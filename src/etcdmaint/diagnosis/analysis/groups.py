@@ -14,7 +14,7 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from etcdmaint.compression.resources import BUILT_IN
+from etcdmaint.compression.resources import BUILT_IN_RESOURCES
 from etcdmaint.diagnosis.facts import Evidence, Facts
 from etcdmaint.etcd.types import AlarmKind
 from etcdmaint.health.room.quota import HEADROOM_LIMIT
@@ -34,7 +34,7 @@ def resource_of(group: Evidence) -> Resource:
     """Return the API group and the plural of the group's resource."""
     name = plural_of(group)
     plural, _, api_group = name.partition(".")
-    return BUILT_IN.get(name, (api_group, plural))
+    return BUILT_IN_RESOURCES.get(name, (api_group, plural))
 
 
 def namespace_of(group: Evidence) -> str:

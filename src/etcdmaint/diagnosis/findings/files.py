@@ -10,7 +10,7 @@ import shlex
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 
-from etcdmaint.compression.resources import shown
+from etcdmaint.compression.resources import printable_text
 from etcdmaint.diagnosis.facts import Facts, Finding, Role, State, Step
 from etcdmaint.diagnosis.findings.majority import ways_out
 from etcdmaint.diagnosis.model.effects import Effect
@@ -131,7 +131,7 @@ def of_directory(facts: Facts) -> Iterator[Finding]:
 def of_wrong_owner(wrong: WrongOwner) -> Finding:
     """Report the files that etcd's account cannot open, with the command that gives them back."""
     first, *others = wrong.paths
-    name = shown(bytes(first.relative_to(wrong.folder.parent)))
+    name = printable_text(bytes(first.relative_to(wrong.folder.parent)))
     present = user_name(wrong.present_user)
     more = (
         f" That user cannot open {format_count(len(others), 'other file')} either."

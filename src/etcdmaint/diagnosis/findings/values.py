@@ -12,7 +12,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping
 
-from etcdmaint.compression.resources import shown
+from etcdmaint.compression.resources import printable_text
 from etcdmaint.diagnosis.facts import Facts, Finding, Role, State, Step
 from etcdmaint.quantities import format_count, format_size
 from etcdmaint.storage.value_faults import REQUEST_LIMIT, Fault, FaultGroup, FaultyValues
@@ -121,7 +121,7 @@ def faulty(facts: Facts) -> Iterator[Finding]:
         # Within a tenth of the limit, the next update may fail.
         if fault is Fault.NEAR_REQUEST_LIMIT and 10 * largest[0][0] > 9 * REQUEST_LIMIT:
             state = State.AT_RISK
-        keys = [f"{shown(key)} ({format_size(size)})" for size, key in largest]
+        keys = [f"{printable_text(key)} ({format_size(size)})" for size, key in largest]
         forms = [
             f"{group.resource}: {group.form} ({each.values})"
             for group, each in groups.items()
@@ -172,7 +172,7 @@ def not_examined(facts: Facts) -> Iterator[str]:
         how = "give --encryption-config"
         if any(key.startswith("kms:v1 ") for key in keys):
             how = "run `storage scan` with --encryption-config and --decrypt-kms"
-        names = _join_first([shown(key.encode()) for key in sorted(keys)], len(keys), ", ")
+        names = _join_first([printable_text(key.encode()) for key in sorted(keys)], len(keys), ", ")
         yield f"Whether {_counted(facts, number)} encrypted by {names} can be read: {how}."
 
 

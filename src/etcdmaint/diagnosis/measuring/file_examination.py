@@ -20,7 +20,7 @@ from dataclasses import replace
 from pathlib import Path
 
 from etcdmaint.clock import SystemClock
-from etcdmaint.compression.resources import Keyspace, named
+from etcdmaint.compression.resources import Keyspace, resource_display_name
 from etcdmaint.diagnosis.analysis.groups import may_be_deleted, sample_to_judge, with_disposal
 from etcdmaint.diagnosis.analysis.top_writers import top_by_bytes
 from etcdmaint.diagnosis.facts import Evidence, Facts
@@ -70,7 +70,7 @@ def facts_of_file(
         live_usage.add_all(revisions.current)
         for entry in revisions.current:
             if entry[1][:4] == _FRAME and (resource := keyspace.resource(entry.key)):
-                frames[named(*resource)] += 1
+                frames[resource_display_name(*resource)] += 1
         footprint.add_in_order(revisions.current)
         old_writes.add(revisions.old)
         old_bytes += sum(map(size_of, revisions.old))

@@ -13,7 +13,7 @@ from contextlib import aclosing, suppress
 from dataclasses import replace
 from random import Random
 
-from etcdmaint.compression.resources import OTHERS
+from etcdmaint.compression.resources import OTHERS_ROW_NAME
 from etcdmaint.diagnosis.model.deletions import DeletionHistory
 from etcdmaint.diagnosis.old_revisions.draws import KeptHistory
 from etcdmaint.diagnosis.old_revisions.estimate import OldRevisionEstimate
@@ -321,7 +321,7 @@ def _add_rest(resource: ResourceSample, keys_read: Sequence[bytes], live: Usage)
     added: Weighted = []
     for entries, values, name in (
         (inside, unread_inside, ""),
-        (outside or inside, unread - unread_inside, OTHERS),
+        (outside or inside, unread - unread_inside, OTHERS_ROW_NAME),
     ):
         rows = weighted([each for each in entries if each.key > last_key] or entries, values)
         for entry, number in rows:

@@ -17,7 +17,7 @@ from __future__ import annotations
 from dataclasses import replace
 
 from etcdmaint.api.protection import MIN_CRITICAL_HISTORY_SECONDS
-from etcdmaint.compression.resources import INTERNAL
+from etcdmaint.compression.resources import INTERNAL_RESOURCES
 from etcdmaint.diagnosis.analysis.groups import (
     disposable_bytes,
     disposable_percent,
@@ -113,7 +113,11 @@ def _deletion(facts: Facts, group: Evidence, role: Role, *, is_enough: bool) -> 
 def _can_be_purged(facts: Facts, group: Evidence) -> bool:
     """Return whether `storage purge` accepts this resource, and can run. It cannot reach a stopped member."""
     plural = plural_of(group)
-    if plural.startswith(("(", "-")) or plural in _NEVER_PURGED or resource_of(group) in INTERNAL:
+    if (
+        plural.startswith(("(", "-"))
+        or plural in _NEVER_PURGED
+        or resource_of(group) in INTERNAL_RESOURCES
+    ):
         return False
     return not (AlarmKind.NOSPACE in facts.alarms and facts.is_stopped)
 

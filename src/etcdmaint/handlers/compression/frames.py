@@ -179,7 +179,7 @@ class FrameController(Controller[FrameState]):
         if keys.stored and await self._object_is_gone():
             await self._keep_policy(state, cluster, keys)
             keys = await read_keys(cluster, prefix)
-            kept = keys.policy.begun
+            kept = keys.policy.compressed_or_paused
         else:
             state.keeper = None
         state.keys = keys = await self._update_markers(state, cluster, keys)

@@ -16,8 +16,8 @@ from http import HTTPStatus
 from typing import Final
 
 from etcdmaint.api.names import Resource
-from etcdmaint.compression.gateway_policy import PROBE
-from etcdmaint.compression.resources import named
+from etcdmaint.compression.gateway_policy import PROBE_OBJECT_NAME
+from etcdmaint.compression.resources import resource_display_name
 from etcdmaint.errors import KubeError
 from etcdmaint.kube.api_servers.known_servers import (
     KnownServers,
@@ -31,9 +31,7 @@ _PROBES_PER_SERVER: Final = 8
 # From 1.38 on, the watch cache answers a GET (ConsistentGetFromCache). A list of that one name, at a revision
 # that no cache has, still asks etcd for the same key.
 _FIRST_MINOR_WITH_CACHED_GET: Final = 38
-_AT_FIRST_REVISION: Final = (
-    f"fieldSelector=metadata.name%3D{PROBE}&resourceVersion=1&resourceVersionMatch=Exact"
-)
+_AT_FIRST_REVISION: Final = f"fieldSelector=metadata.name%3D{PROBE_OBJECT_NAME}&resourceVersion=1&resourceVersionMatch=Exact"
 
 Probes = Callable[[str], Awaitable[int]]
 """How many requests for a key all gateways have counted."""
@@ -79,7 +77,7 @@ async def check_routes(
     # Where none is published, there is the one that this client knows.
     addresses = known.addresses or ("",)
     resource = await served_resource(api, group, plural)
-    name = named(group, plural)
+    name = resource_display_name(group, plural)
     if resource is None:
         return Routes(known.count, 0, f"the API server serves no {name}", served=False)
     passed = 0
@@ -133,14 +131,18 @@ async def probes_seen(server: KubeApi, resource: Resource, prefix: str, probes: 
     namespace is random, so that no other client asks another API server for the same key.
     """
     namespace = f"etcdmaint-{secrets.token_hex(16)}"
-    key = f"{prefix}{namespace}/{PROBE}" if resource.namespaced else f"{prefix}{PROBE}"
+    key = (
+        f"{prefix}{namespace}/{PROBE_OBJECT_NAME}"
+        if resource.namespaced
+        else f"{prefix}{PROBE_OBJECT_NAME}"
+    )
     minor = str((await server.server_version()).get("minor")).rstrip("+")
     by_get = minor.isdecimal() and int(minor) < _FIRST_MINOR_WITH_CACHED_GET
     before = await probes(key)
     for _ in range(_PROBES_PER_SERVER):
         try:
             if by_get:
-                await server.get(resource, namespace, PROBE)
+                await server.get(resource, namespace, PROBE_OBJECT_NAME)
             else:
                 await server.document(f"{resource.path(namespace)}?{_AT_FIRST_REVISION}")
         except KubeError as error:

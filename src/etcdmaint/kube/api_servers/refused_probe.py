@@ -8,11 +8,11 @@ from __future__ import annotations
 
 from typing import Final
 
-from etcdmaint.compression.gateway_policy import PROBE
+from etcdmaint.compression.gateway_policy import PROBE_OBJECT_NAME
 
 # An empty list grants all, and an API server that has just started refuses all.
 _GRANT: Final = "If you have set the chart's compression.probedResources, add the refused resource"
-_END: Final = f"named {PROBE} is missing"
+_END: Final = f"named {PROBE_OBJECT_NAME} is missing"
 
 
 def refusal_of(resource: str) -> str:

@@ -18,7 +18,7 @@ from typing import Final
 
 from etcdmaint.api.brake import BrakeScope
 from etcdmaint.clock import Clock
-from etcdmaint.compression.resources import named, stored_as
+from etcdmaint.compression.resources import alias_target, resource_display_name
 from etcdmaint.kube.api_servers.known_servers import published_addresses
 from etcdmaint.kube.client import KubeApi
 
@@ -127,7 +127,7 @@ def _requests_in(dump: str, scope: BrakeScope) -> Iterator[dict[str, str]]:
             request.get("Verb") in ("create", "patch")
             and not request["SubResource"]
             # An alias counts as the resource that stores it: events.k8s.io's Events as the core group's.
-            and named(*(stored_as(*resource) or resource)) == scope.resource
+            and resource_display_name(*(alias_target(*resource) or resource)) == scope.resource
             and scope.namespace in ("", request["Namespace"])
         ):
             yield request

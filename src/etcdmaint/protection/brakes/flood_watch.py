@@ -23,7 +23,12 @@ from etcdmaint.api.brake import BrakeScope
 from etcdmaint.api.conditions import Condition
 from etcdmaint.clock import Clock
 from etcdmaint.compaction.manual import read_history
-from etcdmaint.compression.resources import Keyspace, named, shown, subtree
+from etcdmaint.compression.resources import (
+    Keyspace,
+    grouping_folder,
+    printable_text,
+    resource_display_name,
+)
 from etcdmaint.defrag.rule import MemberSizes
 from etcdmaint.errors import EtcdError
 from etcdmaint.etcd.client import MemberClient
@@ -73,10 +78,11 @@ def changes_by_prefix(
     # A key's version is 1 when it is created, and 0 in the record of its deletion.
     for entry in (each for each in entries if each.version <= 1):
         resource = keyspace.resource(entry.key)
-        prefix = keyspace.prefix(*resource) if resource else subtree(entry.key)
+        prefix = keyspace.prefix(*resource) if resource else grouping_folder(entry.key)
         if prefix not in changes:
             changes[prefix] = ResourceChanges(
-                named(*resource) if resource else shown(prefix), bool(resource)
+                resource_display_name(*resource) if resource else printable_text(prefix),
+                bool(resource),
             )
         group = grouper.group(entry)
         # A name with a slash is no shared writer: an owner is Kind/name, and External Secrets appends the

@@ -19,7 +19,7 @@ from etcdmaint.api.brake import BRAKE_POLICY_NAME, ETCD_BRAKES, Brake, BrakeScop
 from etcdmaint.api.names import Resource
 from etcdmaint.api.objects import nested_mapping
 from etcdmaint.clock import Clock
-from etcdmaint.compression.resources import named
+from etcdmaint.compression.resources import resource_display_name
 from etcdmaint.errors import KubeError
 from etcdmaint.kube.client import Conflict, Forbidden, KubeApi, NotFound, Unavailable
 from etcdmaint.kube.resources import ObjectRef
@@ -87,7 +87,7 @@ async def read_policy(api: KubeApi) -> BrakePolicy | None:
         return None
     constraints = nested_mapping(policy, "spec", "matchConstraints")
     covered = frozenset(
-        named(group, plural)
+        resource_display_name(group, plural)
         for rule in constraints.get("resourceRules", ())
         for group in rule["apiGroups"]
         for plural in rule["resources"]

@@ -22,7 +22,7 @@ from dataclasses import dataclass, replace
 from itertools import accumulate
 from typing import Final, NamedTuple
 
-from etcdmaint.compression.resources import Location, named
+from etcdmaint.compression.resources import Location, resource_display_name
 from etcdmaint.objects.finished import PODS
 from etcdmaint.objects.labels import is_label_value
 from etcdmaint.purge.candidates.kin import SampledObject
@@ -215,7 +215,7 @@ def runs_by_names(resource: Resource, writer: str) -> WorkflowRuns | None:
     engine = _ENGINES[resource[0]] if resource in _RUNS.values() else None
     if engine is None or writer not in engine.managers:
         return None
-    return WorkflowRuns(engine, (Submitter(named(*resource)),))
+    return WorkflowRuns(engine, (Submitter(resource_display_name(*resource)),))
 
 
 def _engine_of(each: SampledObject) -> WorkflowEngine | None:
@@ -246,7 +246,7 @@ def _submitter_of(at: Location, run: Outline) -> Submitter:
     controller = _ENGINES[at.group].managers[0]
     # `ending` is set once the run has finished.
     run_name = "" if run.ending else f"{KINDS[at.group, at.resource]}/{escaped(at.name)}"
-    submitter = Submitter(named(at.group, at.resource), run=run_name)
+    submitter = Submitter(resource_display_name(at.group, at.resource), run=run_name)
     # A run whose creator has the controller's name cannot be distinguished from the controller's own work.
     if run.certain_creator != controller:
         submitter = submitter._replace(manager=run.certain_creator)

@@ -12,7 +12,7 @@ from collections import Counter
 from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
-from etcdmaint.compression.resources import Location, named, shown
+from etcdmaint.compression.resources import Location, printable_text, resource_display_name
 from etcdmaint.etcd.types import prefix_end
 from etcdmaint.purge.definitions import DEFINITIONS
 from etcdmaint.purge.outline import is_custom
@@ -71,7 +71,9 @@ async def orphaned_keys(
         return None
     # An etcd may store several Kubernetes clusters. Look for the definition in the one that has this key.
     keyspace = picks.keyspace.owner(entry.key)
-    definition = keyspace.key(Location(*DEFINITIONS, "", named(at.group, at.resource)))
+    definition = keyspace.key(
+        Location(*DEFINITIONS, "", resource_display_name(at.group, at.resource))
+    )
     if (await member.range(definition, count_only=True, serializable=True)).count:
         return None
     prefix = keyspace.prefix(*_API_SERVICES)
@@ -80,4 +82,4 @@ async def orphaned_keys(
     # Without any APIService, the definitions are in another etcd. An aggregated server needs no definition.
     if not services or any(_SERVED_LOCALLY not in each.value for each in group_services):
         return None
-    return Undeletable(orphaned=True, prefix=shown(keyspace.prefix(at.group, at.resource)))
+    return Undeletable(orphaned=True, prefix=printable_text(keyspace.prefix(at.group, at.resource)))

@@ -12,7 +12,7 @@ from collections import defaultdict
 from collections.abc import Iterable, Sequence
 from typing import NamedTuple
 
-from etcdmaint.compression.resources import INTERNAL, Location
+from etcdmaint.compression.resources import INTERNAL_RESOURCES, Location
 from etcdmaint.etcd.types import KeyValue, prefix_end
 from etcdmaint.purge.outline import Outline, Owner, outline_of
 from etcdmaint.purge.selection import is_written_on_deletion
@@ -77,7 +77,7 @@ class Dependents:
         for entry in entries:
             at = self._keyspace.locate(entry.key)
             # INTERNAL is what the API server stores for itself, and does not serve as objects.
-            if at is None or (at.group, at.resource) in INTERNAL:
+            if at is None or (at.group, at.resource) in INTERNAL_RESOURCES:
                 continue
             if self._namespace in ("", at.namespace):
                 self.add(at, entry, outline_of(at, self._object_reader.plaintext(entry)))

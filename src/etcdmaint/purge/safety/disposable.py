@@ -24,7 +24,7 @@ from dataclasses import dataclass
 from enum import Enum, StrEnum, auto
 from typing import Final, NamedTuple
 
-from etcdmaint.compression.resources import Location, named
+from etcdmaint.compression.resources import Location, resource_display_name
 from etcdmaint.purge.outline import Outline, Owner
 from etcdmaint.storage.groups import HELM_KEY
 
@@ -430,9 +430,9 @@ def why_its_dependents_keep_it(
     of the objects in its namespace that could not be read, and so may be dependents.
     """
     if needed:
-        return Objection(Reason.OWNS, named(*min(needed)))
+        return Objection(Reason.OWNS, resource_display_name(*min(needed)))
     if possible := set(unreadable) - OFTEN_ENCRYPTED:
-        return Objection(Reason.MAY_OWN, named(*min(possible)))
+        return Objection(Reason.MAY_OWN, resource_display_name(*min(possible)))
     return None
 
 

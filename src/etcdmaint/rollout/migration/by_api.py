@@ -19,7 +19,7 @@ from etcdmaint.api.names import WAIT_FOR_WRITES_ANNOTATION, Resource
 from etcdmaint.errors import KubeError
 from etcdmaint.kube.client import Json, KubeApi, NotFound, Unavailable
 from etcdmaint.kube.resources import FIELD_MANAGER, ObjectRef
-from etcdmaint.objects.definition import Definition
+from etcdmaint.objects.definition import CrdVersions
 
 MIGRATIONS: Final = Resource(
     "storagemigration.k8s.io",
@@ -99,14 +99,14 @@ async def delete_migration(api: KubeApi, name: str) -> None:
         await api.delete(ObjectRef(MIGRATIONS, "", name))
 
 
-async def read_definition(api: KubeApi, resource: Resource) -> Definition | None:
+async def read_definition(api: KubeApi, resource: Resource) -> CrdVersions | None:
     """Read the CRD of a resource; None if it has none. Raises KubeError."""
     if "." not in resource.group:
         return None
     # The operator may list CRDs, and may not get one.
     name = f"metadata.name={resource.plural}.{resource.group}"
     crds = await api.list(_DEFINITIONS, fields=name)
-    return Definition.of(crds[0]) if crds else None
+    return CrdVersions.from_crd(crds[0]) if crds else None
 
 
 async def retry_while_unavailable(

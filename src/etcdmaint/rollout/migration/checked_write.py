@@ -5,8 +5,8 @@ stale object in its new form. A dry run shows what admission changes, and what t
 version and back loses. It cannot show what a schema removes while the object is read. Only the stored value
 shows that.
 
-A `Definition` is the resource's CRD. `storage` is the version in which objects are written to etcd, `stored`
-has those in which they may still be there, and `served` those that the API offers. `by_webhook` means that a
+A `CrdVersions` is the resource's CRD. `storage_version` is the version in which objects are written to etcd, `stored`
+has those in which they may still be there, and `served_versions` those that the API offers. `converts_by_webhook` means that a
 webhook converts between them.
 """
 
@@ -19,8 +19,8 @@ from etcdmaint.compression.resources import Location
 from etcdmaint.errors import EtcdmaintError
 from etcdmaint.kube.client import Conflict, KubeApi
 from etcdmaint.kube.resources import ObjectRef
-from etcdmaint.objects.comparison import changed_fields, lost_fields, name_fields
-from etcdmaint.objects.definition import Definition, version_of
+from etcdmaint.objects.comparison import changed_fields, format_field_paths, lost_fields
+from etcdmaint.objects.definition import CrdVersions, version_of
 from etcdmaint.objects.paths import Document
 
 
@@ -42,7 +42,7 @@ class CheckedWrite:
 
     api: KubeApi
     resource: Resource
-    definition: Definition | None
+    definition: CrdVersions | None
     at: Location
     revision: int
     stored: Document | None = None
@@ -58,7 +58,7 @@ class CheckedWrite:
         written = await self._patch(version)
         if expected is not None and (changed := changed_fields(expected, written)):
             raise ChangedByWrite(
-                f"admission changed {name_fields(changed)}, and did not in the dry run"
+                f"admission changed {format_field_paths(changed)}, and did not in the dry run"
             )
         return bool(written["metadata"].get("resourceVersion") != str(self.revision))
 
@@ -67,12 +67,12 @@ class CheckedWrite:
         definition = self.definition
         if definition is None:
             return self.resource.version
-        if definition.storage in definition.served:
-            return definition.storage
-        for version in definition.served:
-            if definition.has_all_fields(version, definition.storage):
+        if definition.storage_version in definition.served_versions:
+            return definition.storage_version
+        for version in definition.served_versions:
+            if definition.has_all_fields(version, definition.storage_version):
                 return version
-        for version in definition.served:
+        for version in definition.served_versions:
             if self.stored and not definition.pruned_fields(self.stored, version):
                 return version
         return self.resource.version
@@ -80,11 +80,13 @@ class CheckedWrite:
     async def _check(self, version: str) -> Document:
         """Try the write as a dry run, and return its result. Raises WouldChange if the object would change."""
         definition = self.definition
-        if definition and version != definition.storage:
+        if definition and version != definition.storage_version:
             # The write goes through another version. Its effect can only be checked if no webhook converts it.
-            is_comparable = self.stored or definition.has_all_fields(version, definition.storage)
-            if definition.by_webhook or not is_comparable:
-                raise _unchecked(definition.storage)
+            is_comparable = self.stored or definition.has_all_fields(
+                version, definition.storage_version
+            )
+            if definition.converts_by_webhook or not is_comparable:
+                raise _unchecked(definition.storage_version)
         current = await self._get(version)
         written = await self._patch(version, dry_run=True)
         if definition:
@@ -92,11 +94,11 @@ class CheckedWrite:
             # An object that is stored in an older version gets the defaults of this one with any update.
             current = definition.with_defaults(current, version)
         if changed := changed_fields(current, written):
-            raise WouldChange(f"the write would change {name_fields(changed)}")
+            raise WouldChange(f"the write would change {format_field_paths(changed)}")
         return written
 
     async def _check_stored_versions(
-        self, definition: Definition, version: str, written: Document
+        self, definition: CrdVersions, version: str, written: Document
     ) -> None:
         """Raise WouldChange if the `written` object lacks a stored field.
 
@@ -105,17 +107,19 @@ class CheckedWrite:
         if self.stored:
             origins = [version_of(self.stored)]
         else:
-            origins = [old for old in definition.stored if old in definition.served]
+            origins = [
+                old for old in definition.stored_versions if old in definition.served_versions
+            ]
             origins = [old for old in origins if old != version]
         for origin in origins:
             after = written
-            if definition.by_webhook and origin != version:
+            if definition.converts_by_webhook and origin != version:
                 # A webhook may rename fields, so only the same version can be compared.
-                if origin not in definition.served:
+                if origin not in definition.served_versions:
                     raise _unchecked(origin)
                 after = await self._patch(origin, dry_run=True)
             if lost := lost_fields(self.stored or await self._get(origin), after):
-                raise WouldChange(f"the write would lose {name_fields(lost)}")
+                raise WouldChange(f"the write would lose {format_field_paths(lost)}")
 
     async def _get(self, version: str) -> Document:
         resource = replace(self.resource, version=version)

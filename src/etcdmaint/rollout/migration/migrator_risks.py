@@ -16,8 +16,8 @@ from etcdmaint.compression.stored_value import examine
 from etcdmaint.etcd.types import KeyValue
 from etcdmaint.kube.client import Forbidden, Json, KubeApi, NotFound
 from etcdmaint.objects import decoding
-from etcdmaint.objects.definition import Definition, version_of
-from etcdmaint.objects.paths import part
+from etcdmaint.objects.definition import CrdVersions, version_of
+from etcdmaint.objects.paths import mapping_at
 
 OTHER_VERSION: Final = "PreferredVersionNotStored"
 MAY_LOSE_FIELDS: Final = "MayLoseFields"
@@ -33,12 +33,12 @@ _MUTATORS: Final = tuple(
 )
 
 
-def version_risk(name: str, preferred: str, definition: Definition) -> Condition | None:
+def version_risk(name: str, preferred: str, definition: CrdVersions) -> Condition | None:
     """Return the risk that the migrator converts the objects to another version and back, or None."""
-    if preferred == definition.storage:
+    if preferred == definition.storage_version:
         return None
     message = (
-        f"{name} are stored as {definition.storage}, and a StorageVersionMigration would write them "
+        f"{name} are stored as {definition.storage_version}, and a StorageVersionMigration would write them "
         f"through {preferred}, which can lose fields"
     )
     return Condition(False, OTHER_VERSION, message)
@@ -65,7 +65,7 @@ async def admission_risk(api: KubeApi, name: str, resource: Resource) -> Conditi
 
 def _rules(mutator: Json) -> list[Json]:
     """Return the rules of a MutatingAdmissionPolicy, or of all webhooks of a configuration."""
-    of_policy = part(mutator, "spec", "matchConstraints").get("resourceRules") or ()
+    of_policy = mapping_at(mutator, "spec", "matchConstraints").get("resourceRules") or ()
     webhooks = mutator.get("webhooks") or ()
     return [*of_policy, *(rule for webhook in webhooks for rule in webhook.get("rules") or ())]
 
@@ -86,7 +86,7 @@ class StoredFieldCheck:
     `risk` is the first finding. It names no object and no field, because it goes into a status.
     """
 
-    def __init__(self, name: str, definition: Definition) -> None:
+    def __init__(self, name: str, definition: CrdVersions) -> None:
         self._name = name
         self._definition = definition
         self.risk: Condition | None = None
@@ -105,15 +105,15 @@ class StoredFieldCheck:
         decoded = decoding.decode(plaintext) if plaintext else None
         if decoded is None:
             # A CRD that was never edited has pruned every object with the schema that it has now.
-            if definition.edited:
+            if definition.spec_was_edited:
                 return f"the CRD of {name} has changed, and the operator cannot read their stored values"
             return ""
         version = version_of(decoded.document)
-        # `storage` is the version in which the object would be written. What a webhook converts cannot be
+        # `storage_version` is the version in which the object would be written. What a webhook converts cannot be
         # checked here.
-        if version != definition.storage and definition.by_webhook:
+        if version != definition.storage_version and definition.converts_by_webhook:
             return f"some {name} are stored in an older version, which a webhook converts"
-        versions = {version, definition.storage} & definition.schemas.keys()
+        versions = {version, definition.storage_version} & definition.schemas.keys()
         if any(definition.pruned_fields(decoded.document, each) for each in versions):
             return f"some {name} are stored with fields that their schema does not have"
         return ""

@@ -27,7 +27,7 @@ from typing import Final
 
 from etcdmaint.api.compression import ApiServerStatus
 from etcdmaint.api.conditions import Condition
-from etcdmaint.compression.policy_selectors import written
+from etcdmaint.compression.policy_selectors import format_selector
 from etcdmaint.errors import ClusterNotFound
 from etcdmaint.kube.api_servers.refused_probe import has_refusal, with_grant
 from etcdmaint.kube.client import Forbidden
@@ -213,7 +213,7 @@ def _enable_advice(seen: Observation) -> str:
     """
     policy = seen.file.policy
     rows = seen.audit.resources if seen.audit else ()
-    selected = [written(each) for each, rule in policy.selected.items() if rule.compresses]
+    selected = [format_selector(each) for each, rule in policy.selected.items() if rule.compresses]
     names = [name for name in selected if "*" not in name]
     has_wildcard = names != selected
     if has_wildcard:

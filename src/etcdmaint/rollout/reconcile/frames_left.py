@@ -17,14 +17,16 @@ from __future__ import annotations
 from typing import Final
 
 from etcdmaint.api.compression import ApiServerStatus, MigrationStatus, ResourceCount
-from etcdmaint.compression.resources import OTHERS
-from etcdmaint.compression.stored_value import FRAMED, Content
+from etcdmaint.compression.resources import OTHERS_ROW_NAME
+from etcdmaint.compression.stored_value import FRAMED_CONTENTS, ValueContent
 from etcdmaint.rollout.plan import EVENTS, group_and_plural
 from etcdmaint.rollout.published_policy import can_compress
 from etcdmaint.rollout.reconcile.observation import Observation
 from etcdmaint.rollout.selected import ANYTHING, is_selected, merge_selected, selected_by
 
-_FRAMED_FORMS: Final = frozenset(content.name.lower() for content in (*FRAMED, Content.NEWER))
+_FRAMED_FORMS: Final = frozenset(
+    content.name.lower() for content in (*FRAMED_CONTENTS, ValueContent.NEWER)
+)
 
 
 def ever_selected(seen: Observation) -> dict[str, bool] | None:
@@ -91,4 +93,4 @@ def _audited(seen: Observation) -> list[ResourceCount]:
         return []
     # A name that ends with "/" is a folder of keys of no known resource. OTHERS sums up the unlisted rows.
     rows = (row for row in seen.audit.resources if not row.resource.endswith("/"))
-    return [row for row in rows if row.resource not in (EVENTS, OTHERS)]
+    return [row for row in rows if row.resource not in (EVENTS, OTHERS_ROW_NAME)]

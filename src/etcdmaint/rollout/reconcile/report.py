@@ -26,7 +26,7 @@ from etcdmaint.api.compression import (
 )
 from etcdmaint.api.conditions import Condition, combine_into_ready, find_condition
 from etcdmaint.api.fields import format_time
-from etcdmaint.compression.stored_value import Content
+from etcdmaint.compression.stored_value import ValueContent
 from etcdmaint.errors import EtcdmaintError
 from etcdmaint.quantities import format_list
 from etcdmaint.rollout.migration.migrator_risks import (
@@ -236,7 +236,9 @@ def audited(
         return Condition(False, failure.reason, f"{failure}{old_count}")
     if audit is None:
         return Condition(None, "AuditPending", "nothing has been counted yet")
-    if newer := sum(each.values for each in audit.forms if each.form == Content.NEWER.name.lower()):
+    if newer := sum(
+        each.values for each in audit.forms if each.form == ValueContent.NEWER.name.lower()
+    ):
         return Condition(
             False,
             "NewerFormat",

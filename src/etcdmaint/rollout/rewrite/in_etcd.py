@@ -22,8 +22,8 @@ from typing import TYPE_CHECKING, Final
 
 from etcdmaint.clock import Clock
 from etcdmaint.compaction.steps.stepped import read_voter_history
-from etcdmaint.compression.gateway_policy import framed
-from etcdmaint.compression.resources import Keyspace, shown
+from etcdmaint.compression.gateway_policy import verified_frame
+from etcdmaint.compression.resources import Keyspace, printable_text
 from etcdmaint.compression.stored_value import ENCRYPTED_MAGIC
 from etcdmaint.compression.transformer import Transformers
 from etcdmaint.compression.unframing import unframe, unframe_encrypted
@@ -109,7 +109,7 @@ class Goal:
         transformer = self.transformers.for_key(kv.key)
         if transformer is None or transformer.resource not in self.compress:
             return None
-        return framed(transformer, kv.value, kv.key)
+        return verified_frame(transformer, kv.value, kv.key)
 
 
 @dataclass(frozen=True, slots=True)
@@ -305,12 +305,12 @@ def _convert(entries: Iterable[KeyValue], found: RewritePass) -> Iterator[tuple[
         except FrameError:
             report.damaged += 1
             if len(report.unreadable) < _MAX_NAMED:
-                report.unreadable.append(shown(kv.key))
+                report.unreadable.append(printable_text(kv.key))
             continue
         except (EncryptionKeyMissing, DecryptionFailed) as error:
             report.unopened += 1
             if len(report.unopened_keys) < _MAX_NAMED:
-                report.unopened_keys.append(UnopenedKey(shown(kv.key), str(error)))
+                report.unopened_keys.append(UnopenedKey(printable_text(kv.key), str(error)))
             continue
         if value is not None:
             yield kv, value

@@ -99,8 +99,10 @@ class ApiServerClient:
             # A conversion webhook may be down. Objects that were just rewritten need none in this version.
             with suppress(KubeError):
                 crd = await read_definition(self._api, served)
-                if crd and crd.storage != served.version:
-                    return await self._count(replace(served, version=crd.storage).path(), revision)
+                if crd and crd.storage_version != served.version:
+                    return await self._count(
+                        replace(served, version=crd.storage_version).path(), revision
+                    )
             raise
 
     async def has_objects(self, group: str, resource: str) -> bool:

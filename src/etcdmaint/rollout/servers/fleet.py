@@ -21,7 +21,7 @@ from etcdmaint.api.compression import ApiServerRow
 from etcdmaint.api.conditions import Condition
 from etcdmaint.clock import Clock
 from etcdmaint.compression.policy import Policy
-from etcdmaint.compression.resources import Keyspace, named
+from etcdmaint.compression.resources import Keyspace, resource_display_name
 from etcdmaint.errors import InvalidInput, KubeError
 from etcdmaint.etcd.cluster import ClusterClient
 from etcdmaint.kube.api_servers.gateway_routes import probes_seen, served_resource
@@ -245,7 +245,11 @@ class FleetObserver:
             return False
         names = sorted(server.loaded.selected)[:_MORE_RESOURCES]
         if has_policy(server, policy):
-            names += [named(*each) for each, rule in policy.selected.items() if rule.compresses]
+            names += [
+                resource_display_name(*each)
+                for each, rule in policy.selected.items()
+                if rule.compresses
+            ]
         api = self._api.at(server.address)
         probes = partial(count_probes, cluster, prefix)
         try:

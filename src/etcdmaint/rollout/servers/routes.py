@@ -17,7 +17,7 @@ from functools import partial
 
 from etcdmaint.clock import Clock
 from etcdmaint.compression.gateway_policy import GatewayRecord, records_prefix
-from etcdmaint.compression.kubectl_names import why_unmatched
+from etcdmaint.compression.kubectl_names import unmatched_selector_warning
 from etcdmaint.compression.resources import Keyspace
 from etcdmaint.errors import InvalidInput
 from etcdmaint.etcd.cluster import ClusterClient, ask_any_voter
@@ -112,7 +112,7 @@ class RouteChecker:
     async def _check(self, cluster: ClusterClient, name: str, known: KnownServers) -> Routes:
         """Probe one resource. An apparent bypass does not count while gateways cannot write their records."""
         plural, _, group = name.partition(".")
-        if unmatched := why_unmatched((group, plural)):
+        if unmatched := unmatched_selector_warning((group, plural)):
             return Routes(fault=unmatched)
         probes = partial(count_probes, cluster, self.prefix)
         try:

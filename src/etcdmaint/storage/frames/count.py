@@ -12,7 +12,7 @@ from dataclasses import dataclass, field
 from typing import TYPE_CHECKING
 
 from etcdmaint.compression.frame import is_framed, plaintext_length
-from etcdmaint.compression.resources import Keyspace, named
+from etcdmaint.compression.resources import Keyspace, resource_display_name
 from etcdmaint.compression.stored_value import ENCRYPTED_MAGIC
 from etcdmaint.compression.unframing import unframe_encrypted
 from etcdmaint.errors import DecryptionFailed, EncryptionKeyMissing, FrameError
@@ -60,7 +60,7 @@ class FrameCount:
                 self._pages_now.add(len(kv.key) + len(kv.value))
                 self._pages_then.add(len(kv.key) + size)
                 if resource := self.keyspace.resource(kv.key):
-                    self.resources[named(*resource)] += 1
+                    self.resources[resource_display_name(*resource)] += 1
 
     def _uncompressed_size(self, kv: KeyValue) -> int | None:
         """Return the size that a frame has uncompressed, or None if the value is not known to be one."""

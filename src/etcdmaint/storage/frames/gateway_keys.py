@@ -21,7 +21,12 @@ from etcdmaint.compression.gateway_policy import (
     policy_key,
     records_prefix,
 )
-from etcdmaint.compression.resources import Keyspace, named, shown, stored_as
+from etcdmaint.compression.resources import (
+    Keyspace,
+    alias_target,
+    printable_text,
+    resource_display_name,
+)
 from etcdmaint.errors import EtcdError, InvalidInput, PermissionDenied
 from etcdmaint.etcd.client import MemberClient
 from etcdmaint.etcd.cluster import ClusterClient, ask_any_voter
@@ -72,12 +77,12 @@ class GatewayKeys:
 def stored_resource(name: str) -> tuple[str, str]:
     """Return the API group and resource of a name such as `deployments.apps`, as etcd's keys have them."""
     plural, _, group = name.partition(".")
-    return stored_as(group, plural) or (group, plural)
+    return alias_target(group, plural) or (group, plural)
 
 
 def stored_name(name: str) -> str:
     """Return the name that a resource has in the policy and the markers."""
-    return named(*stored_resource(name))
+    return resource_display_name(*stored_resource(name))
 
 
 async def read_from(member: MemberClient, prefix: str, *, serializable: bool) -> GatewayKeys:
@@ -93,7 +98,9 @@ async def read_from(member: MemberClient, prefix: str, *, serializable: bool) ->
         prefix,
         stored=next((kv for kv in kvs if kv.key == key), None),
         records=tuple(filter(None, parsed)),
-        marked=frozenset(shown(kv.key[len(markers) :]) for kv in kvs if kv.key.startswith(markers)),
+        marked=frozenset(
+            printable_text(kv.key[len(markers) :]) for kv in kvs if kv.key.startswith(markers)
+        ),
         rewritten=next((kv.mod_revision for kv in kvs if kv.key == _rewritten_key(prefix)), 0),
         revision=response.header.revision,
     )

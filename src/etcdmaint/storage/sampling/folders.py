@@ -9,7 +9,7 @@ first values, with one request. It returns None for an empty range.
 One request counts the keys from the end of a folder to the end of its span. The folder's count follows by
 subtraction, and the values that were read show the next folder. If no key follows, the request is cheap.
 
-A key's `subtree` is the one of its folders under which reports group it. `keyspace.owner(key).root` is the
+A key's `grouping_folder` is the one of its folders under which reports group it. `keyspace.owner(key).root` is the
 prefix of the Kubernetes cluster that a key belongs to, or else that of the main cluster. `reader.link.each`
 calls a function for each item, several at once if round trips are long.
 """
@@ -21,7 +21,7 @@ from collections import Counter
 from collections.abc import Iterator
 from typing import Final
 
-from etcdmaint.compression.resources import OTHERS, Keyspace, folders, subtree
+from etcdmaint.compression.resources import OTHERS_ROW_NAME, Keyspace, grouping_folder, key_folders
 from etcdmaint.etcd.types import prefix_end
 from etcdmaint.storage.sampling.parts import (
     FIRST_VALUES,
@@ -111,7 +111,9 @@ async def split_at_heaviest(
     sizes = Counter[bytes]()
     for part in parts:
         for entry, size in zip(part.read, part.sizes, strict=True):
-            sizes.update(dict.fromkeys(folders(entry.key, _MAX_DEPTH), round(size * part.weight)))
+            sizes.update(
+                dict.fromkeys(key_folders(entry.key, _MAX_DEPTH), round(size * part.weight))
+            )
     half = sum(part.size for part in parts) / 2
     folder = max((each for each in sizes if sizes[each] > half), key=len, default=b"")
     inside = [part for part in parts if part.read[-1].key.startswith(folder)]
@@ -162,7 +164,7 @@ def _cut(parts: list[SampledRange], span: Span, places: range) -> list[SampledRa
 def _enclosing_folder(span: Span) -> bytes:
     """Return the innermost folder that holds all of a span, or nothing."""
     start, end = span
-    around = (each for each in folders(start, _MAX_DEPTH) if _NO_END != end <= prefix_end(each))
+    around = (each for each in key_folders(start, _MAX_DEPTH) if _NO_END != end <= prefix_end(each))
     return max(around, key=len, default=b"")
 
 
@@ -172,18 +174,20 @@ def representative_key(key: bytes, span: Span) -> bytes:
     That is the key itself if its subtree holds the whole span. Otherwise it is a made-up key of the same
     length, which names only the folders that do.
     """
-    folder = subtree(key)
+    folder = grouping_folder(key)
     start, end = span
     if folder <= start < end <= prefix_end(folder):
         return key
     # Digits add no folder, and a key without a folder is grouped by what precedes its digits.
-    return (_enclosing_folder(span) or OTHERS.encode()).ljust(len(key), b"0")
+    return (_enclosing_folder(span) or OTHERS_ROW_NAME.encode()).ljust(len(key), b"0")
 
 
 def is_mixed(keyspace: Keyspace, parts: list[SampledRange]) -> bool:
     """Whether these parts have several folders that were not separated. Unseen ones may lie between."""
     keys = (entry.key for part in parts for entry in part.read)
-    subtrees = {subtree(key) for key in keys if not key.startswith(keyspace.owner(key).root)}
+    subtrees = {
+        grouping_folder(key) for key in keys if not key.startswith(keyspace.owner(key).root)
+    }
     return len(subtrees) > 1 and any(part.unread for part in parts)
 
 
@@ -193,7 +197,7 @@ def _ranges_around(key: bytes) -> Iterator[tuple[bytes, bytes, bool]]:
     The last item is False for a folder with an ID, which is one of many that are alike.
     """
     above = b""
-    for folder in (*folders(key, _MAX_DEPTH), b""):
+    for folder in (*key_folders(key, _MAX_DEPTH), b""):
         if word := _BEFORE_NUMBER.match(key, len(above)):
             # All names that go on with a digit: in ASCII, ":" follows "9".
             yield key[: word.end()] + b"0", key[: word.end()] + b":", True

@@ -15,7 +15,7 @@ from itertools import pairwise
 from string import ascii_lowercase
 from typing import Final
 
-from etcdmaint.compression.resources import Keyspace, stem
+from etcdmaint.compression.resources import Keyspace, key_stem
 from etcdmaint.etcd.types import prefix_end
 from etcdmaint.storage.sampling.parts import (
     FIRST_VALUES,
@@ -96,7 +96,7 @@ class ResourceFinder:
                 start = key[: 1 + key.startswith(b"/")]
             elif is_foreign and start == key:
                 # A key without a folder is grouped by what precedes its first digit.
-                start = stem(key)
+                start = key_stem(key)
             # The span ends with its prefix, or earlier at `end` or at a tenant's root.
             bounds = (end, *(each.root for each in keyspace.tenants))
             inside = [each for each in bounds if each > key and each.startswith(start)]

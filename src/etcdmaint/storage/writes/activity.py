@@ -17,7 +17,7 @@ from dataclasses import dataclass, field
 from typing import Final
 
 from etcdmaint.clock import Clock
-from etcdmaint.compression.resources import OTHERS, Keyspace, shown
+from etcdmaint.compression.resources import OTHERS_ROW_NAME, Keyspace, printable_text
 from etcdmaint.etcd.client import MemberClient
 from etcdmaint.etcd.types import KeyValue, WatchBatch, common_prefix
 from etcdmaint.storage.groups import By, Group, Grouper
@@ -34,7 +34,7 @@ _CPU_SHARE = 0.25
 # A watch may lag for so long before it is ended. Large writes cause shorter lags, and must not be left out.
 _LAG_SECONDS = 10.0
 _MAX_GROUPS = 2_000
-_OTHERS: Final = Group(OTHERS)
+_OTHERS: Final = Group(OTHERS_ROW_NAME)
 _MOST_KEYS = 50_000
 # Writes that have faded to less are forgotten.
 _MIN_WRITES = 0.1
@@ -68,14 +68,16 @@ class GroupWrites(Writes):
 def common_name(keys: Iterable[bytes], keyspace: Keyspace) -> str:
     """Return the object's name for one key. For several, return their names' common start and `*`."""
     names = [
-        location.name if (location := keyspace.owner(key).locate(key)) else shown(key)
+        location.name if (location := keyspace.owner(key).locate(key)) else printable_text(key)
         for key in keys
     ]
     first = min(names, default="")
     last = max(names, default="")
     # What the first and the last have in common, all have.
     common = common_prefix(first, last)
-    return shown(common.encode("utf-8", "surrogateescape")) + ("*" if len(names) > 1 else "")
+    return printable_text(common.encode("utf-8", "surrogateescape")) + (
+        "*" if len(names) > 1 else ""
+    )
 
 
 class Activity:

@@ -52,7 +52,7 @@ def test_disable_ends_one_resource_and_removes_the_policy_with_the_last(
     if is_paused:
         cluster.etcd.write(POLICY, gateway_policy("pods", paused=("configmaps",)).render())
     assert "Keep the API servers' flags" in cluster.run(*DISABLE).out
-    assert GatewayPolicy.parse(cluster.etcd.value(POLICY)).begun == ("pods",)
+    assert GatewayPolicy.parse(cluster.etcd.value(POLICY)).compressed_or_paused == ("pods",)
     assert "remove the gateways" in cluster.run("gateway", "disable", "pods").out
     assert [cluster.etcd.value(key) for key in (KEY, POD, POLICY)] == [BARE, BARE, None]
     assert cluster.writes == []

@@ -12,7 +12,7 @@ from etcdmaint.cli.source.scanning import Scope
 from etcdmaint.compression.resources import Keyspace
 from etcdmaint.kube.client import Conflict, Forbidden, Unavailable
 from etcdmaint.kube.resources import PODS
-from etcdmaint.objects.definition import Definition
+from etcdmaint.objects.definition import CrdVersions
 from etcdmaint.rollout.migration.checked_write import ChangedByWrite
 from etcdmaint.rollout.plan import PendingValue
 from tests.unit.compression.objects import JSON, entry
@@ -23,7 +23,7 @@ STORED = entry(KEY, b"k8s:enc:aesgcm:v1:k:xxxx")
 
 async def migrate(monkeypatch, generation, *, accept_changes=False, fault=None, stored=STORED):
     """Return whether an encrypted object was written, and the reason if it is listed."""
-    definition = generation and Definition.of({"metadata": {"generation": generation}})
+    definition = generation and CrdVersions.from_crd({"metadata": {"generation": generation}})
     answer = None, SimpleNamespace(kvs=[stored])
     run = AsyncMock(side_effect=fault)
     monkeypatch.setattr(object_writer, "read_definition", AsyncMock(return_value=definition))
@@ -82,7 +82,7 @@ SILENCE = Unavailable("no answer")
         (None, Unavailable('failed calling webhook "a"'), 0, 0),
         (None, Conflict("denied"), 0, 0),
         (None, Conflict("modified"), 1, 1),
-        (Definition.of({"metadata": {"generation": 1}}), None, 1, 1),
+        (CrdVersions.from_crd({"metadata": {"generation": 1}}), None, 1, 1),
         (None, SILENCE, 0, 1),
     ],
 )

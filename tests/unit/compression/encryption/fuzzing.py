@@ -12,7 +12,7 @@ from functools import cache
 from etcdmaint.compression.encryption import kms_v2
 from etcdmaint.compression.encryption.chain import EncryptionChain, ResourceChain
 from etcdmaint.compression.encryption.configuration import EncryptionConfiguration, problems
-from etcdmaint.compression.encryption.kms import Plugin, PluginStatus, Wrapped
+from etcdmaint.compression.encryption.kms import KmsPluginClient, PluginStatus, WrappedKey
 from etcdmaint.errors import EncryptionError
 
 KEY = b"/registry/secrets/default/s1"
@@ -35,7 +35,7 @@ PREFIXES = [
 ]
 
 
-class _Plugin(Plugin):
+class _Plugin(KmsPluginClient):
     """Opens everything, as the same key, without a socket."""
 
     def __init__(self) -> None:
@@ -44,10 +44,10 @@ class _Plugin(Plugin):
     def status(self) -> PluginStatus:
         return PluginStatus("v2", "ok", "kid")
 
-    def encrypt(self, plaintext: bytes) -> Wrapped:
-        return Wrapped(plaintext, "kid", {"a.b": b"c"})
+    def encrypt(self, plaintext: bytes) -> WrappedKey:
+        return WrappedKey(plaintext, "kid", {"a.b": b"c"})
 
-    def decrypt(self, wrapped: Wrapped) -> bytes:
+    def decrypt(self, wrapped: WrappedKey) -> bytes:
         return wrapped.ciphertext
 
 

@@ -16,8 +16,8 @@ from hypothesis import strategies as st
 from etcdmaint.compression.encryption.chain import EncryptionChain
 from etcdmaint.compression.encryption.configuration import (
     EncryptionConfiguration,
-    Keyed,
-    Kms,
+    KmsProvider,
+    StaticKeyProvider,
     problems,
 )
 from etcdmaint.errors import InvalidInput
@@ -147,7 +147,7 @@ def test_what_was_loaded_shows_no_key_either() -> None:
     """repr of the configuration, of the chain and of its parts."""
     configuration = EncryptionConfiguration.load(GOOD.encode())
     provider = configuration.entries[0].providers[0]
-    assert isinstance(provider, Keyed)
+    assert isinstance(provider, StaticKeyProvider)
     chain = EncryptionChain(configuration)
     shown = repr([configuration, provider, provider.keys, chain, chain.for_resource("", "secrets")])
     shown += repr(chain.for_resource("", "secrets")._links)
@@ -185,7 +185,7 @@ def test_a_name_is_text_where_it_is_text_to_kubernetes(written: str, name: str) 
     loaded = EncryptionConfiguration.load(GOOD.replace("key1", written).encode())
 
     provider = loaded.entries[0].providers[0]
-    assert isinstance(provider, Keyed)
+    assert isinstance(provider, StaticKeyProvider)
     assert provider.keys[0].name == name
 
 
@@ -244,7 +244,7 @@ def test_the_defaults_of_a_plugin_are_those_of_kubernetes() -> None:
     plugin = {"kms": {"name": "old", "endpoint": "unix:///run/kms.sock"}}
     loaded = EncryptionConfiguration.load(document(entry([plugin])))
 
-    assert loaded.entries[0].providers == (Kms(1, "old", "/run/kms.sock", 3.0),)
+    assert loaded.entries[0].providers == (KmsProvider(1, "old", "/run/kms.sock", 3.0),)
 
 
 @pytest.mark.parametrize(
@@ -259,7 +259,7 @@ def test_an_endpoint_is_a_path_or_an_abstract_name(endpoint: str, socket: str) -
     loaded = EncryptionConfiguration.load(document(entry([kms(endpoint, timeout="1.5s")])))
 
     (plugin,) = loaded.entries[0].providers
-    assert isinstance(plugin, Kms)
+    assert isinstance(plugin, KmsProvider)
     assert (plugin.socket, plugin.timeout) == (socket, 1.5)
 
 
@@ -404,7 +404,7 @@ def test_an_endpoint_with_two_slashes_is_warned_of() -> None:
     loaded = EncryptionConfiguration.load(document(entry([kms("unix://var/run/kms.sock")])))
 
     provider = loaded.entries[0].providers[0]
-    assert isinstance(provider, Kms)
+    assert isinstance(provider, KmsProvider)
     assert provider.socket == "/run/kms.sock"
     assert "names a host" in loaded.warnings[0].fault
     assert not EncryptionConfiguration.load(document(entry([kms("unix:///run/kms.sock")]))).warnings

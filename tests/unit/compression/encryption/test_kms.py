@@ -19,13 +19,13 @@ from hypothesis import strategies as st
 from etcdmaint.compression.encryption import kms_v2
 from etcdmaint.compression.encryption.chain import EncryptionChain
 from etcdmaint.compression.encryption.ciphers import Gcm
-from etcdmaint.compression.encryption.configuration import Kms
+from etcdmaint.compression.encryption.configuration import KmsProvider
 from etcdmaint.compression.encryption.kms import (
     SOURCE_KEY,
     SOURCE_SEED,
     EncryptedObject,
-    Plugin,
-    Wrapped,
+    KmsPluginClient,
+    WrappedKey,
     dump_object,
     parse_object,
 )
@@ -61,7 +61,7 @@ def body_of(stored: bytes) -> EncryptedObject:
 
 def older_form(plugin: KmsPlugin, key_id: str, plaintext: bytes) -> bytes:
     """What kube-apiserver wrote before 1.29: a data key for many values, without a seed."""
-    wrapped = Wrapped(plugin.wrap(SECRET, key_id), key_id, {})
+    wrapped = WrappedKey(plugin.wrap(SECRET, key_id), key_id, {})
     data = Gcm(SECRET).encrypt(plaintext, KEY)
     return PREFIX + dump_object(EncryptedObject(data, wrapped, SOURCE_KEY))
 
@@ -375,7 +375,7 @@ def test_a_data_key_that_is_none_is_the_plugins_doing_and_no_damage(
 ) -> None:
     """What is called damaged may be deleted, so it is not said on a plugin's word."""
     plugin = serve("kid-1")
-    wrapped = Wrapped(plugin.wrap(b"short", "kid-1"), "kid-1", {})
+    wrapped = WrappedKey(plugin.wrap(b"short", "kid-1"), "kid-1", {})
     stored = PREFIX + dump_object(EncryptedObject(bytes(80), wrapped, SOURCE_SEED))
     with chain_of(plugin, clock) as chain:
         for _ in range(2):
@@ -524,7 +524,7 @@ def test_no_seed_and_no_data_key_shows_in_a_repr(serve: Serve, clock: FakeClock)
     ],
 )
 def test_an_annotation_is_named_by_a_domain(name: str, good: bool) -> None:
-    wrapped = Wrapped(b"x", "kid", {name: b""})
+    wrapped = WrappedKey(b"x", "kid", {name: b""})
 
     assert bool(kms_v2._fault_of_wrapped(wrapped)) is not good
 
@@ -554,13 +554,13 @@ def test_a_plugin_that_ends_well_and_answers_nothing_is_unavailable() -> None:
         server.add_generic_rpc_handlers((Handler(),))
         server.add_insecure_port(f"unix:{folder}/kms.sock")
         server.start()
-        provider = Kms(2, "vault", f"{folder}/kms.sock", 3.0)
-        plugin = Plugin(provider, before_call=None)
+        provider = KmsProvider(2, "vault", f"{folder}/kms.sock", 3.0)
+        plugin = KmsPluginClient(provider, before_call=None)
         try:
             with pytest.raises(KmsUnavailable, match="answers Status with nothing"):
                 plugin.status()
             with pytest.raises(KmsUnavailable, match="answers Decrypt with nothing"):
-                plugin.decrypt(Wrapped(b"x", "key", {}))
+                plugin.decrypt(WrappedKey(b"x", "key", {}))
         finally:
             plugin.close()
             server.stop(None).wait()

@@ -6,7 +6,7 @@ import grpc
 import pytest
 
 from etcdmaint.compression.encryption.chain import EncryptionChain
-from etcdmaint.compression.encryption.rate_limit import Pace
+from etcdmaint.compression.encryption.rate_limit import RateLimiter
 from etcdmaint.errors import EncryptionUnsupported, KmsUnavailable
 from tests.controlplane.processes import wait_until
 from tests.unit.compression.encryption.chains import KEY, v1_value
@@ -17,7 +17,7 @@ from tests.unit.compression.encryption.files import configured, kms
 def test_data_keys_of_v1_are_cached_and_each_decrypt_is_paced(serve, cachesize, calls, waits):
     plugin, slept = serve("k"), []
     configuration = configured(kms(plugin.endpoint, version="v1", cachesize=cachesize))
-    pace = Pace(4, monotonic=lambda: 0.0, sleep=slept.append)
+    pace = RateLimiter(4, monotonic=lambda: 0.0, sleep=slept.append)
     with EncryptionChain(configuration, pace=pace) as chain:
         secrets = chain.for_resource("", "secrets")
         for _ in range(3):

@@ -150,7 +150,7 @@ async def largest_value(scene, max_request_bytes):
 
     scene.etcd.before_txn = check_size
     assert await scene.compresses(PROVEN)
-    return GatewayPolicy.parse(scene.etcd.value(POLICY)).largest_value
+    return GatewayPolicy.parse(scene.etcd.value(POLICY)).max_value_bytes
 
 
 @pytest.mark.parametrize("limit", [1536 * KIB, 1024 * KIB, 384 * KIB])

@@ -99,7 +99,7 @@ async def test_without_an_object_a_resource_without_compressed_values_leaves_the
     compress(scene.etcd, "configmaps", "pods")
     scene.etcd.write(POD, BARE)
     await scene.faults_without_object()
-    assert scene.policy.begun == ("configmaps",)
+    assert scene.policy.compressed_or_paused == ("configmaps",)
     scene.etcd.write(KEY, BARE)
     assert await scene.faults_without_object() == set()
     assert scene.policy is None

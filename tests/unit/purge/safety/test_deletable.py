@@ -1,11 +1,13 @@
 """Which resources may be deleted in etcd."""
 
-from etcdmaint.compression.resources import BUILT_IN
+from etcdmaint.compression.resources import BUILT_IN_RESOURCES
 from etcdmaint.purge.safety.deletable import skipped_in_etcd
 
 
 def allowed(**how):
-    return {plural for plural, kind in BUILT_IN.items() if not skipped_in_etcd(*kind, **how)}
+    return {
+        plural for plural, kind in BUILT_IN_RESOURCES.items() if not skipped_in_etcd(*kind, **how)
+    }
 
 
 def test_of_kubernetes_own_resources_only_five_may_be_deleted():

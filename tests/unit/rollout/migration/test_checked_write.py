@@ -7,7 +7,7 @@ import pytest
 from etcdmaint.api.names import Resource
 from etcdmaint.compression.resources import Location
 from etcdmaint.kube.client import Conflict
-from etcdmaint.objects.definition import Definition
+from etcdmaint.objects.definition import CrdVersions
 from etcdmaint.rollout.migration.checked_write import ChangedByWrite, CheckedWrite, WouldChange
 
 FIELDS = {"v1": "a", "v2": "ab", "v3": "abc", "v4": "abc"}
@@ -21,7 +21,9 @@ SCHEMAS = {
 
 
 def crd(storage, served, stored="", *, webhook=False):
-    return Definition(storage, tuple(served.split()), tuple(stored.split()), SCHEMAS, webhook, True)
+    return CrdVersions(
+        storage, tuple(served.split()), tuple(stored.split()), SCHEMAS, webhook, True
+    )
 
 
 def document(version, fields, revision="7"):
@@ -33,7 +35,7 @@ def document(version, fields, revision="7"):
 class Api:
     """Holds one object with these `fields`. Each version shows and keeps only the fields that it has."""
 
-    definition: Definition | None = None
+    definition: CrdVersions | None = None
     fields: str = "a"
     readable_as: str = ""
     revision: str = "7"
@@ -50,7 +52,7 @@ class Api:
         assert patch == {"metadata": {"resourceVersion": "7"}}
         version = ref.resource.version
         self.written += [] if dry_run else [version]
-        storage = self.definition.storage if self.definition else version
+        storage = self.definition.storage_version if self.definition else version
         kept = {*self.fields} & {*FIELDS[version]} & {*FIELDS[storage]}
         return document(version, [*kept, *self.admission[dry_run]])
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from etcdmaint.compression.resources import OTHERS, Keyspace
+from etcdmaint.compression.resources import OTHERS_ROW_NAME, Keyspace
 from etcdmaint.etcd.types import KeyValue
 from etcdmaint.storage.groups import Group
 from etcdmaint.storage.object_reader import ObjectReader
@@ -62,7 +62,7 @@ def test_any_number_of_keys_and_groups_takes_no_more_memory(
         activity.add(batch(number + 1, key=b"/registry/pods/n%d/%d" % (number, number)))
     assert len(activity.groups) == 51
     assert sum(len(each.keys) for each in activity.groups.values()) == 100
-    assert activity.groups[Group(OTHERS)].writes == 450
+    assert activity.groups[Group(OTHERS_ROW_NAME)].writes == 450
 
 
 @pytest.mark.parametrize(
